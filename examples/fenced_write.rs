@@ -42,9 +42,9 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
     let url = match url {
         Some(url) if url.starts_with("mysql://") => url,
         // The error does not show the URL, because it may have a password.
-        Some(_) => bail!("DATABASE_URL cannot be used: allowed are mysql://user:password@host/database URLs"),
+        Some(_) => bail!("DATABASE_URL cannot be used: expected mysql://user:password@host/database"),
         None => {
-            let started = SqlServer::start().await.context("no DATABASE_URL, and no server")?;
+            let started = SqlServer::start().await.context("cannot start a server; set DATABASE_URL")?;
             server.insert(started).url("test")
         }
     };
@@ -54,13 +54,13 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
 
     // This lease is not renewed, as if its process were paused.
     let first = one.lock("price:1").ttl(Duration::from_millis(500)).renew(false).await?;
-    let read = prices.claim(first.fence()).await?.context("a larger token came before")?;
-    println!("token {} read the price {read}, and now stands still", first.fence());
+    let read = prices.claim(first.fence()).await?.context("the row has a larger token")?;
+    println!("the holder of token {} reads the price {read}, and is then paused", first.fence());
 
     let second = two.lock("price:1").await?;
-    let newest = prices.claim(second.fence()).await?.context("a larger token came before")?;
+    let newest = prices.claim(second.fence()).await?.context("the row has a larger token")?;
     let newer = prices.write(newest + 10, second.fence()).await?;
-    println!("token {} made it {}", second.fence(), newest + 10);
+    println!("the holder of token {} sets the price to {}", second.fence(), newest + 10);
 
     let older = prices.write(read + 1, first.fence()).await?;
     println!("token {} wakes and writes {}: {}", first.fence(), read + 1, if older { "taken" } else { "refused" });

@@ -21,7 +21,7 @@ impl Nodes {
                 Ok(Self { urls, own: Vec::new() })
             }
             _ => {
-                let own = RedisServer::fleet(3).await.context("no REDLOCK_NODES, and no servers")?;
+                let own = RedisServer::fleet(3).await.context("cannot start Redis servers; set REDLOCK_NODES")?;
                 Ok(Self { urls: own.iter().map(RedisServer::url).collect(), own })
             }
         }

@@ -52,7 +52,7 @@ pub(crate) async fn climb() -> anyhow::Result<Ladder> {
 #[tokio::main]
 async fn main() -> anyhow::Result<ExitCode> {
     let ladder = climb().await?;
-    println!("Climbed in {:.1} s, on real redis-servers.", ladder.took.as_secs_f64());
+    println!("Finished in {:.1} s, on real redis-servers.", ladder.took.as_secs_f64());
     if ladder.is_as_told() {
         return Ok(ExitCode::SUCCESS);
     }

@@ -16,7 +16,7 @@ const TRIALS: usize = 5;
 pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "renewed, on one node",
-        flaw: "it dies and forgets the lock: two at once",
+        flaw: "the node dies and forgets the lock: two holders",
         seen: on_one(world).await?,
         fixed_by: "Redlock over three nodes",
         seen_then: on_three(world).await?,

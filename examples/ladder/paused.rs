@@ -33,7 +33,7 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     )?;
     Ok(Row {
         rung: "Redlock, and a paused holder",
-        flaw: "it wakes after its lease and overwrites newer work",
+        flaw: "the holder wakes after its lease and overwrites newer work",
         seen,
         fixed_by: "fencing tokens, checked by the store",
         seen_then,
@@ -50,7 +50,7 @@ async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result
         // A thread stands for the paused process.
         tokio::task::spawn_blocking(move || stand_still(&world, store, &key, holds, &woken))
     };
-    held.await.context("the first holder never held")?;
+    held.await.context("the first client never got the lock")?;
     let second = over(world.nodes())?;
     let guard = second.lock(key.as_str()).ttl(TTL).await?;
     write(&mut world.client().await?, store, &key, "new", guard.fence()).await?;

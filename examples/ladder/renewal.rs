@@ -26,7 +26,7 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     )?;
     Ok(Row {
         rung: "compare-and-delete, no renewal",
-        flaw: "the work outlives the lease: two at once",
+        flaw: "the work outlives the lease: two holders",
         seen,
         fixed_by: "renewal at a third of the ttl",
         seen_then,

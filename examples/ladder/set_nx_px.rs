@@ -68,7 +68,7 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     let releasing = Before(Phase::Release, 1);
     Ok(Row {
         rung: "SET NX EX, and DEL",
-        flaw: "a late holder deletes another's lock: two at once",
+        flaw: "a late holder deletes another client's lock: two holders",
         seen: world.trials(|key| two_at_once(world, SetNxPx, releasing, key)).await?,
         fixed_by: "an owner's value, GET before DEL",
         seen_then: world.trials(|key| two_at_once(world, OwnerGetThenDel, releasing, key)).await?,
@@ -79,7 +79,7 @@ pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
     let between = Before(Phase::Release, 2);
     Ok(Row {
         rung: "owner's value, GET then DEL",
-        flaw: "it expires between the two, another's is deleted",
+        flaw: "the lock expires after GET: DEL deletes the next holder's",
         seen: world.trials(|key| two_at_once(world, OwnerGetThenDel, between, key)).await?,
         fixed_by: "compare-and-delete in Lua",
         // A script is a single command, so the pause comes before it.

@@ -49,7 +49,7 @@ pub enum LockError {
         last: Box<LockError>,
     },
     /// The ttl cannot make a lease. No I/O was done unless the problem is [`UsedUp`](TtlProblem::UsedUp).
-    #[error("ttl of {ttl:?} is not possible: {problem}")]
+    #[error("ttl of {ttl:?} is invalid: {problem}")]
     #[non_exhaustive]
     InvalidTtl {
         /// The requested ttl.
@@ -58,17 +58,17 @@ pub enum LockError {
         problem: TtlProblem,
     },
     /// The `max_hold` is zero. No I/O was done.
-    #[error("max_hold of zero is not possible: it must be above zero")]
+    #[error("max_hold of zero is invalid: it must be above zero")]
     InvalidMaxHold,
     /// Too few tokens are left above the requested floor. No I/O was done.
-    #[error("fence_floor of {floor} is not possible: at most {} is allowed", crate::protocol::fencing::MAX_FENCE_FLOOR)]
+    #[error("fence_floor of {floor} is invalid: at most {} is allowed", crate::protocol::fencing::MAX_FENCE_FLOOR)]
     #[non_exhaustive]
     InvalidFenceFloor {
         /// The requested floor.
         floor: u64,
     },
     /// The resource cannot be locked. No I/O was done.
-    #[error("resource `{resource}` is not possible: {reason}")]
+    #[error("resource `{resource}` is invalid: {reason}")]
     #[non_exhaustive]
     InvalidResource {
         /// The resource, shortened.
@@ -92,8 +92,8 @@ pub enum ExtendError {
         /// Each node that failed, with its own cause.
         nodes: Vec<NodeFailure>,
     },
-    /// The new ttl is not possible. The lease stays as it was.
-    #[error("ttl of {ttl:?} is not possible: {problem}")]
+    /// The new ttl is invalid. The lease stays as it was.
+    #[error("ttl of {ttl:?} is invalid: {problem}")]
     #[non_exhaustive]
     InvalidTtl {
         /// The requested ttl.

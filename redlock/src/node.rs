@@ -55,7 +55,7 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
 
     /// Notifies `subscriber` of each release of one of `keys`, until the returned value is dropped. Notices are
     /// optional: without them waiters poll.
-    #[must_use = "dropped, it ends the subscription"]
+    #[must_use = "the subscription ends when this value is dropped"]
     fn subscribe(&self, _keys: &Arc<[String]>, _subscriber: Subscriber) -> Box<dyn Send + Sync> {
         Box::new(())
     }

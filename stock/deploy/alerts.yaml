@@ -54,4 +54,4 @@ groups:
         expr: sum(increase(stock_diverged_total[1h])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The database has refused orders that were answered"
+          summary: "The database has refused orders that were already accepted"

@@ -1,4 +1,4 @@
-# Two instances of the service and five lock nodes. The database and the Redis of the cache are yours: see the ConfigMap.
+# Two instances of the service and five lock nodes. The database and the cache are not included: see the ConfigMap.
 #
 #   kubectl create secret generic stock --from-literal=DATABASE_PASSWORD=… --from-literal=STOCK_API_TOKEN=…
 #   kubectl apply -f kubernetes.yaml

@@ -66,9 +66,9 @@ impl HoldExpiry {
             counter!("stock_sweeps_total", "outcome" => name).increment(1);
             match &error {
                 Some(error) if !is_failing => {
-                    tracing::warn!(error = error as &dyn std::error::Error, "expired holds are not unlocked");
+                    tracing::warn!(error = error as &dyn std::error::Error, "expired holds cannot be unlocked");
                 }
-                None if is_failing => tracing::info!("expired holds are unlocked again"),
+                None if is_failing => tracing::info!("unlocking expired holds works again"),
                 _ => {}
             }
             is_failing = error.is_some();
@@ -120,7 +120,7 @@ impl HoldExpiry {
             Ok(answer) => Ok(!answer.replayed),
             Err(error) if [Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => Ok(false),
             Err(error) => {
-                tracing::debug!(%error, order_id = %hold.order_id, key = %hold.key, "an expired hold stays");
+                tracing::debug!(%error, order_id = %hold.order_id, key = %hold.key, "cannot unlock an expired hold");
                 Err(error)
             }
         }

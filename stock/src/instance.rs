@@ -206,7 +206,7 @@ impl Inner {
             Self::Resident(repository) => match repository.close(within).await {
                 Ok(()) => true,
                 Err(error) => {
-                    tracing::warn!(error = &error as &dyn std::error::Error, "not everything has been written back");
+                    tracing::warn!(error = &error as &dyn std::error::Error, "some orders are still only in Redis");
                     false
                 }
             },
@@ -252,7 +252,7 @@ fn no_redis() -> SettingsError {
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
 async fn prepare(settings: &Settings, mode: Mode, store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let tables = if settings.migrates() { store.migrate().await } else { store.check_schema().await.map(drop) };
-    tables.with_context(|| format!("the tables of {database}"))?;
+    tables.with_context(|| format!("the tables of {database} cannot be used"))?;
     if mode == Mode::Service {
         warn_of_forgetfulness(store, database).await;
     }
@@ -266,7 +266,7 @@ async fn prepare(settings: &Settings, mode: Mode, store: &Store, database: &Data
 /// Refuses lock nodes that differ from those of the other instances.
 async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
-    let agreed = store.agree_on_lock_nodes(&mine).await.with_context(|| format!("the lock nodes of {database}"))?;
+    let agreed = store.agree_on_lock_nodes(&mine).await.with_context(|| format!("cannot query {database}"))?;
     if agreed == mine {
         return Ok(());
     }
@@ -283,7 +283,7 @@ async fn warn_of_forgetfulness(store: &Store, database: &DatabaseUrl) {
         Ok(settings) => settings.iter().for_each(|setting| {
             tracing::warn!(%database, "COMMITS ARE NOT DURABLE, answered changes can be lost: {setting}");
         }),
-        Err(error) => tracing::warn!(%database, %error, "whether commits are durable cannot be found out"),
+        Err(error) => tracing::warn!(%database, %error, "cannot check whether commits are durable"),
     }
 }
 

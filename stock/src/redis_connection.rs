@@ -68,7 +68,7 @@ impl Connection {
                  its own; if the other name is an old one of the same database, run `stock cache clear`"
             ),
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "Redis does not tell whose records it has"),
+            Err(error) => tracing::debug!(%error, "cannot check which database this Redis belongs to"),
         }
     }
 }

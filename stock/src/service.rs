@@ -69,7 +69,7 @@ impl BoundListener {
         let tls = settings.tls()?.as_ref().map(listen::acceptor).transpose()?;
         let listener =
             TcpListener::bind(settings.bind).await.with_context(|| format!("cannot listen on {}", settings.bind))?;
-        let address = listener.local_addr().context("cannot tell where it listens")?;
+        let address = listener.local_addr().context("cannot read the listening address")?;
         Ok(Self { listener, address, tls, settings: settings.clone() })
     }
 

@@ -101,7 +101,7 @@ pub struct Settings {
     /// repeated after that is carried out again
     #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
     pub retention: Option<Duration>,
-    /// Address and port to listen on. Port 0 is any free port. Other addresses than the loopback need a token
+    /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need a token
     #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
     pub bind: SocketAddr,
     /// Token that clients must send as `Authorization: Bearer …`: visible ASCII characters, at least 16 if other machines can
@@ -157,7 +157,7 @@ impl Settings {
         self.redis()?;
         let token = self.api_token.as_ref().map_or("-", Secret::reveal);
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-            let reason = "allowed are letters, digits and signs of ASCII, without spaces";
+            let reason = "expected visible ASCII characters, without spaces";
             return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));
         }
         self.tls().map(|_| ())
@@ -172,7 +172,7 @@ impl Settings {
     pub fn database(&self) -> Result<DatabaseUrl, SettingsError> {
         let url = self.database_url.as_ref().map_or(DEFAULT_DATABASE, Secret::reveal);
         let url: DatabaseUrl = url.parse().map_err(|error: InvalidDatabaseUrl| {
-            let reason = format!("{}; allowed are {ALLOWED}", error.reason);
+            let reason = format!("{}; expected {ALLOWED}", error.reason);
             SettingsError::new("DATABASE_URL", error.shown, reason)
         })?;
         Ok(match &self.database_password {
@@ -195,7 +195,7 @@ impl Settings {
     pub fn redis(&self) -> Result<Option<RedisAddress>, SettingsError> {
         let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else { return Ok(None) };
         if host.contains(['/', '@', ' ']) {
-            let reason = "allowed are a name or an address, without REDIS_PORT and REDIS_PASSWORD";
+            let reason = "expected a name or an address, without REDIS_PORT and REDIS_PASSWORD";
             return Err(SettingsError::new("REDIS_HOST", mask(host), reason));
         }
         let password = self.redis_password.as_ref().map(|password| password.reveal().to_owned());

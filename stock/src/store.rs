@@ -140,7 +140,7 @@ impl DatabaseLock {
         if let Some(connection) = self.0
             && let Err(error) = connection.close().await
         {
-            tracing::debug!(%error, "the end of a lock");
+            tracing::debug!(%error, "cannot close the connection that holds a database lock");
         }
     }
 }

@@ -248,7 +248,7 @@ async fn bad_values_are_refused_with_what_is_allowed() {
         (&["--stock", "-5"], &[], &["'-5'"]),
         (&["--repository", "hope"], &[], &["--repository", "'hope'", "row-lock, redlock, resident"]),
         (&[], &[("STOCK_REPOSITORY", "hope")], &["STOCK_REPOSITORY", "'hope'", "row-lock"]),
-        (&[], &[("REDLOCK_RESTART_GUARD", "soon")], &["REDLOCK_RESTART_GUARD", "'soon'", "max-ttl, off and whole"]),
+        (&[], &[("REDLOCK_RESTART_GUARD", "soon")], &["REDLOCK_RESTART_GUARD", "'soon'", "max-ttl, off or whole"]),
         (&[], &[("DATABASE_URL", "postgres://me:hush@h/d")], &["DATABASE_URL", "me:***@h", "mysql://"]),
         (&[], &[("REDLOCK_NODES", "redis://h:1,,")], &["REDLOCK_NODES", "redis://h:", "redis://host:port"]),
         (&[], &[("REDLOCK_NODES", "http://:hush@h:1")], &["REDLOCK_NODES", "http://***@h:1", "redis://host:port"]),

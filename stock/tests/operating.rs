@@ -50,7 +50,7 @@ async fn a_binary_log_that_is_written_later_is_told() {
     let builder = SqlServer::builder().arg("--log-bin").arg("--sync-binlog=0");
     let backend = Backend::on(builder.start().await.unwrap()).await;
     let settings = backend.store.durability_warnings().await.unwrap();
-    assert_eq!(settings, ["sync_binlog is 0, durable is 1"]);
+    assert_eq!(settings, ["sync_binlog is 0, but durable commits need 1"]);
 }
 
 /// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first request.
@@ -93,7 +93,7 @@ async fn an_outage_is_told_once_and_so_is_its_end() {
     let service = Service::start(&settings).await;
     let (failed, done) = ("stock_sweeps_total{outcome=\"failed\"}", "stock_sweeps_total{outcome=\"done\"}");
     let times = |text: &str| service.said().matches(text).count();
-    let told = || (times("expired holds are not unlocked"), times("unlocked again"));
+    let told = || (times("expired holds cannot be unlocked"), times("unlocking expired holds works again"));
     eventually(SOON, async || service.figure(done).await > 0.0).await;
     let (outages, ends) = told();
     backend.server().kill().await.unwrap();

@@ -26,7 +26,7 @@ pub enum ConfigError {
         node: String,
     },
     /// A URL that cannot be read.
-    #[error("lock node `{url}` is not readable: {reason}")]
+    #[error("lock node `{url}` is not a valid URL: {reason}")]
     InvalidUrl {
         /// The URL, without its password.
         url: String,
@@ -34,7 +34,7 @@ pub enum ConfigError {
         reason: String,
     },
     /// A default ttl that cannot make a lease.
-    #[error("ttl of {ttl:?} is not possible: {problem}")]
+    #[error("ttl of {ttl:?} is invalid: {problem}")]
     InvalidTtl {
         /// The ttl given.
         ttl: Duration,
@@ -42,7 +42,7 @@ pub enum ConfigError {
         problem: TtlProblem,
     },
     /// The longest lease is shorter than the default one.
-    #[error("max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: set `Builder::max_ttl`, to the same in all clients")]
+    #[error("max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: raise `Builder::max_ttl` equally in all clients")]
     MaxTtlBelowTtl {
         /// The longest lease given.
         max_ttl: Duration,
@@ -58,25 +58,25 @@ pub enum ConfigError {
         allowed: Duration,
     },
     /// A drift factor outside of its range.
-    #[error("drift_factor of {factor} is not possible: allowed is 0 to 0.5")]
+    #[error("drift_factor of {factor} is invalid: expected 0 to 0.5")]
     InvalidDriftFactor {
         /// The factor given.
         factor: f64,
     },
     /// A node timeout of zero.
-    #[error("node_timeout of {timeout:?} is not possible: it must be above zero")]
+    #[error("node_timeout of {timeout:?} is invalid: it must be above zero")]
     InvalidNodeTimeout {
         /// The timeout given.
         timeout: Duration,
     },
     /// An owner label that would make values hard to read.
-    #[error("owner `{owner}` is not possible: at most 128 printable ASCII characters are allowed")]
+    #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]
     InvalidOwner {
         /// The label given, shortened.
         owner: String,
     },
     /// A key prefix that is too long or reserved.
-    #[error("key_prefix `{prefix}` is not possible: {reason}")]
+    #[error("key_prefix `{prefix}` is invalid: {reason}")]
     InvalidKeyPrefix {
         /// The prefix given, shortened.
         prefix: String,

@@ -98,7 +98,7 @@ impl<S: Session + 'static> Connection<S> {
         let (open, most) = self.state.open(&request);
         // The state holds a reference too.
         if Arc::strong_count(open) > most {
-            let refusal = NodeError::unsent(Cause::Backlog, format!("{most} requests wait already"));
+            let refusal = NodeError::unsent(Cause::Backlog, format!("{most} requests are already waiting"));
             return responder.send(Err(refusal));
         }
         self.push(Pending::new(request, Some(responder), &self.state));
@@ -182,7 +182,7 @@ impl State {
         problems.retain(|problem| known.problems.insert(problem.clone()));
         drop(known);
         if votes_again {
-            self.log(|node| tracing::info!(%node, "connected again, votes"));
+            self.log(|node| tracing::info!(%node, "the node is connected again and votes"));
         }
         for problem in problems {
             self.log(move |node| tracing::warn!(%node, "{problem}"));

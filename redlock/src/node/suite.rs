@@ -235,7 +235,7 @@ impl Bench {
         let mut last = above(FencingToken::ZERO, 1_000);
         self.grants(&one, last, last, "a new counter starts at the proposal").await;
         for token in [above(last, 1), above(last, 2)] {
-            self.grants(&one, last, token, "what is not above the counter gets what is").await;
+            self.grants(&one, last, token, "a repeated proposal gets the next token").await;
         }
         last = above(last, 2);
         // Of numbers with more digits or fewer the larger one is not the larger text.
@@ -290,7 +290,7 @@ impl Bench {
     async fn tells_what_it_is(&self) {
         match self.ask(Request::Info { max_ttl: None }).await {
             Ok(Reply::Info(Some(info))) => {
-                assert_ne!(info.run_id.as_deref(), Some(""), "a node knows which start of it this is");
+                assert_ne!(info.run_id.as_deref(), Some(""), "a node reports its run id");
                 assert_eq!(info.role, Role::Master, "a lock node is a master");
             }
             Ok(Reply::Info(None)) => {}

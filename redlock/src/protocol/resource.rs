@@ -76,7 +76,7 @@ impl Resource {
         }
         let key = |name: &String| {
             if name.is_empty() || name.len() > MAX_NAME {
-                let reason = format!("{} bytes long, allowed are 1 to {MAX_NAME}", name.len());
+                let reason = format!("{} bytes long, expected 1 to {MAX_NAME}", name.len());
                 return Err(refuse(name, reason));
             }
             let key = format!("{prefix}{name}");

@@ -16,7 +16,7 @@ async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
         (&["preflight"], ("REDLOCK_NODES", "http://me:hush@h"), &["REDLOCK_NODES", "***@h", "`http`", "redis://"]),
         (&["preflight", "--nodes", "h:1"], NODES, &["--nodes", "h:1", "redis://"]),
         (&["preflight", "--nodes", "redis://a,redis://a"], NODES, &["--nodes", "redis://a", "same server"]),
-        (&["preflight", "--restart-guard", "1.5"], NODES, &["--restart-guard", "1.5", "max-ttl, off and whole"]),
+        (&["preflight", "--restart-guard", "1.5"], NODES, &["--restart-guard", "1.5", "max-ttl, off or whole"]),
         (&["preflight", "--node-timeout", "0"], NODES, &["--node-timeout", "0ns", "above zero"]),
         (&["inspect", ""], NODES, &["0 bytes", "1 to 1024"]),
         (&["inspect", "x", "--key-prefix", "redlock:fence:"], NODES, &["--key-prefix", "redlock:fence:"]),
@@ -28,7 +28,7 @@ async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
         (&["run", "x", "--if-held", "run", "--", "true"], NODES, &["--if-held", "run", "wait, skip"]),
         (&["run", "-r", "x", "--ttl", "1ms", "--", "true"], NODES, &["--ttl", "1ms", "above the drift"]),
         (&["run", "-r", "x", "--ttl", "2s", "--max-ttl", "1s", "--", "true"], NODES, &["--max-ttl", "1s", "2s"]),
-        (&["run", "-r", "x", "--wait", "soon", "--", "true"], NODES, &["--wait", "soon", "0, and forever"]),
+        (&["run", "-r", "x", "--wait", "soon", "--", "true"], NODES, &["--wait", "soon", "0, or forever"]),
         (&["run", "-r", "x", "--max-hold", "0", "--", "true"], NODES, &["max_hold of zero", "above zero"]),
         (&["run", "-r", "x", "--owner", "ä", "--", "true"], NODES, &["--owner", "printable"]),
         (&["run", "-r", "redlock:fence:x", "--", "true"], NODES, &["redlock:fence:x", "fencing tokens"]),
@@ -59,7 +59,7 @@ async fn a_bad_restart_guard_names_its_variable() {
         let error: Value = serde_json::from_str(&stderr(&output)).unwrap();
         let message = error["message"].as_str().unwrap();
         assert!(message.contains(&format!("REDLOCK_RESTART_GUARD: `{value}`")), "{message}");
-        assert!(message.contains("max-ttl, off and whole seconds from 1 to 86400"), "{message}");
+        assert!(message.contains("max-ttl, off or whole seconds from 1 to 86400"), "{message}");
     }
 }
 

@@ -164,5 +164,5 @@ impl TryFrom<String> for Contender {
 
 /// The error for an unknown contender.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("allowed are {CONDITIONAL}, {UNIT_ROWS} and the kinds of repositories")]
+#[error("expected {CONDITIONAL}, {UNIT_ROWS} or a kind of repository")]
 pub(crate) struct InvalidContender;

@@ -180,7 +180,7 @@ impl FromStr for Scene {
 
 /// The error for an unknown scene.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("allowed are {}", Scene::ALL.map(|(name, _)| name).join(", "))]
+#[error("expected one of {}", Scene::ALL.map(|(name, _)| name).join(", "))]
 pub(crate) struct InvalidScene;
 
 /// The first line that an instance reads.

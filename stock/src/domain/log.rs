@@ -133,7 +133,7 @@ impl Audit {
 /// The log of a record does not explain its levels.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the log does not explain the levels: version {} (pruned to {}) with {} entries and {} breaks between them; \
+    "the log does not match the levels: version {} (pruned to {}) with {} entries and {} breaks between them; \
      levels {:?}, by the log {:?}; {:?} held, holds sum {:?}",
     audit.record.version, audit.pruned_version, audit.log.entries, audit.log.breaks, audit.record.levels,
     audit.log.levels, audit.held, audit.holds

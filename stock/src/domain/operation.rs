@@ -64,7 +64,7 @@ impl FromStr for Operation {
 
 /// The error for an unknown operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("unknown operation; allowed are lock, unlock, reserve, release, deduct, add and reset")]
+#[error("unknown operation; expected lock, unlock, reserve, release, deduct, add or reset")]
 pub struct InvalidOperation;
 
 /// How many units: 0 to 2^53 − 1.

@@ -20,7 +20,7 @@ pub const MAX_EXPIRES_IN: u64 = 10 * 365 * 24 * 60 * 60;
 /// requests.
 const EXPIRY: &str = "expire:";
 
-/// The id of a request, unique over all records and instances: 1 to 64 letters, digits and signs (ASCII, no spaces).
+/// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no spaces).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RequestId(Arc<str>);
 
@@ -71,7 +71,7 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// The id of an order: 1 to 64 letters, digits and signs (ASCII, no spaces).
+/// The id of an order: 1 to 64 visible ASCII characters (no spaces).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OrderId(Arc<str>);
 
@@ -108,7 +108,7 @@ fn checked(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> 
     let reason = match text.len() {
         0 => "is empty",
         1..=MAX_ID if text.bytes().all(|byte| byte.is_ascii_graphic()) => return Ok(text.into()),
-        1..=MAX_ID => "has characters other than letters, digits and signs",
+        1..=MAX_ID => "has an invalid character",
         _ => "has more than 64 characters",
     };
     Err(InvalidRequest::Id { which, reason })
@@ -262,11 +262,11 @@ impl Request {
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum InvalidRequest {
-    #[error("the {which} {reason}; allowed are 1 to {MAX_ID} letters, digits and signs")]
+    #[error("the {which} {reason}; expected 1 to {MAX_ID} visible ASCII characters")]
     Id { which: &'static str, reason: &'static str },
-    #[error("{count} changes in one request; allowed are 1 to {MAX_CHANGES}")]
+    #[error("{count} changes in one request; expected 1 to {MAX_CHANGES}")]
     Changes { count: usize },
-    #[error("a hold cannot expire in {seconds} seconds; allowed are 1 to {MAX_EXPIRES_IN}")]
+    #[error("a hold cannot expire in {seconds} seconds; expected 1 to {MAX_EXPIRES_IN}")]
     ExpiresIn { seconds: u64 },
     #[error("only a lock for an order can expire")]
     NothingExpires,

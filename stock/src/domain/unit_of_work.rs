@@ -225,7 +225,7 @@ pub enum Rejection {
     NotFound { key: StockKey },
     #[error(
         "{key} is resident: its levels live in Redis, and only the resident repository changes them; \
-             it can release them"
+             `stock residents release` moves them back to the database"
     )]
     Resident { key: StockKey },
     /// The levels or the holds of a record do not allow a change.

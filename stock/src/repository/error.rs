@@ -25,7 +25,7 @@ pub enum RepositoryError {
     Rejected(#[from] Rejection),
     #[error("the Redis that holds resident levels is unavailable")]
     ResidentUnavailable { source: RedisError },
-    #[error("whether request {request_id} was carried out is unknown: the answer of Redis was lost")]
+    #[error("the outcome of request {request_id} is unknown: the answer of Redis was lost")]
     ResidentUnknown { request_id: RequestId, source: RedisError },
     /// `retry_after` is the longest remaining time of the present lease.
     #[error("another instance holds the lock of {key}")]
@@ -35,14 +35,14 @@ pub enum RepositoryError {
     #[error("the lease on {key} ended before the commit")]
     LeaseLost { key: StockKey },
     /// No lease with a larger token was granted.
-    #[error("the lease on {key} has token {fence}, but the record has the larger {stored}")]
+    #[error("the lease on {key} has token {fence}, but the record has the larger token {stored}")]
     StaleFence { key: StockKey, fence: u64, stored: u64 },
     /// Also after the repository was closed.
-    #[error("too many requests wait already")]
+    #[error("too many requests are already waiting")]
     Overloaded,
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("whether request {request_id} was carried out is unknown: the answer to the commit was lost")]
+    #[error("the outcome of request {request_id} is unknown: the answer to the commit was lost")]
     OutcomeUnknown { request_id: RequestId, source: StoreError },
 }
 

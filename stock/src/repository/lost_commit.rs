@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 ///
 /// All entries were written together, so one of them is enough. The next one is tried if another writer has its row.
 pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<bool> {
-    tracing::warn!(entries = entries.len(), "the answer to a commit was lost; looking for it");
+    tracing::warn!(entries = entries.len(), "the answer to a commit was lost; checking the change log");
     let found = async {
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
             match is_logged(store, entry).await {

@@ -153,8 +153,8 @@ impl Shared {
         match self.begin(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
             // A panic may come after the commit.
-            Some(Err(_)) => Err(Problem::unknown(&id, "the request ended in the middle; repeat it with the same id")),
-            None => Err(Problem::unknown(&id, "the request takes too long, and continues; repeat it with the same id")),
+            Some(Err(_)) => Err(Problem::unknown(&id, "the request was interrupted; repeat it with the same id")),
+            None => Err(Problem::unknown(&id, "the request timed out but still runs; repeat it with the same id")),
         }
     }
 

@@ -121,7 +121,7 @@ pub(super) fn ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<V
     let text = String::deserialize(deserializer)?;
     let ids: Vec<_> = text.split(',').map(parse_id).collect::<Result<_, _>>().map_err(D::Error::custom)?;
     if ids.len() > MAX_PAGE as usize {
-        return Err(D::Error::custom(format!("allowed are 1 to {MAX_PAGE} numbers")));
+        return Err(D::Error::custom(format!("expected 1 to {MAX_PAGE} numbers")));
     }
     Ok(Some(ids))
 }
@@ -130,14 +130,14 @@ pub(super) fn ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<V
 pub(super) fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PageSize, D::Error> {
     let limit = id::<_, Id>(deserializer)?.get();
     let limit = u32::try_from(limit).ok().filter(|limit| (1..=MAX_PAGE).contains(limit));
-    limit.map(PageSize::clamped).ok_or_else(|| D::Error::custom(format!("allowed are 1 to {MAX_PAGE}")))
+    limit.map(PageSize::clamped).ok_or_else(|| D::Error::custom(format!("expected 1 to {MAX_PAGE}")))
 }
 
 /// Only digits are allowed. The standard library would also accept a sign.
 fn parse_id(text: &str) -> Result<Id, String> {
     let number = text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
     let id = number.and_then(|number| Id::new(number).ok());
-    id.ok_or_else(|| format!("allowed are whole numbers from 0 to {MAX_INTEGER}"))
+    id.ok_or_else(|| format!("expected whole numbers from 0 to {MAX_INTEGER}"))
 }
 
 /// Any JSON number in a body. Later checks refuse invalid ones with the code of their field.
@@ -148,7 +148,7 @@ impl Number {
     /// The number as a quantity.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
-        let refused = || format!("the quantity is no whole number from 0 to {MAX_INTEGER}");
+        let refused = || format!("the quantity is not a whole number from 0 to {MAX_INTEGER}");
         quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, refused()))
     }
 
@@ -159,7 +159,7 @@ impl Number {
 
     /// A whole number.
     pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
-        self.whole().ok_or_else(|| Problem::invalid(format!("{name} is no whole number from 0 to {MAX_INTEGER}")))
+        self.whole().ok_or_else(|| Problem::invalid(format!("{name} is not a whole number from 0 to {MAX_INTEGER}")))
     }
 
     /// The value, if it is a whole number from 0 to 2^53 − 1. JSON Schema also counts 3.0 as whole, and some languages
@@ -194,7 +194,7 @@ mod tests {
         assert_eq!(parameters("cursor=7").unwrap().cursor.map(Id::get), Some(7));
         for wrong in ["", "%2B1", "-1", "1.0", "9007199254740992", "%20"] {
             let error = parameters(&format!("cursor={wrong}")).err().unwrap_or_default();
-            assert!(error.contains("cursor: allowed are whole numbers"), "{wrong}: {error}");
+            assert!(error.contains("cursor: expected whole numbers"), "{wrong}: {error}");
         }
         for wrong in ["limit=0", "limit=1001", "limit=x"] {
             assert!(parameters(wrong).is_err(), "{wrong}");

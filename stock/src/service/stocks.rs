@@ -150,7 +150,7 @@ async fn list_records(
             Filter::Variants { variant_ids, warehouse_id: warehouse.unwrap_or_default() }
         }
         _ => {
-            let detail = "allowed is one of variant_id, product_id, available_below, and variant_ids with warehouse_id";
+            let detail = "use only one of variant_id, product_id, available_below, or variant_ids with warehouse_id";
             return Err(Problem::invalid(detail));
         }
     };

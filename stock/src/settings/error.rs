@@ -24,7 +24,7 @@ impl SettingsError {
 
     /// An error about the lock nodes. Shows no passwords.
     pub fn of_nodes(nodes: &[String], reason: impl fmt::Display) -> Self {
-        let reason = format!("{reason}; allowed are redis://host:port URLs, separated by commas");
+        let reason = format!("{reason}; expected redis://host:port URLs, separated by commas");
         Self::new("REDLOCK_NODES", mask_urls(&nodes.join(",")), reason)
     }
 }

@@ -41,5 +41,5 @@ fn name(kind: &impl ValueEnum) -> String {
 pub(super) fn word<T: ValueEnum>(text: &str) -> Result<T, String> {
     let names: Vec<_> = T::value_variants().iter().map(name).collect();
     let (last, others) = names.split_last().map_or(("", &[][..]), |(last, others)| (last, others));
-    T::from_str(text, false).map_err(|_| format!("allowed are {} and {last}", others.join(", ")))
+    T::from_str(text, false).map_err(|_| format!("expected {} or {last}", others.join(", ")))
 }

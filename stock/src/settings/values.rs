@@ -52,7 +52,7 @@ where
 {
     move |text| {
         let number = text.parse().ok().filter(|number| allowed.contains(number));
-        number.ok_or_else(|| format!("allowed are {} to {}", allowed.start(), allowed.end()))
+        number.ok_or_else(|| format!("expected {} to {}", allowed.start(), allowed.end()))
     }
 }
 
@@ -65,7 +65,7 @@ pub(super) fn seconds(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<D
 /// Parses an age of at least an hour.
 pub(super) fn age(text: &str) -> Result<Duration, String> {
     let age = humantime::parse_duration(text).ok().filter(|age| *age >= Duration::from_secs(3_600));
-    age.ok_or_else(|| "allowed are ages from 1h, for example 90d".to_owned())
+    age.ok_or_else(|| "expected an age of at least 1h, for example 90d".to_owned())
 }
 
 /// Parses on and off.
@@ -73,7 +73,7 @@ pub(super) fn switch(text: &str) -> Result<bool, String> {
     match text {
         "on" | "true" | "1" => Ok(true),
         "off" | "false" | "0" => Ok(false),
-        _ => Err("allowed are on and off".to_owned()),
+        _ => Err("expected on or off".to_owned()),
     }
 }
 
@@ -81,7 +81,7 @@ pub(super) fn switch(text: &str) -> Result<bool, String> {
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     let local = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
     let address = local.as_deref().unwrap_or(text).parse();
-    address.map_err(|_| "allowed are address:port, such as 127.0.0.1:8080, 0.0.0.0:8080 and [::1]:0".to_owned())
+    address.map_err(|_| "expected address:port, such as 127.0.0.1:8080, 0.0.0.0:8080 or [::1]:0".to_owned())
 }
 
 /// Parses the time for which a restarted lock node does not vote.
@@ -90,7 +90,7 @@ pub(super) fn restart_guard(text: &str) -> Result<RestartGuard, String> {
         ("max-ttl", _) => Ok(RestartGuard::MaxTtl),
         ("off", _) => Ok(RestartGuard::Off),
         (_, Ok(seconds @ 1..=86_400)) => Ok(RestartGuard::For(Duration::from_secs(seconds))),
-        _ => Err("allowed are max-ttl, off and whole seconds from 1 to 86400".to_owned()),
+        _ => Err("expected max-ttl, off or whole seconds from 1 to 86400".to_owned()),
     }
 }
 
@@ -105,12 +105,12 @@ pub(super) fn host(text: &str) -> Result<String, String> {
     if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)) {
         return Ok(name);
     }
-    Err("allowed are host names without ports, separated by commas".to_owned())
+    Err("expected host names without ports, separated by commas".to_owned())
 }
 
 /// Parses one of several origins of pages.
 pub(super) fn origin(text: &str) -> Result<HeaderValue, String> {
-    let refused = || "allowed are origins such as https://shop.example, separated by commas, without paths".to_owned();
+    let refused = || "expected origins such as https://shop.example, separated by commas, without paths".to_owned();
     let url = Url::parse(text.trim()).map_err(|_| refused())?;
     let is_origin =
         matches!(url.scheme(), "http" | "https") && url.as_str() == format!("{}/", url.origin().ascii_serialization());

@@ -98,7 +98,7 @@ impl SqliteUrl {
 
 /// The error for an invalid database URL. Its password is masked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{shown}` is no usable database URL: {reason}; allowed are {ALLOWED}")]
+#[error("`{shown}` is not a valid database URL: {reason}; expected {ALLOWED}")]
 pub struct InvalidDatabaseUrl {
     /// The URL, its password masked.
     pub shown: String,
@@ -160,7 +160,7 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
         if !MYSQL_PARAMETERS.split(", ").any(|known| known == name) {
             // It may be a part of the password.
             let shown = if name.contains('@') { "" } else { &*name };
-            return Err(format!("the parameter `{shown}` is unknown (known are {MYSQL_PARAMETERS})"));
+            return Err(format!("the parameter `{shown}` is unknown (supported: {MYSQL_PARAMETERS})"));
         }
     }
     // The driver's own message may contain the value.
@@ -173,7 +173,7 @@ fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
     let rest = rest.strip_prefix("//").unwrap_or(rest);
     let (path, parameters) = rest.split_once('?').unwrap_or((rest, ""));
     if path == ":memory:" || parameters.contains("mode=memory") {
-        return Err("a database in memory would be another one for each connection".into());
+        return Err("an in-memory database cannot be shared between connections".into());
     }
     if path.is_empty() {
         return Err("it names no file".into());
@@ -219,7 +219,7 @@ mod tests {
 
     #[test]
     fn what_cannot_work_is_refused_with_the_reason() {
-        assert!(error("sqlite::memory:").contains("in memory"));
+        assert!(error("sqlite::memory:").contains("in-memory"));
         assert!(error("sqlite:").contains("names no file"));
         assert!(error("postgres://h/d").contains("`postgres`"));
         assert!(error("stock.db").contains("no scheme"));

@@ -182,7 +182,7 @@ async fn what_cannot_be_served_is_named() {
     let folder = TempDir::new().unwrap();
     for (args, variables, status, parts) in [
         (&["serve", "--bind", "0.0.0.0:0"][..], &[][..], 2, &["STOCK_BIND", "STOCK_API_TOKEN"][..]),
-        (&["serve", "--repository", "hope"], &[], 2, &["STOCK_REPOSITORY", "hope", "row-lock, redlock and resident"]),
+        (&["serve", "--repository", "hope"], &[], 2, &["STOCK_REPOSITORY", "hope", "row-lock, redlock or resident"]),
         (&["serve"], &[("DATABASE_URL", "mysql://me:hush@h/d")], 2, &["REDLOCK_NODES", "in-process"]),
         (
             &["serve", "--no-migrate"],

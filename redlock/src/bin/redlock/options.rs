@@ -7,8 +7,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
 
-const ALLOWED_TIMES: &str = "allowed are seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
-const ALLOWED_GUARDS: &str = "allowed are max-ttl, off and whole seconds from 1 to 86400";
+const ALLOWED_TIMES: &str = "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
+const ALLOWED_GUARDS: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
 #[derive(Debug, Parser)]
@@ -26,7 +26,7 @@ pub(crate) enum Command {
     Inspect(Inspect),
     Release(Release),
     Preflight(Preflight),
-    /// Print the completions of a shell.
+    /// Print the completion script for a shell.
     Completions {
         /// The shell.
         shell: Shell,
@@ -68,7 +68,7 @@ pub(crate) struct Run {
     /// The resource to lock. Several are locked all or none.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
-    /// The same as an option, which can be repeated.
+    /// The resource to lock, given as an option. Can be repeated.
     #[arg(long = "resource", short = 'r', value_name = "NAME", required_unless_present = "names")]
     resources: Vec<String>,
     /// Lease time: how long the lock remains if redlock is killed.
@@ -82,11 +82,11 @@ pub(crate) struct Run {
     /// only for nodes that are not ready.
     #[arg(long, default_value = "wait", value_name = "ACTION")]
     pub(crate) if_held: IfHeld,
-    /// Shortest time for which the resource stays locked, also if the command ends sooner. At most the longest lease. A
+    /// Shortest time for which the resource stays locked, even if the command ends sooner. At most the longest lease. A
     /// few seconds cover the differences between the clocks of several hosts.
     #[arg(long, default_value = "0", value_parser = time, value_name = "TIME")]
     pub(crate) at_least: Duration,
-    /// Longest time to hold the lock, which is lost then. Default: unlimited.
+    /// Longest time to hold the lock. After that the lock is lost. Default: unlimited.
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
     /// Grace period for the command to end after the lock is lost, before it is killed; 0 kills at once.
@@ -202,7 +202,7 @@ fn patience(text: &str) -> Result<Patience, String> {
         _ => match time(text) {
             Ok(Duration::ZERO) => Ok(Patience::Once),
             Ok(time) => Ok(Patience::For(time)),
-            Err(error) => Err(format!("{error}, 0, and forever")),
+            Err(error) => Err(format!("{error}, or 0, or forever")),
         },
     }
 }
@@ -246,6 +246,6 @@ mod tests {
         assert_eq!(patience("1m 30s"), Ok(Patience::For(Duration::from_secs(90))));
         assert_eq!(patience("forever"), Ok(Patience::Forever));
         assert_eq!(patience("15"), Ok(Patience::For(Duration::from_secs(15))));
-        assert!(patience("1.5").unwrap_err().contains("allowed are seconds"));
+        assert!(patience("1.5").unwrap_err().contains("expected seconds"));
     }
 }

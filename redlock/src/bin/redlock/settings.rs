@@ -10,7 +10,7 @@ use crate::output::Failure;
 
 const NODES: &str = "REDLOCK_NODES";
 const GUARD: &str = "REDLOCK_RESTART_GUARD";
-const ALLOWED_NODES: &str = "allowed are redis://, rediss:// and unix:// URLs, separated by commas";
+const ALLOWED_NODES: &str = "expected redis://, rediss:// or unix:// URLs, separated by commas";
 
 /// The nodes' URLs, with passwords, and where they were given.
 #[derive(Debug)]

@@ -56,7 +56,7 @@ impl Signals {
         // The child inherits that only if we do not listen.
         for signal in signals.iter().filter(|signal| ignored & (1 << (signal.as_raw() - 1)) == 0) {
             let stream = unix::signal(SignalKind::from_raw(signal.as_raw()));
-            let stream = stream.map_err(|error| Failure::system("signals cannot be listened for", &error))?;
+            let stream = stream.map_err(|error| Failure::system("signal handlers cannot be installed", &error))?;
             self.streams.push((*signal, stream));
         }
         Ok(())

@@ -57,7 +57,7 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
         // Without `//` this may be a user with a password.
         _ if scheme(url).is_none() => return Err(EXPECTED.to_owned()),
         other => {
-            return Err(format!("unknown scheme `{}`; allowed are redis, rediss (TLS) and unix", shorten(other)));
+            return Err(format!("unknown scheme `{}`; expected redis, rediss (TLS) or unix", shorten(other)));
         }
     }
     if parsed[Position::AfterPort..].contains('@') {

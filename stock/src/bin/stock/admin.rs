@@ -101,7 +101,7 @@ async fn warm(settings: &Settings, address: &RedisAddress, records: &[StockKey])
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
     anyhow::ensure!(cache.connected(PATIENCE).await, "{address} does not answer");
     let warmed = cache.warm(records).await.with_context(|| url.to_string())?;
-    anyhow::ensure!(cache.flush(PATIENCE).await, "{address} does not take the records");
+    anyhow::ensure!(cache.flush(PATIENCE).await, "the records cannot be written to {address}");
     store.close().await;
     Ok(warmed)
 }
@@ -162,7 +162,7 @@ fn moment(text: &str) -> Result<SystemTime, String> {
     let midnight = format!("{text}T00:00:00Z");
     let moment = humantime::parse_rfc3339_weak(text).or_else(|_| humantime::parse_rfc3339_weak(&midnight)).ok();
     let ago = || SystemTime::now().checked_sub(humantime::parse_duration(text).ok()?);
-    moment.or_else(ago).ok_or_else(|| "allowed are 2026-01-31, 2026-01-31T12:00:00Z and ages like 90d".into())
+    moment.or_else(ago).ok_or_else(|| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d".into())
 }
 
 #[cfg(test)]

@@ -148,7 +148,7 @@ fn log_to_stderr(settings: &Settings, default: &str) -> Result<(), SettingsError
     let filter = settings.rust_log.as_deref().unwrap_or(default);
     let filter: Targets = filter.parse().map_err(|_| {
         let reason =
-            "allowed are levels (off, error, warn, info, debug, trace) and target=level pairs, separated by commas";
+            "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
         SettingsError::new("RUST_LOG", filter, reason)
     })?;
     let lines =

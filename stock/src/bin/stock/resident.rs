@@ -66,7 +66,7 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     println!("{agree} resident records agree, {disagree} do not");
     if refused > 0 {
         println!(
-            "{refused} orders were answered and refused by the database. Settle them with the customers, then delete the \
+            "{refused} accepted orders were refused by the database. Settle them with the customers, then delete the \
              stream: redis-cli DEL product_stock:resident:refused"
         );
     }

@@ -128,7 +128,7 @@ impl SyncTask {
             let outcome = self.round(&mut state).await;
             if let Err(error) = &outcome {
                 if !has_failed {
-                    tracing::warn!(error = error as &dyn Error, "orders of resident records are not written");
+                    tracing::warn!(error = error as &dyn Error, "cannot write resident orders to the database");
                 }
                 // Another instance may reach the database.
                 state.release().await;
@@ -219,7 +219,7 @@ impl SyncTask {
                 Err(error) => return Err(error),
             },
         };
-        tracing::error!(%place, reason, "the database refuses an order that was answered; see `stock reconcile`");
+        tracing::error!(%place, reason, "the database refuses an accepted order; see `stock reconcile`");
         self.meters.diverged.increment(1);
         Ok((Vec::new(), (place, Some(reason))))
     }

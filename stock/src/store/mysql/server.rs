@@ -46,11 +46,11 @@ fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
     let mut warnings = Vec::new();
     // MariaDB's 3 syncs once more than 1 does.
     if !matches!(flush_log, 1 | 3) {
-        warnings.push(format!("innodb_flush_log_at_trx_commit is {flush_log}, durable is 1"));
+        warnings.push(format!("innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"));
     }
     // After a crash, transactions that are missing in the binary log are rolled back.
     if log_bin && sync_binlog != 1 {
-        warnings.push(format!("sync_binlog is {sync_binlog}, durable is 1"));
+        warnings.push(format!("sync_binlog is {sync_binlog}, but durable commits need 1"));
     }
     warnings
 }
@@ -77,7 +77,7 @@ mod tests {
     fn what_is_flushed_later_can_be_lost() {
         assert!(judge(1, true, 1).is_empty());
         assert!(judge(3, false, 0).is_empty(), "without a binary log its setting does not matter");
-        assert_eq!(judge(2, false, 0), ["innodb_flush_log_at_trx_commit is 2, durable is 1"]);
+        assert_eq!(judge(2, false, 0), ["innodb_flush_log_at_trx_commit is 2, but durable commits need 1"]);
         assert_eq!(judge(0, true, 100).len(), 2);
     }
 }

@@ -54,7 +54,7 @@ impl Outcome {
     fn disagreement(&self) -> Option<String> {
         let audit = match &self.audit {
             Ok(audit) => audit,
-            Err(reason) => return Some(format!("The database could not be asked: {reason}.")),
+            Err(reason) => return Some(format!("The database could not be queried: {reason}.")),
         };
         let (least, most) = self.told.expected_stock();
         let stock = audit.record.levels.stock();

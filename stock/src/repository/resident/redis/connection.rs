@@ -92,7 +92,7 @@ impl Connector {
             match kill.query_async::<i64>(&mut link.commands).await {
                 Err(error) if error.code().is_none() => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%error, "Redis does not end a broken connection; its last commands may arrive late");
+                    tracing::warn!(%error, "cannot kill a broken Redis connection; its last commands may arrive late");
                 }
                 Ok(_) => {}
             }

@@ -78,10 +78,10 @@ impl Round {
         tokio::time::timeout(limit, reached).await.is_ok()
     }
 
-    /// Returns a consistent snapshot of the round.
-    fn verdict(&self) -> Verdict {
+    /// Returns a consistent snapshot of the round, which had this time limit.
+    fn verdict(&self, limit: Duration) -> Verdict {
         let state = self.state.lock();
-        Verdict { tally: state.tally, answers: state.answers.clone() }
+        Verdict { tally: state.tally, answers: state.answers.clone(), limit }
     }
 
     /// Whether an acquire may have set a key on node number `node`.
@@ -119,28 +119,29 @@ impl Round {
 pub(crate) struct Verdict {
     pub(crate) tally: Tally,
     pub(crate) answers: Vec<Option<Answered>>,
+    /// How long the nodes had to answer.
+    limit: Duration,
 }
 
 impl Verdict {
     /// Returns the nodes that failed. A silent node counts only if the round timed out, because a round that is lost
     /// early does not wait for all nodes.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
-        let silent = NodeError::new(Cause::Timeout, "");
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let failure = |(name, answer): (&str, &Option<Answered>)| match answer {
             Some(Ok(Reply::NotHeld)) => Some(NodeFailure::new(name, &lost)),
             Some(Ok(_)) => None,
             Some(Err(error)) => Some(NodeFailure::new(name, error)),
             None if self.tally.outcome() != Outcome::Pending => None,
-            None => Some(NodeFailure::new(name, &silent)),
+            None => Some(NodeFailure::new(name, &nodes.timeout_error(self.limit))),
         };
         nodes.names().zip(&self.answers).filter_map(failure).collect()
     }
 
     /// Each node's name and reply. A node without an answer has failed.
     pub(crate) fn replies(self, nodes: &Nodes) -> impl Iterator<Item = (&str, Result<Reply, NodeFailure>)> {
-        nodes.names().zip(self.answers).map(|(node, answer)| {
-            let answer = answer.unwrap_or_else(|| Err(NodeError::new(Cause::Timeout, "")));
+        nodes.names().zip(self.answers).map(move |(node, answer)| {
+            let answer = answer.unwrap_or_else(|| Err(nodes.timeout_error(self.limit)));
             (node, answer.map_err(|error| NodeFailure::new(node, &error)))
         })
     }

@@ -212,3 +212,15 @@ async fn alone_sixteen_tasks_with_their_own_keys_take_one_round_trip_each() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_beyond_the_node_timeout_are_named_by_preflight_and_by_the_error() {
+    let network = Network::start((millis(100), DEFAULT)).await;
+    let redlock = network.manager();
+    let reason = "no answer within the node_timeout of 50ms";
+    let preflight = redlock.preflight().await;
+    assert!(!preflight.has_quorum(), "{preflight}");
+    assert!(preflight.to_string().contains(&format!("is too slow: {reason}")), "{preflight}");
+    let error = redlock.try_lock("a").await.unwrap_err();
+    assert!(error.to_string().contains(reason), "{error}");
+}

@@ -10,11 +10,14 @@ use crate::node::{NodeInfo, Reply, Request, Role};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::quorum::quorum;
 use crate::protocol::resource::owner_value;
-use crate::round::Until;
 use crate::round::nodes::CONNECTING;
+use crate::round::{Until, Verdict};
 
 /// How long the key lives that [`Redlock::preflight`] writes, if its release does not arrive.
 const TRIAL: Duration = Duration::from_secs(1);
+
+/// How many late answers in a row show that a node is too slow. One late answer may be a pause of the client.
+const ATTEMPTS: usize = 3;
 
 /// The state of every node, with warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,8 +50,8 @@ impl Preflight {
 }
 
 impl Redlock {
-    /// Checks every node: role, version, run_id, persistence, eviction, clock, and whether it votes. The warnings say
-    /// what to fix. Waits for connections to come up, about two seconds at most.
+    /// Checks every node: role, version, run_id, persistence, eviction, clock, and whether it votes within the node
+    /// timeout. The warnings say what to fix. Waits for connections to come up, about two seconds at most.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -58,19 +61,13 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub async fn preflight(&self) -> Preflight {
-        let (shared, nodes) = (&self.shared, &self.shared.nodes);
+        let nodes = &self.shared.nodes;
         let max_ttl = nodes.limits.max_ttl;
         let reports = nodes.ask(|_| Some(Request::Info { max_ttl: Some(max_ttl) }));
-        // A key of its own is written and deleted. A heal does that also on a node in quarantine.
-        let key = owner_value(&format!("{}redlock-preflight", shared.prefix), nodes.rng.bytes());
-        let claim = shared.claim(&Arc::from([key]), false);
-        let heal = Request::Heal { claim: Arc::clone(&claim), ttl: TRIAL, token: FencingToken::ZERO };
-        let trial = nodes.ask(|_| Some(heal.clone()));
         // Waits longer than a lock does, because the state of a slow node is useful too.
         let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
         let reports = nodes.wait(&reports, Until::Complete, limit, CONNECTING).await;
-        let written = nodes.wait(&trial, Until::Complete, nodes.limits.node_timeout, Duration::ZERO).await;
-        shared.release(&claim, Duration::ZERO, |node| trial.may_hold(node), None);
+        let written = self.try_writing(&reports).await;
         let answers = reports.replies(nodes).zip(written.replies(nodes)).zip(nodes.ineligible());
         let mut warnings = Vec::new();
         let states = answers.map(|(((node, report), (_, write)), (_, ineligible))| {
@@ -80,7 +77,8 @@ impl Redlock {
                 Err(failure) => Err(failure),
             };
             // A write that was refused because the node is out tells nothing new. The user may be limited to other names.
-            let refusal = write.err().filter(|failure| ineligible.is_none() && failure.cause != Cause::Auth);
+            let failure = info.as_ref().err().cloned().or(write.err());
+            let refusal = failure.filter(|failure| ineligible.is_none() && failure.cause != Cause::Auth);
             warnings.extend(warnings_of(node, &info, refusal.as_ref(), ineligible.as_ref(), max_ttl));
             NodePreflight {
                 node: node.to_owned(),
@@ -95,6 +93,29 @@ impl Redlock {
         }
         Preflight { nodes: states, warnings }
     }
+
+    /// Writes and deletes a key on each node that has sent its report, within the time limit of a lock.
+    async fn try_writing(&self, reports: &Verdict) -> Verdict {
+        let (shared, nodes) = (&self.shared, &self.shared.nodes);
+        let key = owner_value(&format!("{}redlock-preflight", shared.prefix), nodes.rng.bytes());
+        let claim = shared.claim(&Arc::from([key]), false);
+        // Unlike an acquire, a heal also reaches a node that does not vote yet.
+        let heal = Request::Heal { claim: Arc::clone(&claim), ttl: TRIAL, token: FencingToken::ZERO };
+        let has_reported = |node: usize| matches!(reports.answers[node], Some(Ok(_)));
+        let attempt = async || {
+            let round = nodes.ask(|node| has_reported(node).then(|| heal.clone()));
+            nodes.wait(&round, Until::Complete, nodes.limits.node_timeout, Duration::ZERO).await
+        };
+        let mut written = attempt().await;
+        for _ in 1..ATTEMPTS {
+            if written.answers.iter().any(Option::is_none) {
+                let answers = written.answers.into_iter().zip(attempt().await.answers);
+                written.answers = answers.map(|(earlier, later)| earlier.or(later)).collect();
+            }
+        }
+        shared.release(&claim, Duration::ZERO, has_reported, None);
+        written
+    }
 }
 
 fn warnings_of(
@@ -108,7 +129,10 @@ fn warnings_of(
         Err(failure) => return vec![failure.to_string()],
         Ok(info) => info.as_ref(),
     };
-    let refusal = refusal.map(|failure| format!("does not vote, because it refuses to write: {}", failure.detail));
+    let refusal = refusal.map(|failure| {
+        let problem = if failure.cause == Cause::Timeout { "is too slow" } else { "refuses to write" };
+        format!("does not vote, because it {problem}: {}", failure.detail)
+    });
     let reason = refusal.or_else(|| ineligible.map(|cause| format!("does not vote: {cause}")));
     let problems = reason.into_iter().chain(NodeInfo::problems(info, max_ttl));
     problems.map(|problem| format!("{node}: {problem}")).collect()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, NodeError, shown};
 use crate::node::{ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
 use crate::protocol::limits::Limits;
 use crate::protocol::quorum::quorum;
@@ -89,13 +89,19 @@ impl Nodes {
     /// Nodes that are silent then count as failed.
     pub(crate) async fn wait(&self, round: &Round, until: Until, limit: Duration, extra: Duration) -> Verdict {
         if !round.reaches(until, limit).await && !extra.is_zero() {
-            let answers = round.verdict().answers;
+            let answers = round.verdict(limit).answers;
             let mut silent = self.statuses().zip(answers).filter(|(_, answer)| answer.is_none());
             if silent.any(|(status, _)| status.connection == ConnectionState::Connecting) {
                 round.reaches(until, extra.min(CONNECTING)).await;
             }
         }
-        round.verdict()
+        round.verdict(limit)
+    }
+
+    /// Returns the error for a node that has not answered within `limit`. It names the setting, if that was the limit.
+    pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
+        let setting = if limit == self.limits.node_timeout { "the node_timeout of " } else { "" };
+        NodeError::new(Cause::Timeout, format!("no answer within {setting}{}", shown(limit)))
     }
 
     pub(crate) fn subscribe(

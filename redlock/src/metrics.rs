@@ -3,6 +3,18 @@
 
 use std::time::Duration;
 
+/// Gives the recorder the help text of each metric, from the table in this module's documentation.
+pub(crate) fn describe() {
+    #[cfg(feature = "metrics")]
+    for row in include_str!("../docs/metrics.md").lines() {
+        match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
+            [_, name, "counter", _, help, _] => ::metrics::describe_counter!(name.trim_matches('`'), help),
+            [_, name, "histogram", _, help, _] => ::metrics::describe_histogram!(name.trim_matches('`'), help),
+            _ => {}
+        }
+    }
+}
+
 /// Adds `number` to a counter, which may have a label.
 pub(crate) fn count(name: &'static str, label: Option<(&'static str, &'static str)>, number: usize) {
     #[cfg(feature = "metrics")]

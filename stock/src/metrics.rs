@@ -1,29 +1,6 @@
-//! All metrics, through the `metrics` facade. Prometheus, the control room and tests read the same figures.
+#![doc = include_str!("../docs/metrics.md")]
 //!
-//! A program that wants them installs a recorder ([`install`], or its own) before it creates repositories and caches.
-//! Without a recorder, metrics cost next to nothing.
-//!
-//! | name | kind | labels | what it measures |
-//! |---|---|---|---|
-//! | `stock_requests_total` | counter | `outcome`: `done`, `refused`, `failed` | requests that change something, by outcome |
-//! | `stock_request_seconds` | histogram | | duration of these requests |
-//! | `stock_wait_seconds` | histogram | `repository` | time that requests waited for the row or the lease |
-//! | `stock_batch_requests` | histogram | `repository` | requests carried out in one transaction |
-//! | `stock_commit_seconds` | histogram | `repository` | time from COMMIT to its answer |
-//! | `stock_conflicts_total` | counter | `repository` | transactions that were repeated after a conflict with other writers |
-//! | `stock_handovers_total` | counter | `repository` | batches that reused the lease of the previous one |
-//! | `stock_leases_total` | counter | `repository`, `end` | leases that ended while there was work: `yielded` to other instances, `stale` (the row had a larger token), or `lost` before a commit |
-//! | `stock_alone_total` | counter | `repository` | locked rows whose requests left a transaction, so that its other requests did not wait |
-//! | `stock_settled_total` | counter | `repository` | commits whose answer was lost, and whose outcome was then found |
-//! | `stock_diverged_total` | counter | `repository` | accepted orders that the database refused later; see `stock reconcile` |
-//! | `stock_overloaded_total` | counter | `repository` | requests refused because too many waited already |
-//! | `stock_cache_reads_total` | counter | `level`: `local`, `redis`, `database` | reads by the level that answered |
-//! | `stock_cache_writes_total` | counter | `outcome`: `written`, `older`, `dropped` | records written to Redis, refused there because of a newer version, or dropped because too many waited |
-//! | `stock_cache_invalidations_total` | counter | | messages received from other instances |
-//! | `stock_cache_connected` | gauge | | 1 while Redis answers and messages from other instances arrive, else 0 |
-//! | `stock_schema_is_newer` | gauge | | 1 if a newer version has migrated the database, else 0: this instance should be updated |
-//! | `stock_sweeps_total` | counter | `outcome`: `done`, `elsewhere`, `lost`, `failed` | passes over expired holds; `elsewhere` is another instance's turn |
-//! | `stock_swept_holds_total` | counter | `outcome`: `expired`, `changed`, `failed` | expired holds, by outcome |
+//! A program that uses the library installs a recorder ([`install`], or its own) before it creates repositories and caches.
 
 mod figures;
 
@@ -49,8 +26,20 @@ pub fn install() {
         let builder = PrometheusBuilder::new();
         let builder = builder.set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS).ok()?;
         let builder = builder.set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNTS).ok()?;
-        builder.install_recorder().ok()
+        builder.install_recorder().ok().inspect(|_| describe())
     });
+}
+
+/// Gives the recorder the help text of each metric, from the table above.
+fn describe() {
+    for row in include_str!("../docs/metrics.md").lines() {
+        match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
+            [_, name, "counter", _, help, _] => metrics::describe_counter!(name.trim_matches('`'), help),
+            [_, name, "gauge", _, help, _] => metrics::describe_gauge!(name.trim_matches('`'), help),
+            [_, name, "histogram", _, help, _] => metrics::describe_histogram!(name.trim_matches('`'), help),
+            _ => {}
+        }
+    }
 }
 
 /// All metrics in Prometheus' text format. Empty without a recorder.

@@ -35,7 +35,7 @@ struct Need {
     replaceable: bool,
 }
 
-const NEEDS: [Need; 5] = [
+const NEEDS: [Need; 6] = [
     Need {
         what: "redis-server or valkey-server",
         packages: &["redis-server"],
@@ -49,6 +49,7 @@ const NEEDS: [Need; 5] = [
         replaceable: true,
     },
     Need { what: "libfaketime", packages: &["faketime"], present: || on_path("faketime"), replaceable: false },
+    Need { what: "promtool", packages: &["prometheus"], present: || on_path("promtool"), replaceable: false },
     Need { what: "HAProxy", packages: &["haproxy"], present: || on_path("haproxy"), replaceable: false },
     Need {
         what: "Chromium and chromedriver",

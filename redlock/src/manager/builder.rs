@@ -183,6 +183,7 @@ impl Builder {
             None if is_simulated => (Clock::tokio(), Rng::System),
             None => (Clock::System, Rng::System),
         };
+        crate::metrics::describe();
         let shared = Shared::new(Nodes::new(nodes, limits, clock, rng), self.key_prefix, owner, wait);
         Ok(Redlock { shared: Arc::new(shared) })
     }

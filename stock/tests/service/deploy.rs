@@ -52,6 +52,21 @@ async fn alerts_and_dashboard_ask_for_figures_that_exist() {
             eventually(Duration::from_secs(20), is_there).await;
         }
     }
+    // Prometheus' own linter demands a help text for each metric.
+    let metrics = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&metrics, client.get("/metrics").await.body.as_str().unwrap()).unwrap();
+    assert_succeeds(Command::new("promtool").args(["check", "metrics"]).stdin(metrics.reopen().unwrap()));
+}
+
+#[test]
+fn prometheus_loads_the_alerts() {
+    let alerts = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/alerts.yaml");
+    assert_succeeds(Command::new("promtool").args(["check", "rules", alerts]));
+}
+
+fn assert_succeeds(command: &mut Command) {
+    let output = command.output().expect("`cargo xtask test` installs the program");
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[test]

@@ -156,7 +156,7 @@ fn router(app: App) -> Router {
     let (router, mut description) = described.split_for_parts();
     problem::describe(&mut description);
     let router = router
-        .merge(docs::pages(description))
+        .merge(docs::pages(&description))
         .merge(page::router())
         .fallback(problem::nothing_here)
         .method_not_allowed_fallback(problem::method_not_allowed)

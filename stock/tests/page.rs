@@ -251,12 +251,17 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_page_to_try_the_service_works_under_its_policy() {
+async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone() {
     let running = Running::start(Mode::Service, &[]).await;
-    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/docs/")).await.unwrap();
     browser.becomes(SOON, "document.querySelectorAll('.opblock').length >= 10").await;
+    browser.run("document.querySelector('.opblock-post .opblock-summary-control').click(); return null").await;
+    browser
+        .becomes(SOON, "document.querySelector('.responses-wrapper')?.textContent.includes('available_stock')")
+        .await;
     browser.picture("docs").await;
+    assert_eq!(browser.run("return document.documentElement.scrollWidth").await, json!(PHONE.0));
     let others = "return performance.getEntriesByType('resource').map((entry) => entry.name)\
                   .filter((name) => !name.startsWith('data:') && new URL(name).origin !== location.origin)";
     assert_eq!(browser.run(others).await, json!([]));

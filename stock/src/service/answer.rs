@@ -161,7 +161,7 @@ impl From<LoggedEntry> for LogItem {
 /// Changes of all records.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct ChangeList {
-    /// Sorted by `id`, and so those of a record by `version`.
+    /// Sorted by `id`. The changes of one record are in `version` order.
     pub(super) items: Vec<LogItem>,
     /// The `after` of the next request.
     #[schema(example = "1200,1187-1190")]
@@ -181,7 +181,7 @@ pub(super) struct HoldItem {
     reserved: u64,
     /// open, closed (cancelled or shipped), or expired (not paid in time).
     state: &'static str,
-    /// When the locked units are available again, by the database's clock. Null: never.
+    /// When the locked units become available again, by the database's clock. Null: never.
     #[schema(format = DateTime)]
     expires_at: Option<String>,
 }

@@ -1,6 +1,9 @@
 //! The OpenAPI description, made from the handlers, and a page to try requests.
 
 use axum::Router;
+use axum::response::Html;
+use axum::routing::get;
+use serde_json::Value;
 use utoipa::OpenApi as _;
 use utoipa::openapi::OpenApi;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
@@ -12,7 +15,7 @@ use super::problem::ProblemBody;
 /// The introduction of the description.
 const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit is available, locked for an order, or reserved \
     for a paid order.\n\nEach change needs a `request_id`, in the body or as the header `Idempotency-Key`. Sending the same request \
-    again changes nothing twice, and returns the first answer. Errors are `application/problem+json` with a stable `code`.";
+    again has no further effect, and returns the first answer. Errors are `application/problem+json` with a stable `code`.";
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -40,8 +43,27 @@ pub(super) fn description(needs_token: bool) -> OpenApi {
     description
 }
 
-/// `/openapi.json`, and `/docs`, which loads nothing from other hosts.
-pub(super) fn pages(description: OpenApi) -> Router<App> {
-    let config = Config::default().validator_url("none").persist_authorization(true);
-    SwaggerUi::new("/docs").url("/openapi.json", description).config(config).into()
+/// `/openapi.json`, and `/docs`, which loads nothing from other hosts. Swagger UI's own page does not fit on phones.
+pub(super) fn pages(description: &OpenApi) -> Router<App> {
+    let mut description = serde_json::json!(description);
+    let examples = serde_json::from_str(include_str!("examples.json")).unwrap_or_default();
+    add_examples(&mut description["components"], &examples);
+    let config = Config::default().validator_url("none").persist_authorization(true).use_base_layout();
+    let assets = SwaggerUi::new("/docs/assets").external_url_unchecked("/openapi.json", description).config(config);
+    let page = get(Html(include_str!("page/docs.html")));
+    Router::from(assets).route("/docs", page.clone()).route("/docs/", page)
+}
+
+/// Gives each field the example for its name, unless it has its own. Many answers share their field names.
+fn add_examples(schema: &mut Value, examples: &Value) {
+    for (name, field) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
+        if let (Some(field), Some(example)) = (field.as_object_mut(), examples.get(name)) {
+            field.entry("example").or_insert_with(|| example.clone());
+        }
+    }
+    match schema {
+        Value::Array(parts) => parts.iter_mut().for_each(|part| add_examples(part, examples)),
+        Value::Object(parts) => parts.values_mut().for_each(|part| add_examples(part, examples)),
+        _ => {}
+    }
 }

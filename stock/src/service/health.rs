@@ -49,6 +49,7 @@ pub(super) struct Readiness {
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Alive {
     /// Always `ok`.
+    #[schema(example = "ok")]
     status: &'static str,
 }
 

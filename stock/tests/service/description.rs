@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::support::Running;
 
@@ -37,10 +37,32 @@ async fn everything_is_described_and_can_be_tried() {
     );
     let page = running.client.get("/docs/").await;
     assert!(page.body.as_str().unwrap().contains("swagger-ui"), "{page:?}");
-    assert_eq!(running.client.get("/docs/swagger-ui-bundle.js").await.status, 200);
-    let start = running.client.get("/docs/swagger-initializer.js").await;
+    assert_eq!(running.client.get("/docs/assets/swagger-ui-bundle.js").await.status, 200);
+    let start = running.client.get("/docs/assets/swagger-initializer.js").await;
     let start = start.body.as_str().unwrap();
     assert!(start.contains("/openapi.json") && !start.contains("https://"), "{start}");
+}
+
+/// Checks that each field has an example of its own type, unless the field consists of other fields.
+fn assert_examples(schema: &Value) {
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let kinds = field["type"].to_string();
+        let fits = match field.get("example") {
+            None => ["$ref", "properties"].iter().any(|word| field.to_string().contains(word)),
+            Some(_) if field["type"].is_null() => true,
+            Some(Value::Number(number)) => kinds.contains("number") || kinds.contains("integer") && number.is_u64(),
+            Some(Value::String(_)) => kinds.contains("string"),
+            Some(Value::Bool(_)) => kinds.contains("boolean"),
+            Some(Value::Array(_)) => kinds.contains("array"),
+            Some(_) => false,
+        };
+        assert!(fits, "{name}: {field}");
+    }
+    match schema {
+        Value::Array(parts) => parts.iter().for_each(assert_examples),
+        Value::Object(parts) => parts.values().for_each(assert_examples),
+        _ => {}
+    }
 }
 
 /// "Try it out" sends the examples. Without examples, it would send the largest allowed numbers.
@@ -49,13 +71,7 @@ async fn every_field_has_an_example() {
     let running = Running::start().await;
     let description = running.client.get("/openapi.json").await.ok();
     let schemas = &description["components"]["schemas"];
-    for name in ["NewRecord", "NewOperation", "Batch", "Part"] {
-        for (field, schema) in schemas[name]["properties"].as_object().unwrap() {
-            let named = schema["$ref"].as_str().and_then(|path| path.rsplit('/').next());
-            let schema = named.map_or(schema, |name| &schemas[name]);
-            assert!(field == "operations" || schema.get("example").is_some(), "{name}.{field}: {schema}");
-        }
-    }
+    assert_examples(schemas);
     for (path, method) in [
         ("/v1/stocks/{variant_id}/{warehouse_id}", "put"),
         ("/v1/stocks/{variant_id}/{warehouse_id}/{operation}", "post"),

@@ -26,12 +26,14 @@ pub(in crate::service) struct Node {
     pub(in crate::service) name: String,
     /// up: the node votes. not_voting: it answers, but does not vote, for the reason in `detail`. hung: it does not
     /// answer. down: there is no connection.
+    #[schema(example = "not_voting")]
     pub(in crate::service) state: &'static str,
     /// How long it has been in this state.
     seconds: f64,
     /// The time until its answer. Null if it did not answer.
     round_ms: Option<f64>,
     /// The reason why it does not vote.
+    #[schema(example = "replica")]
     detail: Option<String>,
 }
 

@@ -19,6 +19,7 @@ pub(in crate::service) struct Snapshot {
     /// row-lock, redlock or resident.
     pub(super) repository: String,
     /// The URL of the database, without its password.
+    #[schema(example = "mysql://stock@db/stock")]
     pub(super) database: String,
     /// Whether visitors can freeze and kill lock nodes, as in the demo.
     pub(super) nodes_can_be_hurt: bool,
@@ -62,9 +63,9 @@ pub(in crate::service) struct Operations {
     pub(super) failed_per_second: f64,
     /// Reads of single records.
     pub(super) reads_per_second: f64,
-    /// Half of the requests took at most this.
+    /// The median latency.
     pub(super) p50_ms: f64,
-    /// 99 of 100 requests took at most this.
+    /// The 99th percentile of the latency.
     pub(super) p99_ms: f64,
 }
 

@@ -236,16 +236,14 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = format!(
-            "in-process lock nodes do not lock out other instances on {database}; name nodes, or use STOCK_REPOSITORY=row-lock"
-        );
+        let reason = "MySQL needs real lock nodes: set REDLOCK_NODES, or use STOCK_REPOSITORY=row-lock";
         return Err(SettingsError::new("REDLOCK_NODES", "", reason));
     }
     Ok(())
 }
 
 fn no_redis() -> SettingsError {
-    let reason = "resident levels live in a Redis, and REDIS_HOST is not set";
+    let reason = "this repository keeps the stock in Redis: set REDIS_HOST";
     SettingsError::new("STOCK_REPOSITORY", RepositoryKind::Resident, reason)
 }
 

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use axum::extract::DefaultBodyLimit;
+use axum::extract::{DefaultBodyLimit, MatchedPath};
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::{Router, middleware};
 use tokio::net::TcpListener;
@@ -155,11 +155,13 @@ fn router(app: App) -> Router {
         .merge(health::router());
     let (router, mut description) = described.split_for_parts();
     problem::describe(&mut description);
+    let paths = Arc::new(description.paths.clone());
+    let refuse = async move |route: MatchedPath| problem::method_not_allowed(paths.get_path_item(route.as_str()));
     let router = router
         .merge(docs::pages(&description))
         .merge(page::router())
         .fallback(problem::nothing_here)
-        .method_not_allowed_fallback(problem::method_not_allowed)
+        .method_not_allowed_fallback(refuse)
         .layer(DefaultBodyLimit::max(app.settings.body_limit))
         .layer(from_fn_with_state(app.clone(), guard::admit))
         .layer(middleware::map_response(problem::to_problem))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
-use crate::error::{Cause, NodeError, shown};
+use crate::error::{Cause, NodeError};
 use crate::node::{ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
 use crate::protocol::limits::Limits;
 use crate::protocol::quorum::quorum;
@@ -101,7 +101,7 @@ impl Nodes {
     /// Returns the error for a node that has not answered within `limit`. It names the setting, if that was the limit.
     pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
         let setting = if limit == self.limits.node_timeout { "the node_timeout of " } else { "" };
-        NodeError::new(Cause::Timeout, format!("no answer within {setting}{}", shown(limit)))
+        NodeError::new(Cause::Timeout, format!("no answer within {setting}{}ms", limit.as_millis()))
     }
 
     pub(crate) fn subscribe(

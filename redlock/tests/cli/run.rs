@@ -95,6 +95,7 @@ async fn a_long_wait_is_explained() {
     let lines = stderr(&fresh);
     let first = lines.lines().next().unwrap();
     assert!(first.contains("waiting for lock nodes") && first.contains("does not vote for another"), "{lines}");
+    assert!(first.contains("`--restart-guard off`"), "{lines}");
 }
 
 #[tokio::test]

@@ -58,14 +58,15 @@ impl FromStr for Operation {
     type Err = InvalidOperation;
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
-        Self::ALL.into_iter().find(|operation| operation.name() == name).ok_or(InvalidOperation)
+        let unknown = || InvalidOperation(name.escape_debug().take(20).collect());
+        Self::ALL.into_iter().find(|operation| operation.name() == name).ok_or_else(unknown)
     }
 }
 
-/// The error for an unknown operation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("unknown operation; expected lock, unlock, reserve, release, deduct, add or reset")]
-pub struct InvalidOperation;
+/// The error for an unknown operation, with the first characters of its name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("unknown operation `{0}`; use lock, unlock, reserve, release, deduct, add or reset")]
+pub struct InvalidOperation(String);
 
 /// How many units: 0 to 2^53 − 1.
 ///
@@ -213,7 +214,7 @@ mod tests {
         for operation in Operation::ALL {
             assert_eq!(operation.to_string().parse(), Ok(operation));
         }
-        assert_eq!("Lock".parse::<Operation>(), Err(InvalidOperation));
+        assert!("Lock".parse::<Operation>().unwrap_err().to_string().starts_with("unknown operation `Lock`; use lock"));
     }
 
     #[test]

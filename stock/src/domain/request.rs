@@ -258,7 +258,7 @@ impl Request {
 }
 
 /// Why a request is invalid. Messages quote at most a few characters of it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum InvalidRequest {

@@ -224,8 +224,8 @@ pub enum Rejection {
     #[error("there is no record of {key}")]
     NotFound { key: StockKey },
     #[error(
-        "{key} is resident: its levels live in Redis, and only the resident repository changes them; \
-             `stock residents release` moves them back to the database"
+        "{key} is resident: its stock is kept in Redis, and only the resident repository changes it; \
+             `stock residents release` moves it back to the database"
     )]
     Resident { key: StockKey },
     /// The levels or the holds of a record do not allow a change.

@@ -247,7 +247,7 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if wait == Some(Duration::ZERO) {
         return Some(((voting, quorum), None));
     }
-    let mut why = format!("{voting} of {nodes} lock nodes vote, {quorum} are needed; {silent} do not answer");
+    let mut why = format!("{voting} of {nodes} lock nodes vote, the quorum is {quorum}; without an answer: {silent}");
     if refused > 0 {
         why += &format!("; {refused} grant no locks");
     }

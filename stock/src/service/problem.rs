@@ -8,7 +8,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::{
-    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Response as Documented, ResponseBuilder, Type,
+    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, PathItem, Ref, RefOr, Response as Documented,
+    ResponseBuilder, Type,
 };
 
 use super::answer::Record;
@@ -244,12 +245,12 @@ pub(super) async fn to_problem(response: Response) -> Response {
     problem
 }
 
-/// The answer to a method that the path does not support. The router adds the supported ones.
-pub(super) async fn method_not_allowed() -> Problem {
-    Problem::new(
-        Code::MethodNotAllowed,
-        format!("the path does not support this method; the header {ALLOW} lists those that it supports"),
-    )
+/// The answer to a method that the path does not support. A path without a description is a page.
+pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
+    let methods = path.into_iter().flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
+    let allowed: Vec<_> = methods.filter_map(|(name, operation)| operation.as_ref().and(Some(name))).collect();
+    let allowed = if allowed.is_empty() { "GET".to_owned() } else { allowed.join(" or ") };
+    Problem::new(Code::MethodNotAllowed, format!("the path does not support this method; use {allowed}"))
 }
 
 /// The answer for an unknown path.

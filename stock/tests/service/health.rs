@@ -32,7 +32,7 @@ async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_
     eventually(Duration::from_secs(10), async || client.get("/readyz").await.body["status"] == "degraded").await;
     let degraded = client.get("/readyz").await.ok();
     let problem = degraded["problems"][0].as_str().unwrap();
-    assert!(problem.starts_with("writes do not work: 1 of 3 lock nodes vote, 2 are needed"), "{degraded}");
+    assert!(problem.starts_with("writes do not work: 1 of 3 lock nodes vote, the quorum is 2"), "{degraded}");
     nodes[0].resume().await.unwrap();
     eventually(Duration::from_secs(10), async || client.get("/readyz").await.body["status"] == "ready").await;
 }
@@ -74,7 +74,10 @@ async fn lock_nodes_without_memory_do_not_look_healthy() {
     let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
     let client = Client::new(service.url());
     let says = async |text: &str| client.get("/readyz").await.body.to_string().contains(text);
-    eventually(Duration::from_secs(10), async || says("1 of 3 lock nodes vote, 2 are needed; 0 do not").await).await;
+    eventually(Duration::from_secs(10), async || {
+        says("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0").await
+    })
+    .await;
     client.get("/readyz").await.is_problem(503, "not_ready");
     for node in &nodes[..2] {
         node.command(&["CONFIG", "SET", "maxmemory", "0"]).await.unwrap();
@@ -136,7 +139,7 @@ async fn readiness_names_parts_and_states_and_nothing_else() {
     client.get("/readyz").await.is_problem(503, "not_ready");
     server.kill().await.unwrap();
     nodes[0].kill().await.unwrap();
-    let locks = "; writes do not work: 0 of 1 lock nodes vote, 1 are needed; 1 do not answer";
+    let locks = "; writes do not work: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";
     // The error for a dead server depends on whether a connection was open.
     let expected = ["store_unavailable", "no answer"].map(|state| json!(format!("database: {state}{locks}")));
     let detail = async || client.get("/readyz").await.body["detail"].clone();
@@ -232,6 +235,8 @@ async fn where_there_is_nothing_there_is_a_problem() {
         let mut found: Vec<_> = refused.headers["allow"].to_str().unwrap().split(',').collect();
         found.sort_unstable();
         assert_eq!(found.join(","), allowed);
+        let advice = format!("use {}", allowed.replace(",HEAD", "").replace(',', " or "));
+        assert!(refused.body["detail"].as_str().unwrap().ends_with(&advice), "{refused:?}");
     }
     let named = client.ask(Method::GET, "/healthz").header("x-request-id", "my-name");
     assert_eq!(named.send().await.unwrap().headers()["x-request-id"], "my-name");

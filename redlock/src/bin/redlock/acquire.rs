@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::time::{Duration, Instant};
 
-use redlock::{Guard, LockError, LockRequest, Redlock};
+use redlock::{Cause, Guard, LockError, LockRequest, Redlock};
 use tokio::time::sleep;
 
 use crate::options::{IfHeld, Patience, Run};
@@ -86,7 +86,9 @@ async fn obstacle(redlock: &Redlock, options: &Run) -> Option<String> {
     let ineligible = nodes.iter().filter_map(|(node, cause)| Some(format!("{node}: {}", cause.as_ref()?)));
     let ineligible: Vec<_> = ineligible.collect();
     if nodes.len() - ineligible.len() <= nodes.len() / 2 {
-        return Some(format!("waiting for lock nodes: {}", ineligible.join("; ")));
+        let is_fresh = nodes.iter().any(|(_, cause)| matches!(cause, Some(Cause::Quarantined { .. })));
+        let hint = if is_fresh { " (in tests, `--restart-guard off` skips this wait)" } else { "" };
+        return Some(format!("waiting for lock nodes: {}{hint}", ineligible.join("; ")));
     }
     if options.if_held == IfHeld::Skip {
         return None;

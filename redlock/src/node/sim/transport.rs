@@ -109,7 +109,7 @@ impl SimTransport {
         let is_lost = self.loses(network.request_loss) | self.loses(network.reply_loss);
         let mut server = self.server.lock();
         if !server.up || is_lost {
-            return Err(NodeError::unsent(Cause::Refused, "the connection cannot be established"));
+            return Err(NodeError::unsent(Cause::Refused, "connection refused"));
         }
         let (now, (events, receiver)) = (Instant::now(), unbounded_channel());
         let traffic =

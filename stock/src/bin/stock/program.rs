@@ -34,7 +34,7 @@ Exit status:
      disagrees)
   2  invalid settings";
 
-/// An inventory service that never oversells, even if thousands of buyers want one article at once.
+/// An inventory service that never oversells, however many buyers want one article at once.
 #[derive(Debug, Parser)]
 #[command(version, arg_required_else_help = true, after_help = STATUSES)]
 struct Cli {
@@ -50,16 +50,16 @@ enum Command {
     Health(health::Health),
     Migrate(admin::Migrate),
     Reconcile(resident::Reconcile),
-    /// Records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
+    /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
     #[command(subcommand)]
     Residents(resident::Residents),
-    /// The cache that all instances share (REDIS_HOST).
+    /// Clears or fills the cache that all instances share (REDIS_HOST).
     #[command(subcommand)]
     Cache(admin::Cache),
-    /// The list of lock nodes that all instances use.
+    /// Changes the list of lock nodes that all instances use.
     #[command(subcommand)]
     Locks(admin::Locks),
-    /// The change log.
+    /// Prunes the change log.
     #[command(subcommand)]
     Logs(admin::Logs),
 }

@@ -40,7 +40,10 @@ pub(crate) async fn serve(settings: &Settings) -> anyhow::Result<ExitCode> {
         _ = signals.next() => return Ok(ExitCode::SUCCESS),
     };
     let service = listener.open(instance.clone(), Mode::Service);
-    println!("listening on {}", service.url());
+    let (url, database) = (service.url(), instance.store().url());
+    // One write, because a script may close the pipe after the first line.
+    let lines = format!("listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}\n");
+    std::io::stdout().write_all(lines.as_bytes())?;
     std::io::stdout().flush()?;
     let is_terminated = signals.next().await;
     tracing::info!("shutting down");

@@ -44,11 +44,12 @@ fn assert_only_the_first_oversold(output: &Output) {
     assert_eq!(output.status.code(), Some(0), "{}", everything(output));
     assert_says(output, &["With locks, nothing was oversold", "The database agrees."]);
     let number = |name: &str| figures(output, name).map(|figure| figure.parse::<u64>().unwrap());
-    let [units, sold, orders] = [number("units"), number("sold"), number("in unfinished orders")];
+    let [units, sold, shipped, orders] = ["units", "sold", "  shipped", "  in unfinished orders"].map(number);
     let [left, oversold] = [number("left"), number("oversold")];
-    assert!(oversold[0] > 0 && oversold[1] == 0 && sold[1] > 0, "{}", everything(output));
+    assert!(oversold[0] > 0 && oversold[1] == 0 && shipped[1] > 0, "{}", everything(output));
     for sale in 0..2 {
-        assert_eq!(units[sale] + oversold[sale], sold[sale] + orders[sale] + left[sale], "{}", everything(output));
+        assert_eq!(units[sale] + oversold[sale], sold[sale] + left[sale], "{}", everything(output));
+        assert_eq!(sold[sale], shipped[sale] + orders[sale], "{}", everything(output));
     }
 }
 

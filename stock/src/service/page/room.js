@@ -169,11 +169,12 @@ function demo({ demo: seen, ...room }) {
   show($("sales"), ...seen.sales.map(sale));
 }
 
-function sale({ title, units, sold, in_orders, left, oversold }) {
-  const parts = [["sold", sold - oversold, "sold"], ["orders", in_orders, "in orders"], ["left", left, "left"], ["over", oversold, "oversold"]];
+function sale({ title, units, sold, shipped, in_orders, left, oversold }) {
+  const parts = [["sold", sold - oversold], ["left", left], ["over", oversold]];
   const all = Math.max(1, units + oversold);
-  const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((Math.max(0, value) / all) * 100).toFixed(2) }));
-  const legend = parts.slice(1, 3).map(([kind, value, name]) => el("li", { class: kind }, el("i"), `${number(value)} ${name}`));
+  const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((value / all) * 100).toFixed(2) }));
+  const details = [[shipped, "shipped"], [in_orders, "in unfinished orders"], [left, "left"]];
+  const legend = details.map(([value, name]) => el("li", {}, `${number(value)} ${name}`));
   return el("div", { class: "sale" }, el("h3", {}, title),
     el("p", {}, el("span", {}, `sold ${number(sold)} of ${number(units)}`),
       el("span", { class: oversold > 0 ? "bad" : "good" }, `oversold ${number(oversold)}`)),

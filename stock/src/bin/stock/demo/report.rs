@@ -38,14 +38,14 @@ impl Outcome {
 
     /// The result of the sale in a sentence.
     pub(super) fn summary(&self) -> String {
-        let Figures { title, units, sold, oversold, .. } = self.figures;
+        let Figures { title, units, sold, shipped, oversold, .. } = self.figures;
         if oversold == 0 {
             return format!("{title}, nothing was oversold: {sold} of {units} units were sold.");
         }
-        let mut text = format!("{title}, {oversold} units too many were sold: there were only {units}.");
+        let mut text = format!("{title}, {sold} of {units} units were sold: {oversold} too many.");
         if let Ok(audit) = &self.audit {
             let less = units.saturating_sub(audit.record.levels.stock());
-            text += &format!(" {sold} units were handed out, but the stock only went down by {less}.");
+            text += &format!(" Buyers received {shipped} units, but the stock only went down by {less}.");
         }
         text
     }
@@ -94,7 +94,8 @@ impl Report {
         let mut rows = vec![
             row("units", &|sale| sale.figures.units.to_string()),
             row("sold", &|sale| sale.figures.sold.to_string()),
-            row("in unfinished orders", &|sale| sale.figures.in_orders.to_string()),
+            row("  shipped", &|sale| sale.figures.shipped.to_string()),
+            row("  in unfinished orders", &|sale| sale.figures.in_orders.to_string()),
             row("left", &|sale| sale.figures.left.to_string()),
             row("oversold", &|sale| sale.figures.oversold.to_string()),
             row("refused requests", &|sale| sale.told.refused.to_string()),

@@ -53,16 +53,18 @@ pub(super) struct Told {
 /// Units by operation.
 type Units = BTreeMap<Operation, u64>;
 
-/// The figures of a sale. `units + oversold` is `sold + in_orders + left`.
+/// The figures of a sale. `units + oversold` is `sold + left`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub(super) struct Figures {
     pub(super) title: &'static str,
     pub(super) units: u64,
+    /// Units of all accepted orders that were not cancelled: `shipped + in_orders`.
     pub(super) sold: u64,
-    /// Units of orders that are not paid yet.
+    pub(super) shipped: u64,
+    /// Units of orders that are not shipped yet.
     pub(super) in_orders: u64,
     pub(super) left: u64,
-    /// Units that were sold or ordered beyond the stock.
+    /// Units that were sold beyond the stock.
     pub(super) oversold: u64,
 }
 
@@ -110,28 +112,29 @@ impl Tally {
 
 impl Told {
     /// Units that buyers have received.
-    pub(super) fn sold(&self) -> u64 {
+    fn shipped(&self) -> u64 {
         self.done(Operation::Deduct)
     }
 
     /// The fewest and the most units that the database may have now.
     pub(super) fn expected_stock(&self) -> (u64, u64) {
-        let most = self.units.saturating_sub(self.sold());
+        let most = self.units.saturating_sub(self.shipped());
         (most.saturating_sub(self.unsettled(Operation::Deduct) + self.unsettled(Operation::Add)), most)
     }
 
     pub(super) fn figures(&self, title: &'static str) -> Figures {
-        let (units, sold) = (self.units, self.sold());
+        let (units, shipped) = (self.units, self.shipped());
         // Units that may have been put back do not count as ordered.
         let put_back = self.done(Operation::Unlock) + self.unsettled(Operation::Unlock);
-        let promised = self.done(Operation::Lock).saturating_sub(put_back).max(sold);
+        let sold = self.done(Operation::Lock).saturating_sub(put_back).max(shipped);
         Figures {
             title,
             units,
             sold,
-            in_orders: promised - sold,
-            left: units.saturating_sub(promised),
-            oversold: promised.saturating_sub(units),
+            shipped,
+            in_orders: sold - shipped,
+            left: units.saturating_sub(sold),
+            oversold: sold.saturating_sub(units),
         }
     }
 
@@ -146,8 +149,8 @@ impl Told {
 
 impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { title, units, sold, in_orders, left, oversold } = self;
-        write!(f, "{title}: {sold} of {units} units sold, {in_orders} in orders, {left} left, {oversold} oversold")
+        let Self { title, units, sold, left, oversold, .. } = self;
+        write!(f, "{title}: {sold} of {units} units sold, {left} left, {oversold} oversold")
     }
 }
 
@@ -165,9 +168,9 @@ mod tests {
     }
 
     fn figures(told: &Told) -> [u64; 5] {
-        let Figures { units, sold, in_orders, left, oversold, .. } = told.figures("");
-        assert_eq!(units + oversold, sold + in_orders + left);
-        [units, sold, in_orders, left, oversold]
+        let Figures { units, sold, shipped, in_orders, left, oversold, .. } = told.figures("");
+        assert_eq!((units + oversold, sold), (sold + left, shipped + in_orders));
+        [units, shipped, in_orders, left, oversold]
     }
 
     #[test]

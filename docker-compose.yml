@@ -1,19 +1,17 @@
 # The whole system on one machine: five independent lock nodes, MySQL, the Redis of the cache, two instances of the
-# service, and optionally Prometheus.
+# service, and optionally Prometheus. The token of the service is `for-a-machine-of-ones-own`.
 #
-#   docker-compose up -d                         all but Prometheus: http://127.0.0.1:8081 and :8082
-#   docker-compose --profile metrics up -d       also Prometheus, http://127.0.0.1:9090
-#   docker-compose up -d mysql cache redis-1 redis-2 redis-3 redis-4 redis-5
-#                                                the servers alone, for an instance or a demo on the host
+#   docker compose up -d --wait                      all but Prometheus: http://127.0.0.1:8081 and :8082
+#   docker compose --profile metrics up -d --wait    also Prometheus, http://127.0.0.1:9090
+#   docker compose up -d --wait mysql cache redis-1 redis-2 redis-3 redis-4 redis-5
+#                                                    the servers alone, for an instance or a demo on the host
 #
-# (or: docker compose …). The image of the service is built from the Dockerfile. STOCK_BUILD_TARGET=host uses the program
-# that `cargo build --release -p stock` has built. Instances are healthy when the lock nodes vote. Freshly started nodes
-# vote after some twelve seconds.
+# With Compose 1.29, write `docker-compose` and leave out --wait. The first build of the service's image takes some
+# minutes. STOCK_BUILD_TARGET=host uses the program that `cargo build --release -p stock` has built. Instances are healthy
+# when the lock nodes vote. Freshly started nodes vote after about 11 seconds.
 #
 # Ports are published on the loopback address only. The variable beside each port changes it. 0 chooses a free port, which
-# `docker-compose port stock-1 8080` shows.
-
-version: "3.8"
+# `docker compose port stock-1 8080` shows.
 
 # Five independent masters, not a cluster and not replicas. Nothing is evicted, because two clients could then hold the
 # same lock. Nothing is written to disk: a restarted node is empty, and does not vote until the longest lease is over.
@@ -51,7 +49,8 @@ x-stock: &stock
     DATABASE_URL: mysql://stock@mysql:3306/stock
     DATABASE_PASSWORD: ${MYSQL_PASSWORD:-stock}
     REDLOCK_NODES: redis://redis-1:6379,redis://redis-2:6379,redis://redis-3:6379,redis://redis-4:6379,redis://redis-5:6379
-    REDLOCK_RESTART_GUARD: ${REDLOCK_RESTART_GUARD:-max-ttl}
+    # Not read from .env, which switches the guard off for trying out.
+    REDLOCK_RESTART_GUARD: max-ttl
     REDIS_HOST: cache
     STOCK_REPOSITORY: ${STOCK_REPOSITORY:-redlock}
     STOCK_RESIDENT_LAG: ${STOCK_RESIDENT_LAG:-0}

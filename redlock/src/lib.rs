@@ -1,5 +1,20 @@
 //! Fault-tolerant distributed locks over N independent Redis nodes.
 //!
+//! ```no_run
+//! use redlock::Redlock;
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     // One node is enough to try it. In production, list three or five.
+//!     let redlock = Redlock::builder().nodes(["redis://localhost"]).build()?;
+//!
+//!     let guard = redlock.lock("order:42").await?; // the lock is renewed while the guard lives
+//!     println!("locked, with the fencing token {}", guard.fence());
+//!     guard.release().await?;
+//!     Ok(())
+//! }
+//! ```
+//!
 //! # The algorithm
 //!
 //! The client locks a *resource* by setting its key on every *node* to a unique value, for a limited time, the *ttl*

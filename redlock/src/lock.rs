@@ -134,7 +134,12 @@ impl LockRequest {
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
-    /// let total = redlock.lock("report").run(async |_lease| 6 * 7).await?;
+    /// let work = redlock.lock("report").run(async |_lease| {
+    ///     let boxes: u32 = "6".parse()?;
+    ///     Ok::<_, std::num::ParseIntError>(boxes * 7)
+    /// });
+    /// // The first `?` is for errors of the lock, the second for errors of the work.
+    /// let total = work.await??;
     /// assert_eq!(total, 42);
     /// # Ok(()) }
     /// ```

@@ -28,9 +28,10 @@ const LOOK: Duration = Duration::from_millis(1);
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
-/// use redlock::{Redlock, SimNode};
+/// use redlock::Redlock;
 ///
-/// let redlock = Redlock::builder().node(SimNode::new("a")).build()?;
+/// let redlock = Redlock::builder().nodes(["redis://localhost"]).build()?;
+/// # let redlock = Redlock::builder().node(redlock::SimNode::new("a")).build()?;
 /// let guard = redlock.lock("order:42").await?;
 /// assert!(guard.is_valid());
 /// guard.release().await?;
@@ -70,7 +71,7 @@ impl Redlock {
     ///
     /// let guard = redlock.try_lock("order:42").await?;
     /// match redlock.try_lock("order:42").await {
-    ///     Err(LockError::Contended { retry_after, .. }) => println!("come back in {retry_after:?}"),
+    ///     Err(LockError::Contended { retry_after, .. }) => println!("its lease runs another {retry_after:?}"),
     ///     other => unreachable!("{other:?}"),
     /// }
     /// # guard.release().await?;

@@ -80,7 +80,7 @@ spec:
   selector:
     matchLabels: { app: stock }
 ---
-# Five independent servers, not a cluster. They keep nothing on disk: a restarted one does not vote for 12 seconds.
+# Five independent servers, not a cluster. They keep nothing on disk: a restarted one does not vote for 11 seconds.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -108,8 +108,6 @@ fn compose(name: &str, context: &Path, args: &[&str]) -> Command {
     }
     command.env("STOCK_IMAGE", format!("{name}:latest")).env("STOCK_BUILD_TARGET", "host");
     command.env("STOCK_BUILD_CONTEXT", context).env("COMPOSE_DOCKER_CLI_BUILD", "0");
-    // New lock nodes have forgotten nothing.
-    command.env("REDLOCK_RESTART_GUARD", "off");
     command
 }
 
@@ -159,7 +157,8 @@ async fn container_compose_brings_up_a_system_that_works() {
         nodes.len() == 5 && nodes.iter().all(|node| node["state"] == "up")
     };
     eventually(Duration::from_secs(10), async || five_up(first.get("/v1/room").await).await).await;
-    assert_eq!(second.get("/readyz").await, json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3}));
+    let ready = json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3});
+    eventually(Duration::from_secs(10), async || second.get("/readyz").await == ready).await;
     let stranger = reqwest::get(format!("{}/v1/room", first.url)).await.unwrap();
     assert_eq!(stranger.status(), 401);
 

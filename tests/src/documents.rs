@@ -15,7 +15,7 @@ const LEFT_OUT: [(&str, &str); 9] = [
     ("cargo publish", "changes the world"),
     ("cargo run", "the program is tested beside its source"),
     ("cargo xtask", "runs tests inside of a test; xtask/tests/documents.rs tries its options"),
-    ("docker-compose", "stock/tests/compose.rs brings the system up"),
+    ("docker compose", "stock/tests/compose.rs brings the system up"),
 ];
 
 /// A Markdown file.

@@ -30,7 +30,7 @@ use crate::rng::Rng;
 ///
 /// ```text
 /// ACL SETUSER locks on >password ~* &redlock:released:* +script|load +evalsha
-///     +set +get +del +type +pttl +pexpire +publish +subscribe +unsubscribe +info
+///     +set +get +del +type +pttl +pexpire +publish +subscribe +unsubscribe +info +time
 /// ```
 ///
 /// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but restarts are not

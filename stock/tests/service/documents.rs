@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, SqliteConnection};
-use testkit::documents::{Document, all};
+use testkit::documents::{Document, all, root};
 use testkit::{Port, RedisServer, SqlServer};
 
 /// Blocks that this test does not run: the file, the language, and the test for them.
@@ -51,6 +51,7 @@ async fn the_commands_of_all_documents_work() {
         ("mysql://stock@db/stock DATABASE_PASSWORD=…", database.url("documents")),
         ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", nodes.join(",")),
         ("REDIS_HOST=10.0.0.9", format!("REDIS_HOST=127.0.0.1 REDIS_PORT={}", cache.port())),
+        ("./.env.sample", format!("'{}/.env.sample'", root().display())),
         ("0.0.0.0:8080", port.addr().to_string()),
         (":8080", format!(":{}", port.number())),
         ("STOCK_API_TOKEN=…", "STOCK_API_TOKEN=0123456789abcdef".to_owned()),

@@ -35,7 +35,8 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("clippy");
     run(&mut cargo(&["clippy", "--workspace", "--all-targets", "--all-features", "--", "-D", "warnings"]))?;
     announce("documentation");
-    let mut doc = cargo(&["doc", "--workspace", "--no-deps", "--all-features"]);
+    // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
+    let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     for published in ["redlock", "stock"] {
         // A build of the workspace unifies features. This would hide features that a crate forgot to enable.

@@ -70,7 +70,7 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
     announce("containers");
     let containers = containers::check();
     match &containers {
-        Ok(()) => eprintln!("  an engine answers and has the images"),
+        Ok(()) => eprintln!("  the container engine runs and has the images"),
         Err(reason) if options.require.contains(&Requirement::Containers) => {
             bail!("the container suites are required and cannot run: {reason}")
         }

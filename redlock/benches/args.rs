@@ -13,7 +13,7 @@ pub(crate) const TTL: Duration = Duration::from_secs(60);
 
 /// Measures `redlock` against the floor and against `rslock`.
 #[derive(Debug, Parser)]
-#[command(name = "locks")]
+#[command(name = "locks", args_override_self = true)]
 pub(crate) struct Args {
     /// What to measure [default: all of them]
     workloads: Vec<Workload>,

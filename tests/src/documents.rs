@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 /// The beginnings of commands that no test runs, each with the reason.
 const LEFT_OUT: [(&str, &str); 9] = [
-    ("cargo bench", "measures for minutes"),
+    ("cargo bench", "measures for minutes; tests/bench and stock/tests/bench_runs.rs run the benches briefly"),
     ("cargo doc", "`cargo xtask lint` makes the documentation"),
     ("cargo install", "builds everything once more"),
     ("cargo nextest", "runs tests inside of a test"),
@@ -70,6 +70,21 @@ impl Document {
     pub fn commands_of(&self, program: &str) -> impl Iterator<Item = &str> {
         let quoted = self.text.split('`').skip(1).step_by(2);
         quoted.filter(move |code| code.strip_prefix(program).is_some_and(|rest| rest.starts_with(' ')))
+    }
+
+    /// The words of each command `cargo …` after `cargo`, from blocks and sentences.
+    pub fn cargo_commands(&self) -> impl Iterator<Item = Vec<String>> {
+        let shown = self.blocks.iter().flat_map(|block| block.text.lines()).filter_map(|line| line.strip_prefix("$ "));
+        let commands = shown.chain(self.commands_of("cargo")).filter_map(|command| command.strip_prefix("cargo "));
+        let commands = commands.filter_map(|command| command.split(['#', '&']).next());
+        commands.map(|command| command.split_whitespace().map(str::to_owned).collect())
+    }
+
+    /// The arguments after `--` of each command `cargo bench -p PACKAGE`.
+    #[must_use]
+    pub fn bench_arguments(&self, package: &str) -> Vec<Vec<String>> {
+        let benches = self.cargo_commands().filter(|words| words.iter().take(3).eq(["bench", "-p", package]));
+        benches.map(|words| words.into_iter().skip(4).collect()).collect()
     }
 
     /// The blocks in this language.

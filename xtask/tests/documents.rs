@@ -9,14 +9,7 @@ use testkit::documents::{Document, all, files, root};
 fn commands() -> Vec<(String, Vec<String>)> {
     let mut commands = Vec::new();
     for path in all() {
-        let document = Document::read(&path);
-        let shown = document.blocks.iter().flat_map(|block| block.text.lines());
-        let shown = shown.filter_map(|line| line.strip_prefix("$ ")?.strip_prefix("cargo "));
-        let named = document.commands_of("cargo").filter_map(|command| command.strip_prefix("cargo "));
-        for command in shown.chain(named) {
-            let command = command.split(['#', '&']).next().unwrap_or_default();
-            commands.push((path.clone(), command.split_whitespace().map(str::to_owned).collect()));
-        }
+        commands.extend(Document::read(&path).cargo_commands().map(|command| (path.clone(), command)));
     }
     assert!(commands.len() > 20, "{commands:?}");
     commands
@@ -42,11 +35,18 @@ fn options_of_xtask_that_documents_show_exist() {
 fn tests_scenarios_and_examples_that_documents_name_exist() {
     let read = |file| std::fs::read_to_string(root().join(file)).unwrap();
     let sources: String = files(".rs").into_iter().map(read).collect();
+    let selects_tests = |filter: &str| match filter.strip_suffix("::") {
+        Some(module) => sources.contains(&format!("mod {module};")),
+        None => sources.contains(filter),
+    };
     for (path, command) in commands() {
         let exists = match command[0].as_str() {
-            "xtask" if command[1] == "test" => after(&command, "--").is_none_or(|name| sources.contains(name)),
-            "xtask" => after(&command, "--scenario")
-                .is_none_or(|name| name == "all" || sources.contains(&format!("\"{name}\""))),
+            "xtask" if command[1] == "test" => after(&command, "--").is_none_or(selects_tests),
+            "nextest" => after(&command, "--test").or(command.last().map(String::as_str)).is_some_and(selects_tests),
+            "xtask" => ["--scenario", "--bug"]
+                .iter()
+                .filter_map(|option| after(&command, option))
+                .all(|name| ["all", "NAME"].contains(&name) || sources.contains(&format!("\"{name}\""))),
             _ => after(&command, "--example")
                 .is_none_or(|name| read("examples/Cargo.toml".to_owned()).contains(&format!("\"{name}\""))),
         };

@@ -285,7 +285,7 @@ async fn the_picture_of_the_front_page() {
     };
     // A full pipe would block the demo, so its output is read.
     tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
-    let browser = Browser::open(1_200, 810).await;
+    let browser = Browser::open(1_200, 835).await;
     browser.page.goto(&url).await.unwrap();
     // Waits until both sales are shown, and the charts have enough data.
     browser.becomes(Duration::from_secs(120), "document.querySelector('#throughput').dataset.seconds >= 60").await;

@@ -65,11 +65,11 @@ impl ControlRoom {
         let (demo, mut news) = watch::channel(Value::Null);
         let watching = async move {
             let mut ticks = tokio::time::interval(TICK);
-            ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
             loop {
                 tokio::select! {
-                    _ = ticks.tick() => {}
-                    Ok(()) = news.changed() => ticks.reset(),
+                    _ = ticks.tick() => observer.sample(),
+                    Ok(()) = news.changed() => {}
                 }
                 observer.nodes.look(&observer.instance.locks().local).await;
                 teller.send_replace(Arc::new(observer.look(news.borrow_and_update().clone())));
@@ -98,19 +98,23 @@ struct Observer {
 impl Observer {
     fn new(instance: Arc<Instance>, requests: Arc<Requests>, is_open: bool) -> Self {
         let nodes = Watch::new(instance.locks());
-        let (history, charts) = Default::default();
+        let (history, charts) = ([(Instant::now(), Figures::now())].into(), [[0.0; 5]].into());
         Self { instance, requests, is_open, started: Instant::now(), nodes, history, charts }
     }
 
-    fn look(&mut self, demo: Value) -> Snapshot {
-        let (leases, held) = self.leases();
-        gauge!("redlock_leases").set(f64::from(u32::try_from(held).unwrap_or(u32::MAX)));
+    /// Adds one second to the charts.
+    fn sample(&mut self) {
         self.history.push_back((Instant::now(), Figures::now()));
         self.history.drain(..self.history.len().saturating_sub(WINDOW + 1));
         let now = self.operations();
         let charted = [now.per_second, now.refused_per_second, now.failed_per_second, now.p50_ms, now.p99_ms];
         self.charts.push_back(charted.map(|figure| (figure * 100.0).round() / 100.0));
         self.charts.drain(..self.charts.len().saturating_sub(CHARTED));
+    }
+
+    fn look(&self, demo: Value) -> Snapshot {
+        let (leases, held) = self.leases();
+        gauge!("redlock_leases").set(f64::from(u32::try_from(held).unwrap_or(u32::MAX)));
         Snapshot {
             at: humantime::format_rfc3339_millis(std::time::SystemTime::now()).to_string(),
             uptime_seconds: self.started.elapsed().as_secs(),
@@ -121,7 +125,7 @@ impl Observer {
             nodes: self.nodes.seen(),
             leases,
             leases_held: held,
-            operations: now,
+            operations: self.operations(),
             history: self.charts.iter().copied().collect(),
             demo,
             cache: self.cache(),
@@ -165,7 +169,7 @@ impl Observer {
 
     fn cache(&self) -> Option<Vec<Cache>> {
         self.instance.cache()?;
-        let (now, then, seconds) = self.since(1);
+        let (now, then, seconds) = self.since(WINDOW);
         let name = |level: Level| format!("stock_cache_reads_total{{level=\"{}\"}}", level.name());
         let all: f64 = Level::ALL.iter().map(|level| now.get(&name(*level))).sum();
         let level = |level: Level| {

@@ -81,3 +81,14 @@ async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
         Answer::of(request.send().await.unwrap()).await.is_problem(404, "not_found");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_charts_get_one_point_a_second_however_often_the_demo_reports() {
+    let running = Running::demo().await;
+    for number in 0..20 {
+        running.service.show(json!(number)).await;
+    }
+    let room = running.client.get("/v1/room").await.ok();
+    let points = room["history"].as_array().unwrap().len() as u64;
+    assert!(points <= room["uptime_seconds"].as_u64().unwrap() + 2, "{room}");
+}

@@ -261,20 +261,17 @@ function records(seen) {
       el("td", { "data-name": "warehouse" }, String(record.warehouse_id)), el("td", { class: "whole" }, stack),
       ...figures.map((figure, index) => el("td", { class: "number", "data-name": names[index] }, number(figure))));
   };
-  show($("records"), ...seen.map(row));
+  // A fixed order, so that rows do not swap places every second.
+  const sorted = seen.toSorted((a, b) => a.variant_id - b.variant_id || a.warehouse_id - b.warehouse_id);
+  show($("records"), ...sorted.map(row));
 }
 
 function leases({ leases: seen, leases_held }) {
   show($("held"), `${number(leases_held)} held by this instance${leases_held > seen.length ? `, ${seen.length} shown` : ""}`);
   if (seen.length === 0) return show($("leases"), empty(3, "No lock is held now."));
-  const longest = Math.max(...seen.map((lease) => lease.remaining_ms), 1);
-  const row = ({ resource, fence, remaining_ms }) => {
-    const bar = el("div", { class: "bars lease" },
-      el("div", { class: "bar" }, el("i", { "width%": ((remaining_ms / longest) * 100).toFixed(1) })),
-      el("span", { class: "value" }, millis(remaining_ms)));
-    return el("tr", {}, el("td", { class: "whole name" }, resource),
-      el("td", { class: "number", "data-name": "fencing token" }, String(fence)), el("td", { class: "whole" }, bar));
-  };
+  const row = ({ resource, fence, remaining_ms }) => el("tr", {}, el("td", { class: "whole name" }, resource),
+    el("td", { class: "number", "data-name": "fencing token" }, String(fence)),
+    el("td", { class: "number", "data-name": "lease ends in" }, millis(remaining_ms)));
   show($("leases"), ...seen.map(row));
 }
 

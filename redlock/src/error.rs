@@ -38,7 +38,7 @@ pub enum LockError {
         nodes: Vec<NodeFailure>,
     },
     /// The lock was not free within the time to wait.
-    #[error("`{resource}` was not acquired within {waited:?}: {last}")]
+    #[error("`{resource}` was not acquired within {waited:.1?}: {last}")]
     #[non_exhaustive]
     TimedOut {
         /// The requested resource.

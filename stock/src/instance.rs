@@ -236,8 +236,8 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = "MySQL needs real lock nodes: set REDLOCK_NODES, or use STOCK_REPOSITORY=row-lock";
-        return Err(SettingsError::new("REDLOCK_NODES", "", reason));
+        let reason = "MySQL and MariaDB need real lock nodes: set REDLOCK_NODES, or use STOCK_REPOSITORY=row-lock";
+        return Err(SettingsError::new("REDLOCK_NODES", "in-process", reason));
     }
     Ok(())
 }

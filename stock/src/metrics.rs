@@ -30,7 +30,7 @@ pub fn install() {
     });
 }
 
-/// Gives the recorder the help text of each metric, from the table above.
+/// Gives the recorder the help text of each metric, from the table in docs/metrics.md.
 fn describe() {
     for row in include_str!("../docs/metrics.md").lines() {
         match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
@@ -71,7 +71,7 @@ impl Drop for Counted {
     }
 }
 
-/// The metrics of a repository, with its label. The table above explains them. Cheap to clone.
+/// The metrics of a repository, with its label. docs/metrics.md explains them. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Meters {
     pub(crate) waits: Histogram,

@@ -1,4 +1,4 @@
-//! The whole system as `docker-compose up` starts it: the project's compose file and Dockerfile, with the program that
+//! The whole system as `docker compose up` starts it: the project's compose file and Dockerfile, with the program that
 //! the tests are built with, on free ports.
 
 use std::path::{Path, PathBuf};

@@ -72,7 +72,7 @@ impl Document {
         quoted.filter(move |code| code.strip_prefix(program).is_some_and(|rest| rest.starts_with(' ')))
     }
 
-    /// The words of each command `cargo …` after `cargo`, from blocks and sentences.
+    /// The arguments of each `cargo` command, from blocks and sentences.
     pub fn cargo_commands(&self) -> impl Iterator<Item = Vec<String>> {
         let shown = self.blocks.iter().flat_map(|block| block.text.lines()).filter_map(|line| line.strip_prefix("$ "));
         let commands = shown.chain(self.commands_of("cargo")).filter_map(|command| command.strip_prefix("cargo "));

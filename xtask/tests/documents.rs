@@ -35,13 +35,15 @@ fn options_of_xtask_that_documents_show_exist() {
 fn tests_scenarios_and_examples_that_documents_name_exist() {
     let read = |file| std::fs::read_to_string(root().join(file)).unwrap();
     let sources: String = files(".rs").into_iter().map(read).collect();
+    let is_test_file =
+        |name: &str| files(".rs").iter().any(|file| file.contains("/tests/") && file.ends_with(&format!("/{name}.rs")));
     let selects_tests = |filter: &str| match filter.strip_suffix("::") {
-        Some(module) => sources.contains(&format!("mod {module};")),
-        None => sources.contains(filter),
+        Some(module) => is_test_file(module),
+        None => is_test_file(filter) || sources.lines().any(|line| line.contains("fn ") && line.contains(filter)),
     };
     for (path, command) in commands() {
         let exists = match command[0].as_str() {
-            "xtask" if command[1] == "test" => after(&command, "--").is_none_or(selects_tests),
+            "xtask" if after(&command, "xtask") == Some("test") => after(&command, "--").is_none_or(selects_tests),
             "nextest" => after(&command, "--test").or(command.last().map(String::as_str)).is_some_and(selects_tests),
             "xtask" => ["--scenario", "--bug"]
                 .iter()

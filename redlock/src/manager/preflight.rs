@@ -51,7 +51,8 @@ impl Preflight {
 
 impl Redlock {
     /// Checks every node: role, version, run_id, persistence, eviction, clock, and whether it votes within the node
-    /// timeout. The warnings say what to fix. Waits for connections to come up, about two seconds at most.
+    /// timeout. The warnings say what to fix. Waits for connections to come up, about two seconds at most. A slow node
+    /// adds up to four node timeouts.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -76,14 +77,18 @@ impl Redlock {
                 Ok(other) => Err(NodeFailure::unexpected(node, &other)),
                 Err(failure) => Err(failure),
             };
-            // A write that was refused because the node is out tells nothing new. The user may be limited to other names.
-            let failure = info.as_ref().err().cloned().or(write.err());
-            let refusal = failure.filter(|failure| ineligible.is_none() && failure.cause != Cause::Auth);
-            warnings.extend(warnings_of(node, &info, refusal.as_ref(), ineligible.as_ref(), max_ttl));
+            let failure = info.as_ref().err().cloned().or(write.err()).filter(|failure| match failure.cause {
+                // A fresh node that is too slow will not vote later either.
+                Cause::Timeout => true,
+                // The user may be limited to other names.
+                Cause::Auth => false,
+                _ => ineligible.is_none(),
+            });
+            warnings.extend(warnings_of(node, &info, failure.as_ref(), ineligible.as_ref(), max_ttl));
             NodePreflight {
                 node: node.to_owned(),
                 info,
-                ineligible: ineligible.or(refusal.map(|failure| failure.cause)),
+                ineligible: ineligible.or(failure.map(|failure| failure.cause)),
             }
         });
         let states: Vec<_> = states.collect();
@@ -94,7 +99,7 @@ impl Redlock {
         Preflight { nodes: states, warnings }
     }
 
-    /// Writes and deletes a key on each node that has sent its report, within the time limit of a lock.
+    /// Writes and deletes a key on each node that has sent its report. Each attempt has the node timeout.
     async fn try_writing(&self, reports: &Verdict) -> Verdict {
         let (shared, nodes) = (&self.shared, &self.shared.nodes);
         let key = owner_value(&format!("{}redlock-preflight", shared.prefix), nodes.rng.bytes());
@@ -121,7 +126,7 @@ impl Redlock {
 fn warnings_of(
     node: &str,
     info: &Result<Option<NodeInfo>, NodeFailure>,
-    refusal: Option<&NodeFailure>,
+    failure: Option<&NodeFailure>,
     ineligible: Option<&Cause>,
     max_ttl: Duration,
 ) -> Vec<String> {
@@ -129,11 +134,11 @@ fn warnings_of(
         Err(failure) => return vec![failure.to_string()],
         Ok(info) => info.as_ref(),
     };
-    let refusal = refusal.map(|failure| {
+    let failed = failure.map(|failure| {
         let problem = if failure.cause == Cause::Timeout { "is too slow" } else { "refuses to write" };
         format!("does not vote, because it {problem}: {}", failure.detail)
     });
-    let reason = refusal.or_else(|| ineligible.map(|cause| format!("does not vote: {cause}")));
+    let reason = failed.or_else(|| ineligible.map(|cause| format!("does not vote: {cause}")));
     let problems = reason.into_iter().chain(NodeInfo::problems(info, max_ttl));
     problems.map(|problem| format!("{node}: {problem}")).collect()
 }

@@ -54,9 +54,9 @@ use crate::rng::Rng;
 ///
 /// | connections of the program | made from the same client |
 /// |---|---|
-/// | `ConnectionManager` | `ConnectionManager::new(client)` |
-/// | bb8 | `RedisConnectionManager::new(client.get_connection_info().clone())` |
-/// | deadpool | `Config::from_connection_info(client.get_connection_info().clone())` |
+/// | `ConnectionManager` (feature `connection-manager` of redis) | `ConnectionManager::new(client)` |
+/// | `bb8-redis` | `RedisConnectionManager::new(client.get_connection_info().clone())` |
+/// | `deadpool-redis` | `Config::from_connection_info(client.get_connection_info().clone())` |
 pub struct RedisNode {
     connection: Connection<RedisSession>,
 }

@@ -92,7 +92,9 @@ impl Nodes {
             let answers = round.verdict(limit).answers;
             let mut silent = self.statuses().zip(answers).filter(|(_, answer)| answer.is_none());
             if silent.any(|(status, _)| status.connection == ConnectionState::Connecting) {
-                round.reaches(until, extra.min(CONNECTING)).await;
+                let extra = extra.min(CONNECTING);
+                round.reaches(until, extra).await;
+                return round.verdict(limit.saturating_add(extra));
             }
         }
         round.verdict(limit)

@@ -86,7 +86,7 @@ pub(super) struct ChangesQuery {
 /// instance. With `Accept: text/event-stream` the answer is an endless stream. The data of each event is such an
 /// answer, and its id is the cursor. Browsers send it as `Last-Event-ID` when they reconnect.
 #[utoipa::path(
-    get, path = "/v1/changes", tag = "stocks", params(ChangesQuery),
+    get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
     responses((status = 200, description = "The next changes, at most 1,000",
         content((ChangeList = "application/json"), (String = "text/event-stream"))))
 )]

@@ -25,6 +25,7 @@ const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit i
         (name = "stocks", description = "Records, and their change log"),
         (name = "operations", description = "Changes of records"),
         (name = "orders", description = "Units that are locked or reserved for an order"),
+        (name = "changes", description = "All changes, for other programs to follow"),
         (name = "room", description = "What the control room shows"),
         (name = "service", description = "Health checks and metrics"),
     )
@@ -43,10 +44,10 @@ pub(super) fn description(needs_token: bool) -> OpenApi {
     description
 }
 
-/// `/openapi.json`, and `/docs`, which loads nothing from other hosts. Swagger UI's own page does not fit on phones.
+/// `/openapi.json`, and `/docs`, which loads nothing from other hosts. The HTML is ours, so that it fits on phones.
 pub(super) fn pages(description: &OpenApi) -> Router<App> {
     let mut description = serde_json::json!(description);
-    let examples = serde_json::from_str(include_str!("examples.json")).unwrap_or_default();
+    let examples = serde_json::from_str(include_str!("examples.json")).expect("the built-in file is valid JSON");
     add_examples(&mut description["components"], &examples);
     let config = Config::default().validator_url("none").persist_authorization(true).use_base_layout();
     let assets = SwaggerUi::new("/docs/assets").external_url_unchecked("/openapi.json", description).config(config);

@@ -142,6 +142,7 @@ async fn is_alive() -> Json<Alive> {
     responses(
         (status = 200, description = "The service is ready", body = Ready),
         (status = 503, description = "`not_ready`, with the reason", body = super::problem::ProblemBody,
+            example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no answer"}),
             content_type = "application/problem+json", headers(("retry-after" = u64, description = "Seconds until the next try"))),
     ))]
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {

@@ -206,7 +206,9 @@ pub(super) fn describe(description: &mut OpenApi) {
 }
 
 fn document(status: u16) -> Documented {
-    let content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem"))).build();
+    let code = Code::ALL.iter().find(|code| code.status() == status);
+    let example = code.map(|code| serde_json::json!(Problem::new(*code, code.meaning()).body));
+    let content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem"))).example(example).build();
     let response = ResponseBuilder::new().description(meanings(status)).content(MEDIA_TYPE, content);
     let header = |kind: Type, text: &str| {
         HeaderBuilder::new().schema(Some(ObjectBuilder::new().schema_type(kind))).description(Some(text)).build()
@@ -245,7 +247,7 @@ pub(super) async fn to_problem(response: Response) -> Response {
     problem
 }
 
-/// The answer to a method that the path does not support. A path without a description is a page.
+/// The answer to a method that the path does not support. Paths that OpenAPI does not list are pages.
 pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
     let methods = path.into_iter().flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
     let allowed: Vec<_> = methods.filter_map(|(name, operation)| operation.as_ref().and(Some(name))).collect();

@@ -12,8 +12,7 @@ pub enum RepositoryKind {
     /// Writers queue for a Redlock lease.
     #[default]
     Redlock,
-    /// Redis accepts orders before the database has them. If this Redis loses data, these orders are lost (see
-    /// [`resident`](crate::repository::resident)).
+    /// Redis accepts orders before the database has them. If this Redis loses data, these orders are lost.
     Resident,
 }
 

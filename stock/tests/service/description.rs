@@ -72,6 +72,8 @@ async fn every_field_has_an_example() {
     let description = running.client.get("/openapi.json").await.ok();
     let schemas = &description["components"]["schemas"];
     assert_examples(schemas);
+    let refusal = &description["paths"]["/metrics"]["get"]["responses"]["401"]["content"]["application/problem+json"];
+    assert_eq!(refusal["example"]["code"], "unauthorized");
     for (path, method) in [
         ("/v1/stocks/{variant_id}/{warehouse_id}", "put"),
         ("/v1/stocks/{variant_id}/{warehouse_id}/{operation}", "post"),

@@ -45,7 +45,7 @@ impl Outcome {
         let mut text = format!("{title}, {sold} of {units} units were sold: {oversold} too many.");
         if let Ok(audit) = &self.audit {
             let less = units.saturating_sub(audit.record.levels.stock());
-            text += &format!(" Buyers received {shipped} units, but the stock only went down by {less}.");
+            text += &format!("\n{shipped} of them were shipped, but the stock only went down by {less}.");
         }
         text
     }

@@ -16,6 +16,10 @@ const NETWORKS: [(Duration, Duration); 4] =
     [(Duration::from_micros(500), DEFAULT), (millis(5), DEFAULT), (millis(13), DEFAULT), (millis(25), millis(75))];
 const DEFAULT: Duration = millis(50);
 
+/// How often a network is measured at most. A bad measurement is repeated only if plain PINGs were delayed too: at 13 ms
+/// each way, a busy machine that pauses the test for 24 ms makes even a perfect lock time out.
+const MEASUREMENTS: usize = 3;
+
 /// Three nodes with the same delay.
 struct Network {
     _servers: Vec<RedisServer>,
@@ -88,9 +92,12 @@ struct Pings {
 }
 
 impl Pings {
-    fn median(self) -> Duration {
+    /// Returns the median, and whether the machine has delayed a PING.
+    fn finish(self) -> (Duration, bool) {
         self.task.abort();
-        median(std::mem::take(&mut *self.times.lock().unwrap()))
+        let times = self.times.lock().unwrap();
+        let usual = median(times.clone());
+        (usual, times.iter().any(|time| *time > usual + millis(1)))
     }
 }
 
@@ -127,9 +134,16 @@ async fn at_every_distance(locks: impl AsyncFn(&Network, &Redlock) -> Locks) {
         let network = Network::start(settings).await;
         let redlock = network.manager();
         warm_up(&redlock).await;
-        let pings = network.ping().await;
-        let locks = locks(&network, &redlock).await;
-        faults.extend(locks.fault(pings.median()));
+        for measurement in 1..=MEASUREMENTS {
+            let pings = network.ping().await;
+            let locks = locks(&network, &redlock).await;
+            let (ping, was_disturbed) = pings.finish();
+            let fault = locks.fault(ping);
+            if fault.is_none() || !was_disturbed || measurement == MEASUREMENTS {
+                faults.extend(fault);
+                break;
+            }
+        }
     }
     assert!(faults.is_empty(), "{faults:#?}");
 }

@@ -3,8 +3,7 @@
 //!
 //! Without the feature `failpoints`, the compiler removes all of it.
 
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Whether the bug called `name` is planted.
 #[cfg(feature = "failpoints")]
@@ -48,21 +47,10 @@ pub(crate) fn leak() {
     }
 }
 
-/// The end of the planted stall.
-static STALLED_UNTIL: Mutex<Option<Instant>> = Mutex::new(None);
-
-/// A planted bug: after a slow transaction no other one begins for twelve seconds.
+/// A planted bug: after a slow transaction all others fail.
 pub(crate) fn arm_stall(took: Duration) {
-    if took > Duration::from_millis(500) && planted("redlocked-stalls") {
-        let until = Instant::now() + Duration::from_secs(12);
-        *STALLED_UNTIL.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
-    }
-}
-
-/// Waits until the planted stall is over.
-pub(crate) async fn stall_if_armed() {
-    if planted("redlocked-stalls") {
-        let until = *STALLED_UNTIL.lock().unwrap_or_else(PoisonError::into_inner);
-        tokio::time::sleep_until(until.unwrap_or_else(Instant::now).into()).await;
+    if took > Duration::from_millis(750) && planted("redlocked-stalls") {
+        #[cfg(feature = "failpoints")]
+        let _ = fail::cfg("stalled", "return");
     }
 }

@@ -125,7 +125,6 @@ impl Batch<'_> {
     pub(super) async fn run(&self, requests: Vec<&mut BatchRequest>) {
         let mut groups = vec![Group { requests, ..Group::default() }];
         while let Some(mut group) = groups.pop() {
-            failpoint::stall_if_armed().await;
             let began = Instant::now();
             let answers = self.attempt(&mut group).await;
             failpoint::arm_stall(began.elapsed());
@@ -142,6 +141,9 @@ impl Batch<'_> {
 
     /// One transaction.
     async fn attempt(&self, group: &mut Group<'_>) -> Result<Answers, StoreError> {
+        if failpoint::planted("stalled") {
+            return Err(StoreError::Conflict(None));
+        }
         let mut transaction = self.store.begin().await?;
         let (answers, entries) = match self.write(&mut transaction, group).await {
             Ok((answers, Some(entries))) => (answers, entries),

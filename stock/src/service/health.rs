@@ -142,8 +142,8 @@ async fn is_alive() -> Json<Alive> {
     responses(
         (status = 200, description = "The service is ready", body = Ready),
         (status = 503, description = "`not_ready`, with the reason", body = super::problem::ProblemBody,
-            example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no answer"}),
-            content_type = "application/problem+json", headers(("retry-after" = u64, description = "Seconds until the next try"))),
+            content_type = "application/problem+json", headers(("retry-after" = u64, description = "Seconds until the next try")),
+            example = json!({"type": "about:blank", "title": "Service Unavailable", "status": 503, "code": "not_ready", "detail": "database: no answer"})),
     ))]
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     if app.is_leaving() {

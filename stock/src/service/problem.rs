@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::http::header::{ALLOW, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
+use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
@@ -240,11 +240,7 @@ pub(super) async fn to_problem(response: Response) -> Response {
         _ if status.is_server_error() => Code::Internal,
         _ => Code::InvalidRequest,
     };
-    let mut problem = Problem::new(code, "the service cannot do that").into_response();
-    if let Some(allow) = response.headers().get(ALLOW) {
-        problem.headers_mut().insert(ALLOW, allow.clone());
-    }
-    problem
+    Problem::new(code, "the service cannot do that").into_response()
 }
 
 /// The answer to a method that the path does not support. Paths that OpenAPI does not list are pages.

@@ -86,7 +86,7 @@ async fn visitors_of_the_demo_hurt_nodes_and_see_it() {
 async fn the_charts_get_one_point_a_second_however_often_the_demo_reports() {
     let running = Running::demo().await;
     for number in 0..20 {
-        running.service.show(json!(number)).await;
+        running.service.as_ref().unwrap().show(json!(number)).await;
     }
     let room = running.client.get("/v1/room").await.ok();
     let points = room["history"].as_array().unwrap().len() as u64;

@@ -3,7 +3,8 @@
 //!
 //! Without the feature `failpoints`, the compiler removes all of it.
 
-use std::time::Duration;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 /// Whether the bug called `name` is planted.
 #[cfg(feature = "failpoints")]
@@ -47,10 +48,8 @@ pub(crate) fn leak() {
     }
 }
 
-/// A planted bug: after a slow transaction all others fail.
-pub(crate) fn arm_stall(took: Duration) {
-    if took > Duration::from_millis(750) && planted("redlocked-stalls") {
-        #[cfg(feature = "failpoints")]
-        let _ = fail::cfg("stalled", "return");
-    }
+/// A planted bug: five seconds after the first transaction, all further ones fail.
+pub(crate) fn is_stalled() -> bool {
+    static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
+    planted("redlocked-stalls") && FIRST.elapsed() > Duration::from_secs(5)
 }

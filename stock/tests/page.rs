@@ -289,7 +289,7 @@ async fn the_picture_of_the_front_page() {
     browser.page.goto(&url).await.unwrap();
     // Waits until both sales are shown, and the charts have enough data.
     browser.becomes(Duration::from_secs(120), "document.querySelector('#throughput').dataset.seconds >= 60").await;
-    browser.becomes(SOON, "document.querySelectorAll('.node.up').length === 4").await;
+    browser.becomes(SOON, "document.querySelector('.node.down')").await;
     let picture = browser.page.screenshot().await.unwrap();
     std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png"), picture).unwrap();
     browser.close().await;

@@ -125,10 +125,7 @@ impl Batch<'_> {
     pub(super) async fn run(&self, requests: Vec<&mut BatchRequest>) {
         let mut groups = vec![Group { requests, ..Group::default() }];
         while let Some(mut group) = groups.pop() {
-            let began = Instant::now();
-            let answers = self.attempt(&mut group).await;
-            failpoint::arm_stall(began.elapsed());
-            match answers {
+            match self.attempt(&mut group).await {
                 Ok(answers) => {
                     let finished = group.requests.into_iter().zip(answers);
                     finished.for_each(|(request, answer)| request.outcome = Some(Outcome::Finished(answer)));
@@ -141,7 +138,7 @@ impl Batch<'_> {
 
     /// One transaction.
     async fn attempt(&self, group: &mut Group<'_>) -> Result<Answers, StoreError> {
-        if failpoint::planted("stalled") {
+        if failpoint::is_stalled() {
             return Err(StoreError::Conflict(None));
         }
         let mut transaction = self.store.begin().await?;

@@ -120,7 +120,7 @@ async fn alone_memory_tasks_and_connections_that_are_lost_and_a_queue_without_an
     }
 }
 
-/// After an outage of the database, the service stalls until the end of the round.
+/// The service stalls between the first and the last fault, and never recovers.
 #[tokio::test(flavor = "multi_thread")]
 async fn alone_a_service_that_stalls_does_not_go_on_and_its_throughput_is_missed() {
     let report = caught_within(None, 1, ("redlocked-stalls", "load", "work goes on")).await.to_string();

@@ -1,12 +1,13 @@
 //! Fault-tolerant distributed locks over N independent Redis nodes.
 //!
-//! ```no_run
+//! ```
 //! use redlock::Redlock;
 //!
 //! #[tokio::main]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     // One node is enough to try it. In production, list three or five.
 //!     let redlock = Redlock::builder().nodes(["redis://localhost"]).build()?;
+//! #   let redlock = Redlock::builder().node(redlock::SimNode::new("a")).build()?;
 //!
 //!     let guard = redlock.lock("order:42").await?; // the lock is renewed while the guard lives
 //!     println!("locked, with the fencing token {}", guard.fence());

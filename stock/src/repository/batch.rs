@@ -149,6 +149,10 @@ impl Batch<'_> {
                 return refused_or_failed.map(|(answers, _)| answers);
             }
         };
+        // This planted bug shows only if a commit comes after that of a newer log entry.
+        if failpoint::planted("changes-gaps-forgotten") && group.requests.len() <= 2 {
+            tokio::time::sleep(Duration::from_millis(rand::random_range(0..200))).await;
+        }
         let sent = Instant::now();
         let committed = transaction.commit().await;
         self.meters.commits.record(sent.elapsed());

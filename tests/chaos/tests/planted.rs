@@ -82,7 +82,9 @@ async fn a_commit_under_way_that_is_answered_is_not_in_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_is_committed_late_is_missed_by_consumers_that_forget_gaps() {
-    caught("changes-gaps-forgotten", "stock-commit", "nothing odd was seen: a consumer got version").await;
+    // The consumer must read during a late commit. This happens in four of five rounds.
+    let invariant = "nothing odd was seen: a consumer got version";
+    caught_within(None, 8, ("changes-gaps-forgotten", "stock-commit", invariant)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -79,6 +79,9 @@ pub struct NodeStatus {
     pub ineligible: Option<Cause>,
     /// The state of the connection.
     pub connection: ConnectionState,
+    /// The last time that the handle connected, found its script missing, or loaded it. A round that began earlier
+    /// waits longer for this node.
+    pub handshake_at: Option<tokio::time::Instant>,
     /// How many releases the node has not answered yet.
     pub undelivered: usize,
     /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take turns by pausing.

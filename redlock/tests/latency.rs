@@ -9,20 +9,20 @@ use redlock::{Guard, LockRequest, Redlock, RestartGuard};
 use testkit::{Mode, Proxy, RedisServer};
 use tokio::task::JoinHandle;
 
-use crate::support::{median, millis, warm_up};
+use crate::support::{command, median, millis, warm_up};
 
 /// The one-way delay to a node, and the node timeout. The default timeout is too short for the slowest network.
 const NETWORKS: [(Duration, Duration); 4] =
     [(Duration::from_micros(500), DEFAULT), (millis(5), DEFAULT), (millis(13), DEFAULT), (millis(25), millis(75))];
 const DEFAULT: Duration = millis(50);
 
-/// How often a network is measured at most. A bad measurement is repeated only if plain PINGs were delayed too: at 13 ms
-/// each way, a busy machine that pauses the test for 24 ms makes even a perfect lock time out.
+/// The most measurements of one network. A failed one is repeated if a PING was over 1 ms slower than the median, which
+/// suggests a busy machine. At 13 ms each way, a pause of 24 ms makes even a perfect lock time out.
 const MEASUREMENTS: usize = 3;
 
 /// Three nodes with the same delay.
 struct Network {
-    _servers: Vec<RedisServer>,
+    servers: Vec<RedisServer>,
     proxies: Vec<Proxy>,
     distance: Duration,
     node_timeout: Duration,
@@ -37,7 +37,7 @@ impl Network {
             proxy.set(Mode::Delay(distance));
             proxies.push(proxy);
         }
-        Self { _servers: servers, proxies, distance, node_timeout }
+        Self { servers, proxies, distance, node_timeout }
     }
 
     fn urls(&self) -> impl Iterator<Item = String> {
@@ -150,7 +150,8 @@ async fn at_every_distance(locks: impl AsyncFn(&Network, &Redlock) -> Locks) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alone_the_first_try_lock_succeeds() {
-    for settings in NETWORKS {
+    let between = [8, 11, 16, 20].map(|distance| (millis(distance), DEFAULT));
+    for settings in NETWORKS.into_iter().chain(between) {
         let network = Network::start(settings).await;
         for manager in 0..5 {
             let redlock = network.manager();
@@ -237,4 +238,16 @@ async fn nodes_beyond_the_node_timeout_are_named_by_preflight_and_by_the_error()
     assert!(preflight.to_string().contains(&format!("is too slow: {reason}")), "{preflight}");
     let error = redlock.try_lock("a").await.unwrap_err();
     assert!(error.to_string().contains(reason), "{error}");
+}
+
+/// One round trip fits into the node timeout. The lock needs three, because it has to load the script again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_try_lock_succeeds_after_distant_nodes_have_lost_the_script() {
+    let network = Network::start((millis(200), millis(750))).await;
+    let redlock = network.manager();
+    warm_up(&redlock).await;
+    for server in &network.servers {
+        command(server, &["SCRIPT", "FLUSH"]).await;
+    }
+    drop(redlock.try_lock("order:42").await.unwrap());
 }

@@ -42,6 +42,7 @@ mod scripts;
 mod servers;
 mod services;
 mod shared;
+mod slow_nodes;
 mod support;
 mod topologies;
 mod unreachable;

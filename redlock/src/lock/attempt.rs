@@ -104,7 +104,7 @@ impl Attempt<'_> {
         if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
             return Err(failed(self.explain(&verdict)));
         }
-        let top = self.settle(&verdict).await.map_err(failed)?;
+        let top = self.settle(&verdict, extra).await.map_err(failed)?;
         let elapsed = nodes.clock.now().since(self.start);
         let Some(validity) = nodes.limits.validity(ttl, elapsed) else {
             return Err(failed(LockError::InvalidTtl { ttl, problem: TtlProblem::UsedUp { round: elapsed } }));
@@ -126,7 +126,7 @@ impl Attempt<'_> {
 
     /// Returns the largest token that the nodes granted. If fewer than a quorum granted exactly this token, writes it
     /// back first. Only nodes that still hold the claim count.
-    async fn settle(&self, verdict: &Verdict) -> Result<FencingToken, LockError> {
+    async fn settle(&self, verdict: &Verdict, extra: Duration) -> Result<FencingToken, LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let Some(settlement) = Settlement::of(verdict.tokens()) else {
             return Err(self.explain(verdict));
@@ -143,7 +143,8 @@ impl Attempt<'_> {
             _ => None,
         });
         let limit = nodes.limits.round(self.acquisition.options.ttl);
-        let recorded = nodes.wait(&round, Until::Decided, limit, Duration::ZERO).await;
+        let extra = extra.min(CONNECTING).saturating_sub(nodes.clock.now().since(self.start));
+        let recorded = nodes.wait(&round, Until::Decided, limit, extra).await;
         match recorded.tally.outcome() {
             Outcome::Won => Ok(token),
             _ => Err(self.unavailable(&recorded)),

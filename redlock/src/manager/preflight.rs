@@ -80,7 +80,7 @@ impl Redlock {
             let failure = info.as_ref().err().cloned().or(write.err()).filter(|failure| match failure.cause {
                 // A fresh node that is too slow will not vote later either.
                 Cause::Timeout => true,
-                // The user may be limited to other names.
+                // The user's ACL may forbid the test key but allow the real keys.
                 Cause::Auth => false,
                 _ => ineligible.is_none(),
             });

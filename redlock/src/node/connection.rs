@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::Instant;
 
 pub(crate) use self::pending::Pending;
 use self::subscriptions::{Subscriptions, Unsubscribe};
@@ -55,6 +56,7 @@ pub(crate) struct State {
 struct Known {
     eligibility: Eligibility,
     connection: ConnectionState,
+    handshake_at: Option<Instant>,
     /// Why there is no connection, if the last attempt failed.
     outage: Option<Cause>,
     /// Whether the current outage was logged.
@@ -69,6 +71,7 @@ impl<S: Session + 'static> Connection<S> {
         let known = Known {
             eligibility: Eligibility::new(transport.clock),
             connection: ConnectionState::Connecting,
+            handshake_at: None,
             outage: None,
             has_warned: false,
             problems: BTreeSet::new(),
@@ -116,6 +119,7 @@ impl<S: Session + 'static> Connection<S> {
         NodeStatus {
             ineligible: known.outage.clone().or_else(|| known.eligibility.ineligible(&self.state.name)),
             connection: known.connection,
+            handshake_at: known.handshake_at,
             undelivered: Arc::strong_count(&self.state.releases) - 1,
             publishes: !self.transport.is_cluster,
             hides_restarts: self.transport.is_cluster,
@@ -166,6 +170,7 @@ impl State {
     async fn introduce(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();
         let info = session.introduce(max_ttl).await?;
+        self.known.lock().handshake_at = Some(Instant::now());
         self.informed(info.as_ref());
         Ok(())
     }

@@ -85,13 +85,17 @@ impl Nodes {
         round
     }
 
-    /// Waits for `until`, at most `limit`. Waits up to `extra` longer if a node without an answer is still connecting.
-    /// Nodes that are silent then count as failed.
+    /// Waits for `until`, at most `limit`. Waits up to `extra` longer if a node without an answer had to connect
+    /// or load its script meanwhile. Nodes that are silent then count as failed.
     pub(crate) async fn wait(&self, round: &Round, until: Until, limit: Duration, extra: Duration) -> Verdict {
+        let began = tokio::time::Instant::now();
+        let needed_handshake = |status: NodeStatus| {
+            status.connection == ConnectionState::Connecting || status.handshake_at.is_some_and(|at| at > began)
+        };
         if !round.reaches(until, limit).await && !extra.is_zero() {
             let answers = round.verdict(limit).answers;
             let mut silent = self.statuses().zip(answers).filter(|(_, answer)| answer.is_none());
-            if silent.any(|(status, _)| status.connection == ConnectionState::Connecting) {
+            if silent.any(|(status, _)| needed_handshake(status)) {
                 let extra = extra.min(CONNECTING);
                 round.reaches(until, extra).await;
                 return round.verdict(limit.saturating_add(extra));

@@ -169,6 +169,7 @@ impl<'a, S: Session> Exchange<'a, S> {
             Err(CallError::UnknownScript) => {
                 // Open calls may still run, if another client loads the script. So the next call waits for them.
                 self.must_load = true;
+                self.state.known.lock().handshake_at = Some(self.last_answer);
                 self.inbox.first.extend(requests);
                 return Ok(());
             }

@@ -2,7 +2,7 @@
 
 use crate::{backends, figures, suite};
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use backends::{Backend, leased, locks_on, migrated, sim_locks, sim_nodes};
@@ -12,6 +12,7 @@ use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request};
 use stock::unit_of_work::Rejection;
+use tokio::sync::Notify;
 
 const CLIENTS: usize = 32;
 
@@ -77,9 +78,20 @@ async fn a_request_that_has_begun_goes_on_when_its_caller_is_gone() {
     let backend = Backend::sqlite().await;
     let repository = Redlocked::new(backend.leased.clone(), sim_locks());
     let key = suite::make(&repository, 10).await;
-    fail::cfg("redlocked-claimed", "sleep(500)").unwrap();
-    let gone = tokio::time::timeout(Duration::from_millis(200), repository.change(lock(key, 1))).await;
-    assert!(gone.is_err(), "the transaction takes longer");
+    let (begun, gone) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
+    let pause = {
+        let (begun, gone) = (begun.clone(), gone.clone());
+        move || {
+            begun.notify_one();
+            gone.wait();
+        }
+    };
+    fail::cfg_callback("redlocked-claimed", pause).unwrap();
+    tokio::select! {
+        answer = repository.change(lock(key, 1)) => panic!("the transaction has not paused: {answer:?}"),
+        () = begun.notified() => {}
+    }
+    gone.set(()).unwrap();
     let is_done = async || backend.store.read(key).await.unwrap().unwrap().record.version == 1;
     testkit::eventually(Duration::from_secs(5), is_done).await;
 }
@@ -240,4 +252,34 @@ async fn instances_of_both_kinds_come_and_go_on_mariadb() {
 async fn container_instances_of_both_kinds_come_and_go_on_mysql9() {
     let backend = Backend::on(testkit::SqlServer::container_mysql9().await.unwrap()).await;
     instances_of_both_kinds_come_and_go(&backend).await;
+}
+
+/// Buyers of a sold-out article lock its row one after another, and change nothing. So the row looks like that of a
+/// stopped writer: it is never free, and its version stays the same. Their queue is longer than the first wait of 300 ms.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_gets_its_turn_among_writers_that_change_nothing() {
+    stock::metrics::install();
+    let backend = Backend::mariadb().await;
+    let repository = Redlocked::new(backend.leased.clone(), sim_locks()).wait(Duration::from_secs(10));
+    let key = suite::make(&repository, 10).await;
+    let mut slow = backend.store.begin().await.unwrap();
+    slow.lock_rows(&[key]).await.unwrap();
+    let mut writers = tokio::task::JoinSet::new();
+    for _ in 0..4 {
+        let store = backend.store.clone();
+        writers.spawn(async move {
+            while let Ok(mut transaction) = store.begin().await {
+                let _ = transaction.lock_rows(&[key]).await;
+                tokio::time::sleep(Duration::from_millis(120)).await;
+                transaction.rollback().await;
+            }
+        });
+    }
+    let finish = async {
+        let has_stopped_waiting = async || figure("stock_conflicts_total{repository=\"redlock\"}") > 0;
+        testkit::eventually(Duration::from_secs(5), has_stopped_waiting).await;
+        slow.rollback().await;
+    };
+    let (answer, ()) = tokio::join!(repository.change(lock(key, 1)), finish);
+    assert_eq!(answer.unwrap().version, 1);
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use backends::{Backend, sim_locks};
+use backends::{Backend, leased, sim_locks};
 use figures::figure;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, StockRepository};
-use stock::request::Change;
-use testkit::{SqlServer, eventually};
+use stock::request::{Change, Request};
+use testkit::{Mode, Proxy, SqlServer, eventually};
 use tokio::task::JoinSet;
 
 /// The longest delay of a batch that meets the first locked row. MySQL waits for a row for at least a second, and
@@ -168,5 +168,31 @@ async fn alone_many_stuck_rows_do_not_fill_every_place() {
     }
     for key in stuck {
         assert_eq!(suite::explained(backend.store.as_ref(), key).await.log.entries, 1);
+    }
+}
+
+/// Each attempt takes longer than the pause between two attempts.
+#[tokio::test(flavor = "multi_thread")]
+async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requests() {
+    stock::metrics::install();
+    let backend = Backend::mariadb().await;
+    let address = backend.server().addr();
+    let proxy = Proxy::start(address).await;
+    let store = leased(&backend.url.replace(&address.to_string(), &proxy.addr().to_string())).await;
+    let repository = Redlocked::new(store, sim_locks()).wait(SOON);
+    let keys = make(&repository, 3).await;
+    proxy.set(Mode::Delay(Duration::from_millis(10)));
+    let mut holder = backend.store.begin().await.unwrap();
+    holder.lock_rows(&keys[..1]).await.unwrap();
+    let other = async {
+        eventually(SOON, async || figure(ALONE) > 0).await;
+        repository.change(lock(keys[2])).await.unwrap();
+    };
+    tokio::select! {
+        biased;
+        stuck = repository.apply(Request::batch(vec![lock(keys[0]), lock(keys[1])])) => {
+            panic!("the other request has waited for the stuck row: {stuck:?}");
+        }
+        () = other => {}
     }
 }

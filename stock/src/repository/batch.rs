@@ -67,6 +67,8 @@ impl BatchRequest {
 pub(super) enum LockWait {
     /// As long as the database allows, which is some seconds.
     Long,
+    /// 900 ms for all rows together, because the short wait was not enough behind busy writers.
+    Medium,
     /// A moment for all rows together: see [`Transaction::lock_rows_soon`].
     Short,
     /// Not at all.
@@ -228,6 +230,7 @@ impl Batch<'_> {
         }
         let locked = match self.lock_wait {
             LockWait::Long => Some(transaction.lock_rows(&keys).await?),
+            LockWait::Medium => transaction.lock_busy_rows(&keys).await?,
             LockWait::Short => transaction.lock_rows_soon(&keys).await?,
             LockWait::None => None,
         };

@@ -134,7 +134,7 @@ impl Observer {
         }
     }
 
-    /// The present figures, those of some updates ago, and the seconds in between.
+    /// Returns the latest figures, those from `ticks` ticks earlier, and the seconds between them.
     fn since(&self, ticks: usize) -> (&Figures, &Figures, f64) {
         let newest = self.history.len() - 1;
         let ((now_at, now), (then_at, then)) = (&self.history[newest], &self.history[newest.saturating_sub(ticks)]);

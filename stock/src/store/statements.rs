@@ -83,10 +83,16 @@ macro_rules! mysql_rows {
     };
 }
 
-/// A statement that is given up after 300 ms. MySQL reads the hint, MariaDB the comment.
+/// A `SELECT` that may take 100 to 999 ms. MariaDB reads the first comment, and MySQL the second.
 macro_rules! select_soon {
-    () => {
-        "/*M! SET STATEMENT max_statement_time = 0.3 FOR */ SELECT /*+ MAX_EXECUTION_TIME(300) */ "
+    ($ms:literal) => {
+        concat!(
+            "/*M! SET STATEMENT max_statement_time = 0.",
+            $ms,
+            " FOR */ SELECT /*+ MAX_EXECUTION_TIME(",
+            $ms,
+            ") */ "
+        )
     };
 }
 
@@ -145,8 +151,14 @@ pub(super) const LOCK: [Sql; 2] = [
 
 /// The same, within 300 ms.
 pub(super) const LOCK_SOON: [Sql; 2] = [
-    Sql { mysql: rows_where!(select_soon!(), "variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
-    Sql { mysql: mysql_rows!(select_soon!(), " FOR UPDATE"), sqlite: SQLITE_ROWS },
+    Sql { mysql: rows_where!(select_soon!(300), "variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
+    Sql { mysql: mysql_rows!(select_soon!(300), " FOR UPDATE"), sqlite: SQLITE_ROWS },
+];
+
+/// The same, within 900 ms. This is below the session's limit for one row, which would end the transaction.
+pub(super) const LOCK_BUSY: [Sql; 2] = [
+    Sql { mysql: rows_where!(select_soon!(900), "variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
+    Sql { mysql: mysql_rows!(select_soon!(900), " FOR UPDATE"), sqlite: SQLITE_ROWS },
 ];
 
 /// The same, without those that another transaction has locked.

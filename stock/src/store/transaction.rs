@@ -35,7 +35,16 @@ impl Transaction {
     /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are still locked then. The
     /// transaction continues, and may have locked some of the rows.
     pub async fn lock_rows_soon(&mut self, keys: &[StockKey]) -> Result<Option<Vec<StockRow>>, StoreError> {
-        match self.find(of_keys(&statements::LOCK_SOON, keys), rows::stock).await {
+        self.rows_in_time(of_keys(&statements::LOCK_SOON, keys)).await
+    }
+
+    /// Like [`lock_rows_soon`](Self::lock_rows_soon), but waits for 900 ms.
+    pub(crate) async fn lock_busy_rows(&mut self, keys: &[StockKey]) -> Result<Option<Vec<StockRow>>, StoreError> {
+        self.rows_in_time(of_keys(&statements::LOCK_BUSY, keys)).await
+    }
+
+    async fn rows_in_time(&mut self, statement: Statement<'_>) -> Result<Option<Vec<StockRow>>, StoreError> {
+        match self.find(statement, rows::stock).await {
             Err(error) if error.is_statement_timeout() => Ok(None),
             found => found.map(Some),
         }

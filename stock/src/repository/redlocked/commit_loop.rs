@@ -10,6 +10,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rand::seq::IteratorRandom as _;
 use redlock::{Guard, Lease, Redlock};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
@@ -37,7 +38,7 @@ const GATHER: Duration = Duration::from_micros(200);
 /// How many leases a request may lose.
 const LEASES: u32 = 3;
 
-/// How often requests are tried again if other writers keep their rows locked.
+/// The pause before requests are tried again if other writers keep their rows locked.
 const RETRY_LOCKED: Duration = Duration::from_millis(10);
 
 /// How often unused leases and late requests are checked while nothing else happens.
@@ -63,6 +64,8 @@ pub(super) struct QueuedRequest {
     until: Instant,
     /// How many leases it has lost.
     lost_leases: u32,
+    /// Whether it has left a transaction because other writers had its rows locked.
+    met_locked_rows: bool,
     /// Closed if the caller was cancelled.
     caller: Option<oneshot::Sender<AnswerOrError>>,
 }
@@ -70,7 +73,10 @@ pub(super) struct QueuedRequest {
 impl QueuedRequest {
     pub(super) fn new(request: Request, wait: Duration) -> (Self, oneshot::Receiver<AnswerOrError>) {
         let (batch, (caller, answer)) = (BatchRequest::new(request), oneshot::channel());
-        (Self { until: batch.arrived + wait, batch, lost_leases: 0, caller: Some(caller) }, answer)
+        (
+            Self { until: batch.arrived + wait, batch, lost_leases: 0, met_locked_rows: false, caller: Some(caller) },
+            answer,
+        )
     }
 
     fn is_given_up(&self) -> bool {
@@ -102,6 +108,8 @@ pub(super) struct CommitLoop {
     /// Rows that other writers keep locked, with their versions.
     locked_rows: HashMap<StockKey, u64>,
     retry_locked_at: Instant,
+    /// At most one [`probe`] of a locked row.
+    probe: JoinSet<Option<StockKey>>,
     /// Whether requests are no longer accepted.
     is_closing: bool,
 }
@@ -126,6 +134,7 @@ impl CommitLoop {
             last_batch: 0,
             locked_rows: HashMap::new(),
             retry_locked_at: Instant::now(),
+            probe: JoinSet::new(),
             is_closing: false,
         }
     }
@@ -175,7 +184,7 @@ impl CommitLoop {
     fn refuse_late(&mut self) {
         let now = Instant::now();
         self.queue.retain_mut(|request| {
-            let is_late = now >= request.until + MARGIN;
+            let is_late = now >= request.until + if request.met_locked_rows { Duration::ZERO } else { MARGIN };
             if is_late {
                 request.answer(Err(StoreError::Conflict(None).into()));
             }
@@ -211,11 +220,13 @@ impl CommitLoop {
             (requests, leases) = self.next_batch(now, true);
         }
         if requests.is_empty() {
-            self.lock_wait = LockWait::Short;
             (requests, leases) = self.next_batch(now, false);
+            let is_retry = requests.iter().any(|request| request.met_locked_rows);
+            let has_time = requests.iter().all(|request| now < request.until);
+            self.lock_wait = if is_retry && has_time { LockWait::Medium } else { LockWait::Short };
             self.last_batch = requests.len();
+            drop(self.leases.take_unused(now));
         }
-        drop(self.leases.take_unused(now));
         if requests.is_empty() {
             return;
         }
@@ -271,6 +282,7 @@ impl CommitLoop {
                 },
                 Some(Outcome::RowsLocked(rows)) => {
                     locked_rows.extend(rows);
+                    request.met_locked_rows = true;
                     again.push_back(request);
                 }
                 None => {}
@@ -278,12 +290,21 @@ impl CommitLoop {
         }
         again.append(&mut self.queue);
         self.queue = again;
-        if self.lock_wait == LockWait::Short {
+        if self.lock_wait != LockWait::None {
             self.meters.alone.increment(locked_rows.len() as u64);
             self.locked_rows.extend(locked_rows);
         } else {
+            // The pause begins now, so that slow attempts leave time for other requests.
+            self.retry_locked_at = Instant::now() + RETRY_LOCKED;
             // If a row has changed since the last attempt, its writers are only busy.
             self.locked_rows.retain(|key, version| !tried.contains(key) || locked_rows.get(key) == Some(version));
+            if let Some(Ok(Some(key))) = self.probe.try_join_next() {
+                self.locked_rows.remove(&key);
+            }
+            let unchanged = locked_rows.into_keys().filter(|key| self.locked_rows.contains_key(key));
+            if let Some(key) = unchanged.choose(&mut rand::rng()).filter(|_| self.probe.is_empty()) {
+                self.probe.spawn(probe(self.store.clone(), key));
+            }
         }
     }
 
@@ -328,4 +349,13 @@ impl CommitLoop {
             }
         }
     }
+}
+
+/// Waits for a row in the database's queue. Returns the key if its turn comes, which shows that no writer has stopped.
+/// Versions cannot show this for a sold-out article, whose buyers keep the row locked and change nothing.
+async fn probe(store: Arc<Store>, key: StockKey) -> Option<StockKey> {
+    let mut transaction = store.begin().await.ok()?;
+    let rows = transaction.lock_rows(&[key]).await;
+    transaction.rollback().await;
+    rows.ok().map(|_| key)
 }

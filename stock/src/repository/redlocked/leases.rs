@@ -83,7 +83,8 @@ impl LeaseTable {
         self.want(key, until);
         let held = self.records.get_mut(&key)?.as_mut()?;
         let is_valid = held.guard.is_valid();
-        if is_valid && now < held.turn_ends {
+        // A lease may arrive during a transaction that outlasts its turn. It is used once all the same.
+        if is_valid && (now < held.turn_ends || !held.was_used) {
             held.last_used = now;
             if std::mem::replace(&mut held.was_used, true) {
                 self.meters.handovers.increment(1);

@@ -76,7 +76,7 @@ pub(in crate::service) struct Cache {
     pub(super) level: &'static str,
     /// The number of all reads.
     pub(super) reads: f64,
-    /// The rate of the last five seconds.
+    /// Reads per second, averaged over the last five seconds.
     pub(super) per_second: f64,
     /// Its share of all reads, 0 to 1.
     pub(super) rate: f64,

@@ -135,3 +135,15 @@ async fn each_record_has_one_lease_and_gets_it_in_the_end() {
         world.end().await;
     }
 }
+
+#[tokio::test]
+async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
+    let mut world = World::new(0);
+    let key = world.record();
+    world.table.want(key, world.now);
+    world.take_wanted();
+    world.answer(true).await;
+    world.now += Duration::from_secs(1);
+    assert!(world.use_lease(key, true), "the lease was released without any use");
+    assert!(!world.use_lease(key, true), "its turn is over");
+}

@@ -15,7 +15,7 @@ const COMBINATIONS: [&[&str]; 6] = [
     &["--no-default-features", "--features", "cli"],
 ];
 
-/// Runs every check, the quick ones first. Stops at the first failure.
+/// Runs every check. Stops at the first failure.
 ///
 /// # Errors
 ///
@@ -25,10 +25,20 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     run(&mut cargo(&["fmt", "--all", "--check"]))?;
     announce("layers");
     layers::check(&root())?;
+    let python = std::thread::scope(|scope| {
+        // pip mostly waits for the network, so the compiler runs meanwhile.
+        let python = scope.spawn(python::environment);
+        check_crates()?;
+        python.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.
-    let deny = python::environment()?.with_file_name("cargo-deny");
-    run(Command::new(deny).args(["check", "licenses", "bans", "sources"]).current_dir(root()))?;
+    let deny = python.with_file_name("cargo-deny");
+    run(Command::new(deny).args(["check", "licenses", "bans", "sources"]).current_dir(root()))
+}
+
+/// Checks packages, clippy and documentation.
+fn check_crates() -> anyhow::Result<()> {
     announce("packages");
     // Packages without a build. Warnings about tests that are left out are expected.
     run_quietly(&mut cargo(&["package", "--no-verify", "--allow-dirty", "-p", "redlock", "-p", "stock"]))?;

@@ -1,5 +1,7 @@
 //! The lock nodes of the examples: those in `REDLOCK_NODES`, or new Redis servers.
 
+use std::time::Duration;
+
 use anyhow::Context as _;
 use redlock::{Builder, Redlock, RestartGuard};
 use testkit::RedisServer;
@@ -32,6 +34,7 @@ impl Nodes {
         // A fresh server does not vote until every lease that it may have forgotten is over. Our own servers have
         // forgotten nothing.
         let guard = if self.own.is_empty() { RestartGuard::MaxTtl } else { RestartGuard::Off };
-        Redlock::builder().nodes(&self.urls).restart_guard(guard)
+        // A busy machine can delay an answer for longer than the default of 50 ms.
+        Redlock::builder().nodes(&self.urls).restart_guard(guard).node_timeout(Duration::from_millis(500))
     }
 }

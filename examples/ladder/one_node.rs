@@ -3,7 +3,7 @@
 
 use anyhow::{Context as _, bail};
 use redlock::{LockError, Redlock, RestartGuard};
-use testkit::{RedisServer, Restart};
+use testkit::{RedisServer, Restart, eventually};
 
 use super::lock::acquire;
 use super::set_nx_px::CompareAndDelete;
@@ -42,6 +42,10 @@ async fn on_three(world: &World) -> anyhow::Result<Seen> {
         let key = world.key();
         let holder = over(world.nodes())?;
         let guard = holder.lock(key.as_str()).await?;
+        // `lock` returns after two nodes have answered.
+        for node in world.nodes() {
+            eventually(LONG, async || !node.keys(&key).await.is_empty()).await;
+        }
         world.nodes()[trial % world.nodes().len()].restart(Restart::Empty).await?;
         let other = over(world.nodes())?;
         match other.try_lock(key.as_str()).await {

@@ -9,7 +9,7 @@ use redis::cmd;
 use super::client::{Before, Client, Paused, Phase};
 use super::lock::{Lock, acquire, millis, owner, release};
 use super::table::Row;
-use super::world::{LONG, SHORT, World};
+use super::world::{LONG, World};
 
 const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 
@@ -92,11 +92,11 @@ pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
 async fn two_at_once(world: &World, lock: impl Lock, late: Before, key: String) -> anyhow::Result<bool> {
     let name = key.clone();
     let first = Paused::before(late, world.client().await?, async move |mut client| {
-        let value = acquire(lock, &mut client, &name, SHORT).await?.context("the lock is not free")?;
+        let value = acquire(lock, &mut client, &name, LONG).await?.context("the lock is not free")?;
         release(lock, &mut client, &name, &value).await
     })
     .await?;
-    world.expired(&key).await;
+    world.expire(&key).await?;
     let (mut second, mut third) = (world.client().await?, world.client().await?);
     let value = acquire(lock, &mut second, &key, LONG).await?;
     ensure!(value.is_some(), "the first lock had expired");

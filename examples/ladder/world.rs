@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use redis::cmd;
-use testkit::{RedisServer, eventually};
+use testkit::RedisServer;
 
 use super::client::Client;
 use super::table::Seen;
@@ -85,12 +85,8 @@ impl World {
         Ok(seen)
     }
 
-    /// Waits until the key is gone.
-    pub(crate) async fn expired(&self, key: &str) {
-        eventually(LONG, || async {
-            let Ok(mut client) = self.client().await else { return false };
-            matches!(client.ask::<bool>(cmd("EXISTS").arg(key)).await, Ok(false))
-        })
-        .await;
+    /// Lets the key expire now. A short ttl could end too early on a busy machine.
+    pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
+        self.client().await?.ask(cmd("PEXPIRE").arg(key).arg(0)).await
     }
 }

@@ -6,7 +6,7 @@ use rand::RngExt;
 use redlock::LockError;
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over};
+use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over, status};
 
 /// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never their release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -135,11 +135,9 @@ async fn a_release_that_is_owed_is_under_way() {
     let redlock = over(&servers).ttl(60 * SECOND).max_ttl(60 * SECOND).build().unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
     servers[0].pause().await.unwrap();
-    // Waits until the connection is given up.
-    testkit::eventually(20 * SECOND, || async {
-        matches!(redlock.try_lock("x").await, Err(LockError::Unavailable { nodes, .. }) if !nodes[0].detail.is_empty())
-    })
-    .await;
+    redlock.try_lock("x").await.unwrap_err();
+    let is_given_up = async || status(&redlock, &servers[0].url()).is_some();
+    testkit::eventually(20 * SECOND, is_given_up).await;
     drop(guard);
     assert!(!redlock.close(millis(100)).await, "the node does not know yet");
     drop(redlock);

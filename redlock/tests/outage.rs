@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use redlock::{Cause, LockError, NodeState, Redlock, RestartGuard, SimNode};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over, percentile, warm_up};
+use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over, percentile, status, warm_up};
 
 const ROUND: usize = 300;
 
@@ -18,6 +18,8 @@ async fn acquire_p99(redlock: &Redlock, label: &str) -> Duration {
         times.push(start.elapsed());
         guard.release().await.unwrap();
     }
+    // The p99 would hide two locks that wait for the node timeout of two seconds.
+    assert!(times.iter().all(|time| *time < SECOND), "{label}: {:?}", times.iter().max());
     percentile(times, 99)
 }
 
@@ -25,7 +27,7 @@ async fn acquire_p99(redlock: &Redlock, label: &str) -> Duration {
 #[tokio::test]
 async fn alone_two_hung_nodes_of_five_do_not_slow_an_acquire() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = connected(&servers).await;
     acquire_p99(&redlock, "warm").await;
     let (mut healthy, mut hung) = (Vec::new(), Vec::new());
     for round in 0..3 {
@@ -46,7 +48,7 @@ async fn alone_two_hung_nodes_of_five_do_not_slow_an_acquire() {
 #[tokio::test]
 async fn alone_two_dead_nodes_of_five_do_not_slow_an_acquire() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = impatient(&servers).await;
+    let redlock = connected(&servers).await;
     acquire_p99(&redlock, "warm").await;
     let (mut healthy, mut dead) = (Vec::new(), Vec::new());
     for round in 0..3 {
@@ -147,7 +149,8 @@ async fn a_connection_that_stalls_is_given_up_and_replaced() {
     };
     assert_eq!(cause().await.cause, Cause::Timeout);
     // Later the node counts as down, and requests fail without waiting for the node timeout.
-    testkit::eventually(20 * SECOND, || async { !cause().await.detail.is_empty() }).await;
+    testkit::eventually(20 * SECOND, async || status(&redlock, &servers[0].url()).is_some()).await;
+    assert!(!cause().await.detail.contains("node_timeout"));
     servers[0].resume().await.unwrap();
     redlock.lock("order:42").wait(10 * SECOND).await.unwrap().release().await.unwrap();
 }

@@ -146,7 +146,8 @@ fn name(key: StockKey) -> String {
 async fn a_cached_repository_is_a_repository() {
     let figures = PrometheusBuilder::new().install_recorder().unwrap();
     let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
-    let cached = Cached::new(backend.row_lock(), &settings(&redis.unwrap()));
+    let redis = redis.unwrap();
+    let cached = Cached::new(backend.row_lock(), &settings(&redis));
     suite::check(Arc::new(cached.clone()), backend.store.clone()).await;
     assert!(reads(&figures, "local") > 0);
 }

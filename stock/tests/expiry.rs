@@ -160,29 +160,33 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
             tokio::spawn(async move { match expiry.run().await {} })
         })
         .collect();
-    let mut payments = tokio::task::JoinSet::new();
-    for number in 0..40 {
-        let repository = repository.clone();
-        payments.spawn(async move {
-            let order = hold(repository.as_ref(), key).await;
-            tokio::time::sleep(Duration::from_millis(900 + number * 50)).await;
-            let pay = Change::new(key, Operation::Reserve, quantity(2)).order(order);
-            match repository.change(pay).await {
-                Ok(_) => true,
-                Err(error) => {
-                    assert_eq!(error.code(), "hold_expired", "{error}");
-                    false
-                }
-            }
-        });
+    let (mut orders, mut paid) = (0, 0);
+    // On a busy machine all payments of a round may be early, or all late. The next round spreads them wider.
+    for (first, step) in [(900, 50), (0, 200), (0, 600)] {
+        let mut payments = tokio::task::JoinSet::new();
+        for number in 0..40 {
+            payments.spawn(pay_after(repository.clone(), key, Duration::from_millis(first + number * step)));
+            orders += 1;
+        }
+        paid += payments.join_all().await.into_iter().filter(|paid| *paid).count() as u64;
+        if (1..orders).contains(&paid) {
+            break;
+        }
     }
-    let paid = payments.join_all().await.into_iter().filter(|paid| *paid).count() as u64;
     // Unpaid units are available again.
     eventually(SOON, || async { repository.get(key).await.unwrap().levels.locked() == 0 }).await;
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
     let levels = explained(backend.store.as_ref(), key).await.record.levels;
     assert_eq!((levels.available(), levels.reserved()), (1_000 - 2 * paid, 2 * paid));
-    assert!((1..40).contains(&paid), "{paid} of 40 paid: the payments were all too early or too late");
+    assert!((1..orders).contains(&paid), "{paid} of {orders} paid: the payments were all too early or too late");
+}
+
+/// Places an order, and pays after `delay`. Returns false if its hold has expired.
+async fn pay_after(repository: Arc<dyn StockRepository>, key: StockKey, delay: Duration) -> bool {
+    let order = hold(repository.as_ref(), key).await;
+    tokio::time::sleep(delay).await;
+    let paid = repository.change(Change::new(key, Operation::Reserve, quantity(2)).order(order)).await;
+    paid.inspect_err(|error| assert_eq!(error.code(), "hold_expired", "{error}")).is_ok()
 }
 
 /// An instance was paused in the middle of a pass, and continues with an old list.

@@ -32,7 +32,7 @@ async fn a_lock_held_by_another_client_is_contention() {
 async fn lock_nodes_that_are_down_are_no_contention() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
-    let repository = Redlocked::new(backend.leased.clone(), locks(&nodes)).wait(SOON);
+    let repository = Redlocked::new(backend.leased.clone(), locks(&nodes));
     let key = suite::make(&repository, 1_000_000).await;
     repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
 

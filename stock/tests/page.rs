@@ -195,6 +195,24 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
     browser.close().await;
 }
 
+/// The service sends the busiest records first. In that order, rows would swap places every second.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_are_sorted_by_article() {
+    let running = Running::start(Mode::Service, &[]).await;
+    let mut room = running.ask(reqwest::Method::GET, "/v1/room", Value::Null).await;
+    let mut records = Vec::new();
+    for path in ["/v1/stocks/10/0", "/v1/stocks/9/0"] {
+        records.push(running.ask(reqwest::Method::PUT, path, json!({"product_id": 7, "stock": 1})).await);
+    }
+    room["records"] = json!(records);
+    let (stub, browser) = (Stub::start().await, Browser::open(DESKTOP.0, DESKTOP.1).await);
+    browser.page.goto(&stub.url).await.unwrap();
+    stub.say(&format!("event: room\ndata: {room}\n\n")).await;
+    browser.becomes(SOON, "document.querySelectorAll('#records td').length === 16").await;
+    assert_eq!(browser.run("return document.querySelector('#records td').textContent").await, "9");
+    browser.close().await;
+}
+
 /// The page survives any event, and shows its state.
 #[tokio::test(flavor = "multi_thread")]
 async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_survived() {

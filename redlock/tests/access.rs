@@ -1,7 +1,10 @@
 //! Users, passwords and permissions, and the errors about them: they name each node, and show no secrets.
 
-use redlock::{Cause, LockError, NodeFailure, RedisNode, Redlock, RestartGuard};
+mod guide;
+
+use redlock::{Cause, LockError, NodeFailure, Redlock, RestartGuard};
 use testkit::RedisServer;
+use testkit::documents::Document;
 use tokio::net::TcpListener;
 
 use crate::support::{SECOND, command, millis};
@@ -124,19 +127,19 @@ async fn a_unix_socket_will_do() {
 }
 
 /// Writes a certificate for 127.0.0.1 and its key to `folder`. It is its own authority.
-fn certificate(folder: &std::path::Path) -> (String, String, Vec<u8>) {
+fn certificate(folder: &std::path::Path) -> (String, String) {
     let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let (pem, key) = (signed.cert.pem(), signed.signing_key.serialize_pem());
     let path = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-    std::fs::write(path("cert.pem"), &pem).unwrap();
+    std::fs::write(path("cert.pem"), pem).unwrap();
     std::fs::write(path("key.pem"), key).unwrap();
-    (path("cert.pem"), path("key.pem"), pem.into_bytes())
+    (path("cert.pem"), path("key.pem"))
 }
 
 #[tokio::test]
 async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
     let folder = tempfile::tempdir().unwrap();
-    let (cert, key, pem) = certificate(folder.path());
+    let (cert, key) = certificate(folder.path());
     let port = testkit::Port::draw().unwrap();
     let number = port.number().to_string();
     let tls = ["--tls-port", &number, "--tls-cert-file", &cert, "--tls-key-file", &key];
@@ -150,10 +153,16 @@ async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
     assert_eq!(nodes[0].node, url);
     assert!(nodes[0].detail.to_lowercase().contains("certificate"), "{nodes:?}");
 
-    let certificates = redis::TlsCertificates { client_tls: None, root_cert: Some(pem) };
-    let client = redis::Client::build_with_tls(url.as_str(), certificates).unwrap();
-    let redlock = unguarded().node(RedisNode::from_client(client)).build().unwrap();
+    let redlock = unguarded().node(guide::tls_node(&url, &cert).unwrap()).build().unwrap();
     let guard = redlock.lock("order:42").await.unwrap();
     assert_eq!(server.keys("order:42").await, ["order:42"]);
     guard.release().await.unwrap();
+}
+
+#[test]
+fn the_guide_shows_the_tested_tls_example() {
+    let tested = include_str!("access/guide.rs").replace("pub(crate) ", "");
+    let (_header, tested) = tested.split_once("\n\n").unwrap();
+    let guide = Document::read("redlock/docs/guide.md");
+    assert!(guide.in_language("rust").any(|block| block.text == tested), "the guide lacks\n{tested}");
 }

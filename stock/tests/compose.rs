@@ -1,13 +1,15 @@
 //! The whole system as `docker compose up` starts it: the project's compose file and Dockerfile, with the program that
 //! the tests are built with, on free ports.
 
-use std::path::{Path, PathBuf};
+use std::collections::HashMap;
+use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 
 use reqwest::Method;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::documents::{Document, root};
 use testkit::eventually;
 
 /// The token of the compose file.
@@ -49,7 +51,27 @@ impl Project {
         std::fs::create_dir_all(&place).unwrap();
         std::fs::copy(root().join("Dockerfile"), self.context.path().join("Dockerfile")).unwrap();
         std::fs::copy(env!("CARGO_BIN_EXE_stock"), place.join("stock")).unwrap();
-        self.compose(&["up", "--detach", "--build"]).await;
+        let command = readme_command("docker compose up");
+        // Compose 1 has no `--wait`.
+        let args: Vec<_> = command.split_whitespace().skip(2).filter(|arg| *arg != "--wait" || has_plugin()).collect();
+        self.compose(&args).await;
+    }
+
+    /// Runs the README's demo on the servers of this project, and returns its output. The default ports of the compose
+    /// file are replaced in a copy of `.env.sample`.
+    async fn demo(&self) -> String {
+        let mut published = HashMap::new();
+        for service in ["mysql", "cache", "redis-1", "redis-2", "redis-3", "redis-4", "redis-5"] {
+            let (default, inner) = ports(service);
+            let address = self.compose(&["port", service, inner]).await;
+            published.insert(default, address.rsplit_once(':').unwrap().1.to_owned());
+        }
+        let sample = with_ports(include_str!("../../.env.sample"), &published);
+        std::fs::write(self.context.path().join(".env.sample"), sample).unwrap();
+        let command = readme_command("(set -a").replace("stock demo", "target/release/stock demo --seconds 1");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &command]).current_dir(&self.context);
+        self.run(shell).await
     }
 
     /// Runs compose, and returns its output.
@@ -92,9 +114,36 @@ impl Drop for Project {
     }
 }
 
+/// The command of the README that begins like this, without its comment.
+fn readme_command(start: &str) -> String {
+    let readme = Document::read("stock/README.md");
+    let command = readme.block_commands().find(|command| command.starts_with(start)).expect(start);
+    command.split('#').next().unwrap().to_owned()
+}
+
+/// The default port of a service on the host, and its port in the container: `${MYSQL_PORT:-3307}:3306`.
+fn ports(service: &str) -> (&'static str, &'static str) {
+    let variable = format!("${{{}_PORT:-", service.to_uppercase().replace('-', "_"));
+    let (_, rest) = include_str!("../../docker-compose.yml").split_once(&variable).expect(&variable);
+    rest.split('"').next().and_then(|ports| ports.split_once("}:")).unwrap()
+}
+
+/// Replaces port numbers in a text. The text must have each of them.
+fn with_ports(text: &str, ports: &HashMap<&str, String>) -> String {
+    assert!(ports.keys().all(|port| text.contains(port)), "one of {:?} is missing in {text}", ports.keys());
+    let parts = text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit());
+    let parts = parts.map(|part| str::from_utf8(part).unwrap());
+    parts.map(|part| ports.get(part).map_or(part, String::as_str)).collect()
+}
+
+/// Whether `docker compose` exists.
+fn has_plugin() -> bool {
+    Command::new("docker").args(["compose", "version"]).output().is_ok_and(|output| output.status.success())
+}
+
 /// `docker compose`, or the older `docker-compose`, for this project.
 fn compose(name: &str, context: &Path, args: &[&str]) -> Command {
-    let is_plugin = Command::new("docker").args(["compose", "version"]).output().is_ok_and(|it| it.status.success());
+    let is_plugin = has_plugin();
     let mut command = Command::new(if is_plugin { "docker" } else { "docker-compose" });
     if is_plugin {
         command.arg("compose");
@@ -109,10 +158,6 @@ fn compose(name: &str, context: &Path, args: &[&str]) -> Command {
     command.env("STOCK_IMAGE", format!("{name}:latest")).env("STOCK_BUILD_TARGET", "host");
     command.env("STOCK_BUILD_CONTEXT", context).env("COMPOSE_DOCKER_CLI_BUILD", "0");
     command
-}
-
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
 /// An instance, through its published port.
@@ -173,6 +218,9 @@ async fn container_compose_brings_up_a_system_that_works() {
     (changed["replayed"], changed["holds"]) = (json!(true), json!([]));
     assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), changed, "the other instance knows the request");
     assert_eq!(second.get("/v1/stocks/1/0").await["locked_stock"], 3);
+
+    let demo = project.demo().await;
+    assert!(demo.contains("With locks, nothing was oversold"), "{demo}");
 
     assert_eq!(project.docker(&["exec", &containers[0], "id", "-u"]).await, "10001");
     project.compose(&["stop", "stock-1"]).await;

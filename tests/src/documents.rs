@@ -5,18 +5,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// The beginnings of commands that no test runs, each with the reason.
-const LEFT_OUT: [(&str, &str); 9] = [
-    ("cargo bench", "measures for minutes; tests/bench and stock/tests/bench_runs.rs run the benches briefly"),
-    ("cargo doc", "`cargo xtask lint` makes the documentation"),
-    ("cargo install", "builds everything once more"),
-    ("cargo nextest", "runs tests inside of a test"),
-    ("cargo package", "`cargo xtask lint` packages the crates"),
-    ("cargo publish", "changes the world"),
-    ("cargo run", "the program is tested beside its source"),
-    ("cargo xtask", "runs tests inside of a test; xtask/tests/documents.rs tries its options"),
-    ("docker compose", "stock/tests/compose.rs brings the system up"),
+/// The beginnings of commands that [`Document::run`] leaves out, each with the test that runs them.
+const ELSEWHERE: [(&str, &str); 3] = [
+    ("cargo ", "xtask/tests/commands.rs"),
+    ("docker compose ", "stock/tests/compose.rs"),
+    ("(set -a; . ./.env.sample;", "stock/tests/compose.rs"),
 ];
+
+/// A bash command that removes the user's own settings, so that no test reaches the user's servers.
+pub const UNSET_SETTINGS: &str = "unset ${!DATABASE_@} ${!REDIS_@} ${!REDLOCK_@} ${!STOCK_@}";
 
 /// A Markdown file.
 #[derive(Debug)]
@@ -72,10 +69,15 @@ impl Document {
         quoted.filter(move |code| code.strip_prefix(program).is_some_and(|rest| rest.starts_with(' ')))
     }
 
+    /// The first line of each command in a block.
+    pub fn block_commands(&self) -> impl Iterator<Item = &str> {
+        self.blocks.iter().flat_map(|block| block.text.lines()).filter_map(|line| line.strip_prefix("$ "))
+    }
+
     /// The arguments of each `cargo` command, from blocks and sentences.
     pub fn cargo_commands(&self) -> impl Iterator<Item = Vec<String>> {
-        let shown = self.blocks.iter().flat_map(|block| block.text.lines()).filter_map(|line| line.strip_prefix("$ "));
-        let commands = shown.chain(self.commands_of("cargo")).filter_map(|command| command.strip_prefix("cargo "));
+        let commands = self.block_commands().chain(self.commands_of("cargo"));
+        let commands = commands.filter_map(|command| command.strip_prefix("cargo "));
         let commands = commands.filter_map(|command| command.split(['#', '&']).next());
         commands.map(|command| command.split_whitespace().map(str::to_owned).collect())
     }
@@ -101,7 +103,7 @@ impl Document {
     pub fn run(&self, before: &str, here: &[(&str, &str)]) {
         let steps: Vec<_> = self.in_language("console").flat_map(Block::steps).collect();
         let steps: Vec<_> = steps.iter().filter(|step| step.is_for_us()).collect();
-        let mut script = before.to_owned();
+        let mut script = format!("{UNSET_SETTINGS}\n{before}");
         for step in &steps {
             script += &format!("\nprintf '\\0'\n{}\nprintf '\\0%s' $?\n", translated(&step.command, here));
         }
@@ -140,9 +142,9 @@ impl Block {
 
 impl Step {
     fn is_for_us(&self) -> bool {
-        let left_out = LEFT_OUT.iter().find(|(start, _)| self.command.starts_with(start));
-        if let Some((_, reason)) = left_out {
-            println!("NOT RUN {}: {reason}", self.command);
+        let left_out = ELSEWHERE.iter().find(|(start, _)| self.command.starts_with(start));
+        if let Some((_, test)) = left_out {
+            println!("NOT RUN {}: see {test}", self.command);
         }
         left_out.is_none()
     }

@@ -21,7 +21,7 @@ pub(crate) struct Options {
     /// Fail if these tests cannot run, instead of skipping them.
     #[arg(long, value_enum)]
     require: Vec<Requirement>,
-    /// Arguments for the test runner, such as a part of a test's name.
+    /// Arguments for the test runner, such as a part of a test's name. With them, doc tests are left out.
     #[arg(last = true)]
     runner: Vec<String>,
 }
@@ -80,8 +80,10 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
     setup::nextest()?;
     let python = python::environment()?;
 
-    announce("doc tests");
-    run(&mut cargo(&["test", "--workspace", "--doc", "--all-features"]))?;
+    if options.runner.is_empty() {
+        announce("doc tests");
+        run(&mut cargo(&["test", "--workspace", "--doc", "--all-features"]))?;
+    }
     announce("tests");
     let status = match containers {
         Ok(()) => runner(&python, "default", &options.runner).status()?,

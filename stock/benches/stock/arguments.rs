@@ -19,6 +19,7 @@ enum Engine {
 
 /// Compares the speed of the repositories with each other and with plain SQL.
 #[derive(Debug, Parser)]
+#[command(args_override_self = true)]
 struct Arguments {
     /// The databases.
     #[arg(long, value_delimiter = ',', default_values = ["mariadb", "mysql9"])]

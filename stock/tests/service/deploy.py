@@ -11,6 +11,28 @@ import sys
 import kubernetes_validate
 import promql_parser
 import yaml
+from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from grafana_foundation_sdk.cog.plugins import register_default_plugins
+from grafana_foundation_sdk.cog.runtime import panelcfg_config
+from grafana_foundation_sdk.models.dashboard import Dashboard
+
+
+def fields(value, path=""):
+    """Returns the paths of all fields in a JSON value."""
+    children = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else []
+    return {path}.union(*(fields(child, f"{path}/{name}") for name, child in children))
+
+
+def load_dashboard(file):
+    """Loads a dashboard with Grafana's SDK. Fails if the SDK does not know a field or the type of a panel."""
+    register_default_plugins()
+    written = json.loads(file.read_text())
+    dashboard = Dashboard.from_json(written)
+    unknown = fields(written) - fields(json.loads(JSONEncoder().encode(dashboard)))
+    unknown |= {panel.type_val for panel in dashboard.panels if not panelcfg_config(panel.type_val)}
+    assert not unknown, f"Grafana's SDK does not know {sorted(unknown)} in {file}"
+    return dashboard
+
 
 folder = pathlib.Path(sys.argv[1])
 
@@ -24,9 +46,9 @@ for resource in yaml.safe_load_all((folder / "kubernetes.yaml").read_text()):
         print("env", f"{name}={value}")
 
 rules = [rule for group in yaml.safe_load((folder / "alerts.yaml").read_text())["groups"] for rule in group["rules"]]
-panels = json.loads((folder / "dashboard.json").read_text())["panels"]
+panels = load_dashboard(folder / "dashboard.json").panels
 queries = [rule["expr"] for rule in rules]
-queries += [target["expr"].replace("$__rate_interval", "1m") for panel in panels for target in panel["targets"]]
+queries += [target.expr.replace("$__rate_interval", "1m") for panel in panels for target in panel.targets]
 
 for query in queries:
     grouped = []

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, SqliteConnection};
-use testkit::documents::{Document, all, root};
+use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
 /// Blocks that this test does not run: the file, the language, and the test for them.
@@ -14,16 +14,16 @@ const ELSEWHERE: [(&str, &str, &str); 8] = [
     ("redlock/README.md", "rust", "tests of the documentation"),
     ("redlock/README.md", "sql", "the_statement_of_the_lock_refuses_smaller_tokens"),
     ("redlock/README.md", "toml", "examples/quickstart/tests/readme.rs"),
-    ("redlock/docs/guide.md", "rust", "tests of the documentation"),
+    ("redlock/docs/guide.md", "rust", "tests of the documentation, and redlock/tests/access.rs"),
     ("redlock/docs/guide.md", "text", "redlock/tests/cli/documents.rs"),
 ];
 
-/// The service runs beside the next commands. The demo has its own tests, so here only its help is printed.
+/// The service runs beside the next commands. The demo is shortened.
 const STOCK: &str = r#"
 trap 'kill $(jobs -p) 2>/dev/null' EXIT
 stock() {
   case $1 in
-    demo) command stock "$@" --help >/dev/null ;;
+    demo) command stock "$@" --seconds 1 ;;
     serve)
       [ -z "$served" ] || { kill $served; wait $served; }
       command stock "$@" >said &
@@ -51,7 +51,6 @@ async fn the_commands_of_all_documents_work() {
         ("mysql://stock@db/stock DATABASE_PASSWORD=…", database.url("documents")),
         ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", nodes.join(",")),
         ("REDIS_HOST=10.0.0.9", format!("REDIS_HOST=127.0.0.1 REDIS_PORT={}", cache.port())),
-        ("./.env.sample", format!("'{}/.env.sample'", root().display())),
         ("0.0.0.0:8080", port.addr().to_string()),
         (":8080", format!(":{}", port.number())),
         ("STOCK_API_TOKEN=…", "STOCK_API_TOKEN=0123456789abcdef".to_owned()),

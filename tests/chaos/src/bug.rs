@@ -1,7 +1,8 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 21] = [
+pub const BUGS: [&str; 22] = [
+    "changes-gaps-forgotten",
     "foreign-writes-blindly",
     "hand-over-repeats-token",
     "heal-before-quorum",

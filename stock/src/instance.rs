@@ -72,13 +72,11 @@ impl Instance {
         let access = Access { lease: LEASE, writers, connections: settings.database_connections };
         let store = store::open_with(&database, access).await;
         let store = store.with_context(|| format!("{database} cannot be opened"))?;
-        match Self::over(settings, mode, store.clone(), locks).await {
-            Ok(instance) => Ok(instance),
-            Err(error) => {
-                store.close().await;
-                Err(error)
-            }
+        let opened = Self::over(settings, mode, store.clone(), locks).await;
+        if opened.is_err() {
+            store.close().await;
         }
+        opened
     }
 
     async fn over(settings: &Settings, mode: Mode, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {

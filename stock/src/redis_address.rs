@@ -20,13 +20,6 @@ pub struct RedisAddress {
     pub tls: bool,
 }
 
-impl RedisAddress {
-    /// A server without a password, with database 0.
-    pub fn new(host: impl Into<String>, port: u16) -> Self {
-        Self { host: host.into(), port, password: None, db: 0, tls: false }
-    }
-}
-
 impl IntoConnectionInfo for RedisAddress {
     fn into_connection_info(self) -> RedisResult<ConnectionInfo> {
         let settings = RedisConnectionInfo::default().set_db(self.db.into());

@@ -120,16 +120,6 @@ pub enum Creation {
     Existing(StockRecord),
 }
 
-impl Creation {
-    /// The record, new or existing.
-    #[must_use]
-    pub fn record(self) -> StockRecord {
-        match self {
-            Self::Created(record) | Self::Existing(record) => record,
-        }
-    }
-}
-
 /// A lock that only one instance can have: see [`Store::expiry_lock`]. It ends with its connection, also on drop.
 #[derive(Debug)]
 pub struct DatabaseLock(Option<MySqlConnection>);

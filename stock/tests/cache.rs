@@ -74,7 +74,8 @@ impl StockRepository for Watched {
 }
 
 fn settings(redis: &RedisServer) -> Settings {
-    let place = RedisAddress::new(redis.addr().ip().to_string(), redis.port());
+    let place =
+        RedisAddress { host: redis.addr().ip().to_string(), port: redis.port(), password: None, db: 0, tls: false };
     // The timeout is long, because the machine may be busy. Tests of the timeout set their own.
     Settings { redis: Some(place), patience: Duration::from_secs(2), ..Settings::default() }
 }

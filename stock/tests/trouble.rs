@@ -313,7 +313,8 @@ async fn check_listing(backend: &Backend) {
     let mut made = Vec::new();
     for (variant, warehouse) in [(1, 0), (1, 1), (2, 0), (3, 0)] {
         let key = StockKey::new(variant, warehouse).unwrap();
-        made.push(repository.create(product, key, suite::quantity(1)).await.unwrap().record());
+        repository.create(product, key, suite::quantity(1)).await.unwrap();
+        made.push(repository.get(key).await.unwrap());
     }
     let variants = [3, 2, 9, 2].map(|id| Id::new(id).unwrap()).to_vec();
     for (filter, expected) in [

@@ -133,12 +133,6 @@ impl Cached {
         self.shared.send(record.key, Some(record));
     }
 
-    async fn find(&self, key: StockKey) -> Result<Read, RepositoryError> {
-        let found = self.look(key).await?;
-        self.shared.answered(found.level);
-        Ok(found)
-    }
-
     async fn look(&self, key: StockKey) -> Result<Read, RepositoryError> {
         if let Some(record) = self.shared.local.get(key) {
             return Ok(Read { record, level: Level::Local });
@@ -252,11 +246,15 @@ impl StockRepository for Cached {
     }
 
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
-        Box::pin(async move { Ok(self.find(key).await?.record) })
+        Box::pin(async move { Ok(self.read(key).await?.record) })
     }
 
     fn read(&self, key: StockKey) -> BoxFuture<'_, Result<Read, RepositoryError>> {
-        Box::pin(self.find(key))
+        Box::pin(async move {
+            let found = self.look(key).await?;
+            self.shared.reads[found.level as usize].increment(1);
+            Ok(found)
+        })
     }
 }
 
@@ -282,11 +280,6 @@ impl Shared {
             single_flight: SingleFlight::default(),
             reads: Level::ALL.map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
         }
-    }
-
-    /// Counts a read.
-    pub(super) fn answered(&self, level: Level) {
-        self.reads[level as usize].increment(1);
     }
 
     /// Has a record written to Redis, or removed from there if its version is unknown.

@@ -54,14 +54,13 @@ impl RepositoryError {
             Self::Invalid(error) => error.code(),
             Self::Rejected(error) => error.code(),
             Self::ResidentUnavailable { .. } => Code::ResidentUnavailable,
-            Self::ResidentUnknown { .. } => Code::OutcomeUnknown,
             Self::LockContended { .. } => Code::LockContended,
             Self::LocksUnavailable { .. } => Code::LocksUnavailable,
             Self::LeaseLost { .. } => Code::LeaseLost,
             Self::StaleFence { .. } => Code::StaleFence,
             Self::Overloaded => Code::Overloaded,
             Self::Store(error) => error.code(),
-            Self::OutcomeUnknown { .. } => Code::OutcomeUnknown,
+            Self::OutcomeUnknown { .. } | Self::ResidentUnknown { .. } => Code::OutcomeUnknown,
         }
     }
 }

@@ -1,6 +1,5 @@
 //! The state that all handlers share, and how they run reads and changes.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -68,10 +68,12 @@ macro_rules! mysql_ids {
     };
 }
 
-/// Rows by keys from JSON, sorted by key.
-macro_rules! mysql_rows {
-    ($select:expr, $lock:literal) => {
-        concat!(
+/// Two statements: for a row by its key, and for rows by keys from JSON, sorted by key. SQLite has no row locks.
+macro_rules! by_keys {
+    ($select:expr, $lock:literal) => {{
+        let one =
+            concat!($select, row_columns!(), " FROM product_stocks WHERE variant_id = ? AND warehouse_id = ?", $lock);
+        let several = concat!(
             $select,
             row_columns!(),
             " FROM (SELECT v, w FROM JSON_TABLE(?, '$[*]' COLUMNS (v BIGINT PATH '$[0]', w BIGINT PATH '$[1]')) AS listed \
@@ -79,8 +81,9 @@ macro_rules! mysql_rows {
              STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) \
               ON s.variant_id = k.v AND s.warehouse_id = k.w",
             $lock
-        )
-    };
+        );
+        [Sql { mysql: one, sqlite: ROW_BY_KEY }, Sql { mysql: several, sqlite: SQLITE_ROWS }]
+    }};
 }
 
 /// A `SELECT` that may take 100 to 999 ms. MariaDB reads the first comment, and MySQL the second.
@@ -103,10 +106,7 @@ pub(super) use self::holds::*;
 /// Records that fulfil a condition.
 macro_rules! rows_where {
     ($condition:literal) => {
-        rows_where!("SELECT ", $condition)
-    };
-    ($select:expr, $condition:literal) => {
-        concat!($select, row_columns!(), " FROM product_stocks WHERE ", $condition)
+        concat!("SELECT ", row_columns!(), " FROM product_stocks WHERE ", $condition)
     };
 }
 
@@ -140,32 +140,19 @@ const SQLITE_ROWS: &str = concat!(
 );
 
 /// A record by its key, and records in the order of their keys.
-pub(super) const READ: [Sql; 2] =
-    [Sql::same(ROW_BY_KEY), Sql { mysql: mysql_rows!("SELECT ", ""), sqlite: SQLITE_ROWS }];
+pub(super) const READ: [Sql; 2] = by_keys!("SELECT ", "");
 
 /// The same, and locks them.
-pub(super) const LOCK: [Sql; 2] = [
-    Sql { mysql: rows_where!("variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
-    Sql { mysql: mysql_rows!("SELECT ", " FOR UPDATE"), sqlite: SQLITE_ROWS },
-];
+pub(super) const LOCK: [Sql; 2] = by_keys!("SELECT ", " FOR UPDATE");
 
 /// The same, within 300 ms.
-pub(super) const LOCK_SOON: [Sql; 2] = [
-    Sql { mysql: rows_where!(select_soon!(300), "variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
-    Sql { mysql: mysql_rows!(select_soon!(300), " FOR UPDATE"), sqlite: SQLITE_ROWS },
-];
+pub(super) const LOCK_SOON: [Sql; 2] = by_keys!(select_soon!(300), " FOR UPDATE");
 
 /// The same, within 900 ms. This is below the session's limit for one row, which would end the transaction.
-pub(super) const LOCK_BUSY: [Sql; 2] = [
-    Sql { mysql: rows_where!(select_soon!(900), "variant_id = ? AND warehouse_id = ? FOR UPDATE"), sqlite: ROW_BY_KEY },
-    Sql { mysql: mysql_rows!(select_soon!(900), " FOR UPDATE"), sqlite: SQLITE_ROWS },
-];
+pub(super) const LOCK_BUSY: [Sql; 2] = by_keys!(select_soon!(900), " FOR UPDATE");
 
 /// The same, without those that another transaction has locked.
-pub(super) const LOCK_FREE: [Sql; 2] = [
-    Sql { mysql: rows_where!("variant_id = ? AND warehouse_id = ? FOR UPDATE SKIP LOCKED"), sqlite: ROW_BY_KEY },
-    Sql { mysql: mysql_rows!("SELECT ", " FOR UPDATE SKIP LOCKED"), sqlite: SQLITE_ROWS },
-];
+pub(super) const LOCK_FREE: [Sql; 2] = by_keys!("SELECT ", " FOR UPDATE SKIP LOCKED");
 
 /// Makes a record.
 pub(super) const CREATE: Sql = Sql::same(

@@ -25,7 +25,7 @@ async fn copies_are_kept_up_to_date_in_every_database_of_redis() {
 
 async fn check(db: u16) {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
-    let place = RedisAddress { db, ..RedisAddress::new("127.0.0.1", redis.port()) };
+    let place = RedisAddress { host: "127.0.0.1".into(), port: redis.port(), password: None, db, tls: false };
     let settings = Settings { redis: Some(place.clone()), patience: Duration::from_secs(2), ..Settings::default() };
     let cached = Cached::new(backend.row_lock(), &settings);
     assert!(cached.connected(SOON).await);

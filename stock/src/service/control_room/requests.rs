@@ -1,8 +1,6 @@
 //! Counts and times requests that change something, and remembers their records.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
-use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -17,6 +15,7 @@ use crate::repository::RepositoryError;
 const RECORDS: usize = 1_024;
 
 /// Reports the outcomes of requests, and remembers the busiest records.
+#[derive(Debug)]
 pub struct Requests {
     done: Counter,
     refused: Counter,
@@ -56,19 +55,12 @@ impl Requests {
     /// Counts a read or a change of a record.
     pub(in crate::service) fn saw(&self, record: &StockRecord) {
         let mut records = self.records();
-        let is_full = records.len() >= RECORDS;
-        match records.entry(record.key) {
-            Entry::Occupied(mut entry) => {
-                let (seen, count) = entry.get_mut();
-                *count += 1;
-                if record.version >= seen.version {
-                    *seen = *record;
-                }
+        if records.len() < RECORDS || records.contains_key(&record.key) {
+            let (seen, count) = records.entry(record.key).or_insert((*record, 0));
+            *count += 1;
+            if record.version >= seen.version {
+                *seen = *record;
             }
-            Entry::Vacant(entry) if !is_full => {
-                entry.insert((*record, 1));
-            }
-            Entry::Vacant(_) => {}
         }
     }
 
@@ -89,12 +81,6 @@ impl Requests {
 
     fn records(&self) -> MutexGuard<'_, HashMap<StockKey, (StockRecord, u64)>> {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl fmt::Debug for Requests {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Requests").finish_non_exhaustive()
     }
 }
 

@@ -86,7 +86,7 @@ macro_rules! by_keys {
     }};
 }
 
-/// A `SELECT` that may take 100 to 999 ms. MariaDB reads the first comment, and MySQL the second.
+/// A `SELECT` with a timeout of `$ms`, which needs three digits. MariaDB reads the first comment, and MySQL the second.
 macro_rules! select_soon {
     ($ms:literal) => {
         concat!(

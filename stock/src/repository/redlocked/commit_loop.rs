@@ -4,7 +4,7 @@
 //! can always begin: the transaction locks its rows. A change of a single record needs the lease of the record first.
 //!
 //! If another writer keeps the rows of a request locked, that writer has probably stopped. Such requests wait
-//! separately. Every few milliseconds another transaction tries them again, without waiting for any row.
+//! separately. Every few milliseconds another transaction tries them again, without waiting for any row. See also [`probe`].
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ const RETRY_LOCKED: Duration = Duration::from_millis(10);
 const TICK: Duration = Duration::from_millis(5);
 
 /// How long a late request is kept before it is refused. A refused lease, which may come meanwhile, gives a better
-/// reason.
+/// reason. Requests that have met locked rows get no margin, because their next wait is longer.
 const MARGIN: Duration = Duration::from_millis(300);
 
 /// What a caller gets.
@@ -64,7 +64,7 @@ pub(super) struct QueuedRequest {
     until: Instant,
     /// How many leases it has lost.
     lost_leases: u32,
-    /// Whether it has left a transaction because other writers had its rows locked.
+    /// Whether the request has left a transaction because other writers had its rows locked.
     met_locked_rows: bool,
     /// Closed if the caller was cancelled.
     caller: Option<oneshot::Sender<AnswerOrError>>,
@@ -225,7 +225,8 @@ impl CommitLoop {
             let has_time = requests.iter().all(|request| now < request.until);
             self.lock_wait = if is_retry && has_time { LockWait::Medium } else { LockWait::Short };
             self.last_batch = requests.len();
-            drop(self.leases.take_unused(now));
+            let is_wanted = |key| self.queue.iter().any(|request| request.batch.leased_key() == Some(key));
+            drop(self.leases.take_unused(now, |key| self.locked_rows.contains_key(&key) && is_wanted(key)));
         }
         if requests.is_empty() {
             return;
@@ -290,6 +291,8 @@ impl CommitLoop {
         }
         again.append(&mut self.queue);
         self.queue = again;
+        self.refuse_late();
+        let probed = self.probe.try_join_next().and_then(Result::ok).flatten();
         if self.lock_wait != LockWait::None {
             self.meters.alone.increment(locked_rows.len() as u64);
             self.locked_rows.extend(locked_rows);
@@ -297,10 +300,8 @@ impl CommitLoop {
             // The pause begins now, so that slow attempts leave time for other requests.
             self.retry_locked_at = Instant::now() + RETRY_LOCKED;
             // If a row has changed since the last attempt, its writers are only busy.
-            self.locked_rows.retain(|key, version| !tried.contains(key) || locked_rows.get(key) == Some(version));
-            if let Some(Ok(Some(key))) = self.probe.try_join_next() {
-                self.locked_rows.remove(&key);
-            }
+            let is_unchanged = |key: &_, version: &_| !tried.contains(key) || locked_rows.get(key) == Some(version);
+            self.locked_rows.retain(|key, version| probed != Some(*key) && is_unchanged(key, version));
             let unchanged = locked_rows.into_keys().filter(|key| self.locked_rows.contains_key(key));
             if let Some(key) = unchanged.choose(&mut rand::rng()).filter(|_| self.probe.is_empty()) {
                 self.probe.spawn(probe(self.store.clone(), key));
@@ -351,11 +352,11 @@ impl CommitLoop {
     }
 }
 
-/// Waits for a row in the database's queue. Returns the key if its turn comes, which shows that no writer has stopped.
+/// Waits for a row in the database's queue. Returns the key if it gets the row, which shows that no writer has stopped.
 /// Versions cannot show this for a sold-out article, whose buyers keep the row locked and change nothing.
 async fn probe(store: Arc<Store>, key: StockKey) -> Option<StockKey> {
     let mut transaction = store.begin().await.ok()?;
-    let rows = transaction.lock_rows(&[key]).await;
+    let rows = transaction.lock_busy_rows(&[key]).await;
     transaction.rollback().await;
-    rows.ok().map(|_| key)
+    rows.ok()?.map(|_| key)
 }

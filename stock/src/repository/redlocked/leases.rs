@@ -83,7 +83,7 @@ impl LeaseTable {
         self.want(key, until);
         let held = self.records.get_mut(&key)?.as_mut()?;
         let is_valid = held.guard.is_valid();
-        // A lease may arrive during a transaction that outlasts its turn. It is used once all the same.
+        // A lease may arrive during a transaction that outlasts its turn. The next batch still uses it.
         if is_valid && (now < held.turn_ends || !held.was_used) {
             held.last_used = now;
             if std::mem::replace(&mut held.was_used, true) {
@@ -131,18 +131,16 @@ impl LeaseTable {
         self.records.remove(&key);
     }
 
-    /// Removes the leases that no batch has used for a while. No batch may be under way.
-    pub(super) fn take_unused(&mut self, now: Instant) -> Vec<Guard> {
-        self.take(|held| now.saturating_duration_since(held.last_used) >= held.linger)
+    /// Removes the leases that no batch has used for a while, except new ones that are awaited. No batch may be under way.
+    pub(super) fn take_unused(&mut self, now: Instant, is_awaited: impl Fn(StockKey) -> bool) -> Vec<Guard> {
+        let is_idle = |held: &HeldLease| now.saturating_duration_since(held.last_used) >= held.linger;
+        let is_unused = |key, held: &HeldLease| is_idle(held) && (held.was_used || !is_awaited(key));
+        let unused = self.records.extract_if(|key, held| held.as_ref().is_some_and(|held| is_unused(*key, held)));
+        unused.filter_map(|(_, held)| Some(held?.guard)).collect()
     }
 
     /// Removes all leases.
     pub(super) fn take_all(&mut self) -> Vec<Guard> {
-        self.take(|_| true)
-    }
-
-    fn take(&mut self, is_over: impl Fn(&HeldLease) -> bool) -> Vec<Guard> {
-        let over = self.records.extract_if(|_, held| held.as_ref().is_some_and(&is_over));
-        over.filter_map(|(_, held)| Some(held?.guard)).collect()
+        self.records.extract_if(|_, held| held.is_some()).filter_map(|(_, held)| Some(held?.guard)).collect()
     }
 }

@@ -99,7 +99,7 @@ impl World {
             0..=1 => self.table.want(key, self.now),
             2..=4 => self.answer(false).await,
             5..=7 => drop(self.use_lease(key, false)),
-            8 => drop(self.table.take_unused(self.now)),
+            8 => drop(self.table.take_unused(self.now, |awaited| awaited == key)),
             _ => self.now += Duration::from_millis(self.rng.random_range(0..100)),
         }
         self.take_wanted();
@@ -144,6 +144,7 @@ async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
     world.take_wanted();
     world.answer(true).await;
     world.now += Duration::from_secs(1);
+    drop(world.table.take_unused(world.now, |_| true));
     assert!(world.use_lease(key, true), "the lease was released without any use");
     assert!(!world.use_lease(key, true), "its turn is over");
 }

@@ -19,7 +19,7 @@ async fn caught(bug: &str, scenario: &str, invariant: &str) -> Report {
 
 /// The same, with this many seeds and this length.
 async fn caught_within(length: Option<Duration>, seeds: u64, (bug, scenario, invariant): (&str, &str, &str)) -> Report {
-    assert!(chaos::BUGS.contains(&bug), "`cargo xtask chaos` would refuse `--bug {bug}`");
+    assert!(bug.split(',').all(|bug| chaos::BUGS.contains(&bug)), "`cargo xtask chaos` would refuse `--bug {bug}`");
     // A separate folder, so that these reports do not mix with those of real failures.
     let reports = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("planted");
     for seed in 1..=seeds {

@@ -10,7 +10,7 @@ use stock::operation::{Id, Operation, Quantity, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, OrderId, Request, RequestId};
 use stock::settings::LEASE;
-use stock::store::{self, Access, DatabaseUrl, PageSize, StoreError, Writers};
+use stock::store::{self, Access, Creation, DatabaseUrl, PageSize, StoreError, Writers};
 use stock::unit_of_work::UnitOfWork;
 use testkit::SqlServer;
 
@@ -313,8 +313,9 @@ async fn check_listing(backend: &Backend) {
     let mut made = Vec::new();
     for (variant, warehouse) in [(1, 0), (1, 1), (2, 0), (3, 0)] {
         let key = StockKey::new(variant, warehouse).unwrap();
-        repository.create(product, key, suite::quantity(1)).await.unwrap();
-        made.push(repository.get(key).await.unwrap());
+        let creation = repository.create(product, key, suite::quantity(1)).await.unwrap();
+        let (Creation::Created(record) | Creation::Existing(record)) = creation;
+        made.push(record);
     }
     let variants = [3, 2, 9, 2].map(|id| Id::new(id).unwrap()).to_vec();
     for (filter, expected) in [

@@ -4,7 +4,8 @@
 //! can always begin: the transaction locks its rows. A change of a single record needs the lease of the record first.
 //!
 //! If another writer keeps the rows of a request locked, that writer has probably stopped. Such requests wait
-//! separately. Every few milliseconds another transaction tries them again, without waiting for any row. See also [`probe`].
+//! separately. Every few milliseconds another transaction tries them again, without waiting for any row.
+//! Meanwhile [`probe`] checks whether the other writers are only busy.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -73,10 +74,8 @@ pub(super) struct QueuedRequest {
 impl QueuedRequest {
     pub(super) fn new(request: Request, wait: Duration) -> (Self, oneshot::Receiver<AnswerOrError>) {
         let (batch, (caller, answer)) = (BatchRequest::new(request), oneshot::channel());
-        (
-            Self { until: batch.arrived + wait, batch, lost_leases: 0, met_locked_rows: false, caller: Some(caller) },
-            answer,
-        )
+        let until = batch.arrived + wait;
+        (Self { until, batch, lost_leases: 0, met_locked_rows: false, caller: Some(caller) }, answer)
     }
 
     fn is_given_up(&self) -> bool {
@@ -292,7 +291,9 @@ impl CommitLoop {
         again.append(&mut self.queue);
         self.queue = again;
         self.refuse_late();
-        let probed = self.probe.try_join_next().and_then(Result::ok).flatten();
+        if let Some(Ok(Some(key))) = self.probe.try_join_next() {
+            self.locked_rows.remove(&key);
+        }
         if self.lock_wait != LockWait::None {
             self.meters.alone.increment(locked_rows.len() as u64);
             self.locked_rows.extend(locked_rows);
@@ -300,8 +301,7 @@ impl CommitLoop {
             // The pause begins now, so that slow attempts leave time for other requests.
             self.retry_locked_at = Instant::now() + RETRY_LOCKED;
             // If a row has changed since the last attempt, its writers are only busy.
-            let is_unchanged = |key: &_, version: &_| !tried.contains(key) || locked_rows.get(key) == Some(version);
-            self.locked_rows.retain(|key, version| probed != Some(*key) && is_unchanged(key, version));
+            self.locked_rows.retain(|key, version| !tried.contains(key) || locked_rows.get(key) == Some(version));
             let unchanged = locked_rows.into_keys().filter(|key| self.locked_rows.contains_key(key));
             if let Some(key) = unchanged.choose(&mut rand::rng()).filter(|_| self.probe.is_empty()) {
                 self.probe.spawn(probe(self.store.clone(), key));

@@ -131,10 +131,11 @@ impl LeaseTable {
         self.records.remove(&key);
     }
 
-    /// Removes the leases that no batch has used for a while, except new ones that are awaited. No batch may be under way.
-    pub(super) fn take_unused(&mut self, now: Instant, is_awaited: impl Fn(StockKey) -> bool) -> Vec<Guard> {
+    /// Removes the leases that no batch has used for a while. Keeps a new lease if a request needs it.
+    /// No batch may be under way.
+    pub(super) fn take_unused(&mut self, now: Instant, is_needed: impl Fn(StockKey) -> bool) -> Vec<Guard> {
         let is_idle = |held: &HeldLease| now.saturating_duration_since(held.last_used) >= held.linger;
-        let is_unused = |key, held: &HeldLease| is_idle(held) && (held.was_used || !is_awaited(key));
+        let is_unused = |key, held: &HeldLease| is_idle(held) && (held.was_used || !is_needed(key));
         let unused = self.records.extract_if(|key, held| held.as_ref().is_some_and(|held| is_unused(*key, held)));
         unused.filter_map(|(_, held)| Some(held?.guard)).collect()
     }

@@ -99,7 +99,7 @@ impl World {
             0..=1 => self.table.want(key, self.now),
             2..=4 => self.answer(false).await,
             5..=7 => drop(self.use_lease(key, false)),
-            8 => drop(self.table.take_unused(self.now, |awaited| awaited == key)),
+            8 => drop(self.table.take_unused(self.now, |needed| needed == key)),
             _ => self.now += Duration::from_millis(self.rng.random_range(0..100)),
         }
         self.take_wanted();

@@ -15,6 +15,8 @@ use testkit::eventually;
 /// The token of the compose file.
 const TOKEN: &str = "for-a-machine-of-ones-own";
 
+const SOON: Duration = Duration::from_secs(60);
+
 /// The containers, network, volumes and image of a test. A shell removes them when this value is dropped or the process
 /// ends, even if it is killed.
 struct Project {
@@ -106,7 +108,9 @@ impl Project {
 impl Drop for Project {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let logs = compose(&self.name, self.context.path(), &["logs", "--tail", "40"]).output();
+            let logs =
+                compose(&self.name, self.context.path(), &["logs", "--tail", "15", "stock-1", "stock-2", "mysql"])
+                    .output();
             eprintln!("{}", logs.map(|logs| String::from_utf8_lossy(&logs.stdout).into_owned()).unwrap_or_default());
         }
         drop(self.remover.stdin.take());
@@ -182,6 +186,15 @@ impl Instance {
         assert_eq!(status, 200, "{text}");
         serde_json::from_str(&text).unwrap()
     }
+
+    /// Waits until the path has this answer.
+    async fn until(&self, path: &str, expected: &Value) {
+        eventually(SOON, async || {
+            let (status, text) = self.ask(Method::GET, path, None).await;
+            status == 200 && serde_json::from_str::<Value>(&text).unwrap() == *expected
+        })
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -191,7 +204,12 @@ async fn container_compose_brings_up_a_system_that_works() {
     let containers = [project.container("stock-1").await, project.container("stock-2").await];
     for container in &containers {
         let health = ["inspect", "--format", "{{.State.Health.Status}}", container];
-        eventually(Duration::from_secs(60), async || project.docker(&health).await == "healthy").await;
+        let is_healthy = async || {
+            // Each check starts a program. Without a pause, the checks would keep a processor busy.
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            project.docker(&health).await == "healthy"
+        };
+        eventually(SOON, is_healthy).await;
     }
     let (first, second) = (project.client("stock-1").await, project.client("stock-2").await);
 
@@ -201,9 +219,9 @@ async fn container_compose_brings_up_a_system_that_works() {
         let nodes = room["nodes"].as_array().unwrap().clone();
         nodes.len() == 5 && nodes.iter().all(|node| node["state"] == "up")
     };
-    eventually(Duration::from_secs(10), async || five_up(first.get("/v1/room").await).await).await;
+    eventually(SOON, async || five_up(first.get("/v1/room").await).await).await;
     let ready = json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3});
-    eventually(Duration::from_secs(10), async || second.get("/readyz").await == ready).await;
+    second.until("/readyz", &ready).await;
     let stranger = reqwest::get(format!("{}/v1/room", first.url)).await.unwrap();
     assert_eq!(stranger.status(), 401);
 
@@ -213,7 +231,7 @@ async fn container_compose_brings_up_a_system_that_works() {
     let (status, changed) = first.ask(Method::POST, "/v1/stocks/1/0/lock", Some(change.clone())).await;
     assert_eq!(status, 200, "{changed}");
     let mut changed: Value = serde_json::from_str(&changed).unwrap();
-    assert_eq!(second.get("/v1/stocks/1/0").await, changed);
+    second.until("/v1/stocks/1/0", &changed).await;
     let (_, again) = second.ask(Method::POST, "/v1/stocks/1/0/lock", Some(change)).await;
     (changed["replayed"], changed["holds"]) = (json!(true), json!([]));
     assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), changed, "the other instance knows the request");

@@ -190,8 +190,7 @@ async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
         answers("levels", &"their Redis", resident.ping()).await
     };
     let (database, levels, locks) = tokio::join!(database, levels, locks(instance));
-    let (votes, missing) = locks.unzip();
-    let missing = missing.flatten();
+    let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
     let has_voted = had_voted || missing.is_none();
     let missing = missing.map(|fault| Fault { is_fatal: is_new && !has_voted, ..fault });
     let faults = database.into_iter().chain(levels).chain(missing).collect();
@@ -222,10 +221,12 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     let redlock = &instance.locks().redlock;
     let status = redlock.node_status();
     let (nodes, quorum) = (status.len(), status.len() / 2 + 1);
-    let lock = async { redlock.try_lock(PROBE).await };
-    let asked = timeout(PATIENCE, async { tokio::join!(redlock.inspect(PROBE), lock) });
-    let Ok((inspection, lock)) = asked.await else {
-        return Some(((0, quorum), Some(Fault::of_locks(format!("{nodes} lock nodes do not answer"), None))));
+    let asked = tokio::join!(timeout(PATIENCE, redlock.inspect(PROBE)), timeout(PATIENCE, redlock.try_lock(PROBE)));
+    let (inspection, lock) = match asked {
+        (Ok(inspection), Ok(lock)) => (inspection, lock),
+        // The inspection waits for a node that is still connecting. The lock shows that at least a quorum votes.
+        (_, Ok(Ok(_) | Err(LockError::Contended { .. }))) => return Some(((quorum, quorum), None)),
+        _ => return Some(((0, quorum), Some(Fault::of_locks("too few lock nodes vote in time".to_owned(), None)))),
     };
     // A node can answer and still refuse every lock, for example because its memory is full.
     let refusing = match &lock {

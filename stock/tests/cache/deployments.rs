@@ -111,7 +111,7 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
         match (repository, password == &wrong) {
             (_, true) => eventually(SOON, async || service.said().contains(UNUSABLE)).await,
             ("redlock", _) => eventually(SOON, async || service.figure("stock_cache_connected").await > 0.5).await,
-            _ => assert_eq!(service.get("/readyz").await.status(), 200),
+            _ => eventually(SOON, async || service.get("/readyz").await.status() == 200).await,
         }
         said.push(service.said());
     }

@@ -7,51 +7,50 @@ use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
 
 use crate::backends::Backend;
-use crate::support::{Answer, Client, Running, config, open};
+use crate::support::{Answer, Client, READY, Running, config, open};
+
+/// Starts a service with these lock nodes and this restart guard.
+async fn on_nodes(nodes: &[RedisServer], restart_guard: &str) -> Running {
+    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
+    let locks = config(&[("REDLOCK_NODES", &urls.join(",")), ("REDLOCK_RESTART_GUARD", restart_guard)]);
+    Running::with(|settings| {
+        settings.redlock_nodes = locks.redlock_nodes;
+        settings.redlock_restart_guard = locks.redlock_restart_guard;
+    })
+    .await
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_do_not_work() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
-    let folder = tempfile::tempdir().unwrap();
-    let database = format!("sqlite:{}", folder.path().join("stock.db").display());
-    let settings = [
-        ("DATABASE_URL", &*database),
-        ("REDLOCK_NODES", &*urls.join(",")),
-        ("REDLOCK_RESTART_GUARD", "off"),
-        ("STOCK_BIND", "127.0.0.1:0"),
-    ];
-    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
-    let client = Client::new(service.url());
-    let is_ready = async || client.get("/readyz").await.status == 200;
-    eventually(Duration::from_secs(10), is_ready).await;
-    assert_eq!(client.get("/readyz").await.ok()["quorum"], 2);
+    let Running { client, .. } = &on_nodes(&nodes, "off").await;
+    assert_eq!(client.until_readiness(READY).await.ok()["quorum"], 2);
     nodes[0].pause().await.unwrap();
-    eventually(Duration::from_secs(10), async || client.get("/readyz").await.body["voting"] == 2).await;
+    client.until_readiness(r#""voting":2"#).await;
     nodes[1].kill().await.unwrap();
-    eventually(Duration::from_secs(10), async || client.get("/readyz").await.body["status"] == "degraded").await;
-    let degraded = client.get("/readyz").await.ok();
-    let problem = degraded["problems"][0].as_str().unwrap();
-    assert!(problem.starts_with("writes do not work: 1 of 3 lock nodes vote, the quorum is 2"), "{degraded}");
+    let problem = r#""problems":["writes do not work: 1 of 3 lock nodes vote, the quorum is 2"#;
+    assert_eq!(client.until_readiness(problem).await.ok()["status"], "degraded");
     nodes[0].resume().await.unwrap();
-    eventually(Duration::from_secs(10), async || client.get("/readyz").await.body["status"] == "ready").await;
+    client.until_readiness(READY).await;
+}
+
+/// The paused node accepts the connection, and does not answer the handshake.
+#[tokio::test(flavor = "multi_thread")]
+async fn alone_one_lock_node_that_is_still_connecting_does_not_make_an_instance_unready() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    nodes[0].pause().await.unwrap();
+    let Running { client, .. } = &on_nodes(&nodes, "off").await;
+    let ready = client.get("/readyz").await.ok();
+    assert_eq!(ready, json!({"status": "ready", "database": "up", "voting": 2, "quorum": 2}));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_in_quarantine_keep_it_from_being_ready_and_it_says_for_how_long() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
-    let folder = tempfile::tempdir().unwrap();
-    let database = format!("sqlite:{}", folder.path().join("stock.db").display());
-    let settings = [("DATABASE_URL", &*database), ("REDLOCK_NODES", &*urls.join(",")), ("STOCK_BIND", "127.0.0.1:0")];
-    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
-    let client = Client::new(service.url());
-    eventually(Duration::from_secs(5), async || {
-        let unready = client.get("/readyz").await;
-        unready.status == 503 && unready.body["detail"].as_str().unwrap().contains("enough will vote in")
-    })
-    .await;
-    let after: u64 = client.get("/readyz").await.headers["retry-after"].to_str().unwrap().parse().unwrap();
+    let Running { client, .. } = &on_nodes(&nodes, "max-ttl").await;
+    let unready = client.until_readiness("enough will vote in").await;
+    unready.is_problem(503, "not_ready");
+    let after: u64 = unready.headers["retry-after"].to_str().unwrap().parse().unwrap();
     assert!((2..=12).contains(&after), "{after}");
 }
 
@@ -59,35 +58,20 @@ async fn nodes_in_quarantine_keep_it_from_being_ready_and_it_says_for_how_long()
 #[tokio::test(flavor = "multi_thread")]
 async fn lock_nodes_without_memory_do_not_look_healthy() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    for node in &nodes[..2] {
-        node.command(&["CONFIG", "SET", "maxmemory", "1"]).await.unwrap();
-    }
-    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
-    let folder = tempfile::tempdir().unwrap();
-    let database = format!("sqlite:{}", folder.path().join("stock.db").display());
-    let settings = [
-        ("DATABASE_URL", &*database),
-        ("REDLOCK_NODES", &*urls.join(",")),
-        ("REDLOCK_RESTART_GUARD", "off"),
-        ("STOCK_BIND", "127.0.0.1:0"),
-    ];
-    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
-    let client = Client::new(service.url());
-    let says = async |text: &str| client.get("/readyz").await.body.to_string().contains(text);
-    eventually(Duration::from_secs(10), async || {
-        says("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0").await
-    })
-    .await;
-    client.get("/readyz").await.is_problem(503, "not_ready");
-    for node in &nodes[..2] {
-        node.command(&["CONFIG", "SET", "maxmemory", "0"]).await.unwrap();
-    }
-    eventually(Duration::from_secs(10), async || says("\"ready\"").await).await;
-    for node in &nodes[..2] {
-        node.command(&["CONFIG", "SET", "maxmemory", "1"]).await.unwrap();
-    }
-    eventually(Duration::from_secs(10), async || says("writes do not work: 1 of 3 lock nodes vote").await).await;
-    assert_eq!(client.get("/readyz").await.ok()["status"], "degraded");
+    let limit_memory = async |bytes| {
+        for node in &nodes[..2] {
+            node.command(&["CONFIG", "SET", "maxmemory", bytes]).await.unwrap();
+        }
+    };
+    limit_memory("1").await;
+    let Running { client, .. } = &on_nodes(&nodes, "off").await;
+    let unready = client.until_readiness("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0").await;
+    unready.is_problem(503, "not_ready");
+    limit_memory("0").await;
+    client.until_readiness(READY).await;
+    limit_memory("1").await;
+    let degraded = client.until_readiness(r#""problems":["writes do not work: 1 of 3 lock nodes vote"#).await;
+    assert_eq!(degraded.ok()["status"], "degraded");
 }
 
 /// During an update, instances of the old version continue. An instance that was forgotten should be noticed.
@@ -98,13 +82,12 @@ async fn an_instance_on_a_newer_schema_is_ready_and_says_that_it_is_old() {
     let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
     let client = Client::new(service.url());
     let figures = async || client.get("/metrics").await.body.as_str().unwrap().to_owned();
-    assert_eq!(client.get("/readyz").await.ok()["status"], "ready");
+    client.until_readiness(READY).await.ok();
     assert!(figures().await.contains("\nstock_schema_is_newer 0\n"));
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'colours', TRUE, '', 0)";
     backend.by_hand(newer).await;
-    eventually(Duration::from_secs(5), async || client.get("/readyz").await.ok()["status"] == "degraded").await;
-    let ready = client.get("/readyz").await.ok();
+    let ready = client.until_readiness(r#""status":"degraded""#).await.ok();
     assert_eq!(ready["problems"], json!(["a newer version has migrated the database: update this instance"]));
     assert!(figures().await.contains("\nstock_schema_is_newer 1\n"));
     client.make(1, 5).await;
@@ -126,17 +109,10 @@ async fn readiness_names_parts_and_states_and_nothing_else() {
     ];
     let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
     let client = Client::new(service.url());
-    eventually(Duration::from_secs(10), async || client.get("/readyz").await.status == 200).await;
-    let ready = client.get("/readyz").await.ok();
+    let ready = client.until_readiness(READY).await.ok();
     assert_eq!(ready, json!({"status": "ready", "database": "up", "voting": 1, "quorum": 1}));
     server.query("test", "DELETE FROM _sqlx_migrations WHERE version = 5").await.unwrap();
-    // The check of the locks may be late once, too.
-    eventually(Duration::from_secs(10), async || {
-        let unready = client.get("/readyz").await;
-        unready.status == 503 && unready.body["detail"] == "database: store_schema"
-    })
-    .await;
-    client.get("/readyz").await.is_problem(503, "not_ready");
+    client.until_readiness(r#""detail":"database: store_schema""#).await.is_problem(503, "not_ready");
     server.kill().await.unwrap();
     nodes[0].kill().await.unwrap();
     let locks = "; writes do not work: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";

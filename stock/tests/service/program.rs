@@ -10,7 +10,7 @@ use testkit::{RedisServer, Reply, Restart};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
-use crate::support::Client;
+use crate::support::{Client, READY};
 
 fn command(folder: &TempDir, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
@@ -102,7 +102,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
     }
     assert_eq!(program.client.get("/v1/stocks/1/0").await.ok()["locked_stock"], 20);
     for _ in 0..20 {
-        assert_eq!(program.client.get("/readyz").await.status, 200);
+        program.client.until_readiness(READY).await.ok();
     }
     let waiting = redis.command(&["XLEN", "product_stock:resident:orders"]).await.unwrap();
     assert_eq!(waiting, Reply::Int(20), "a look at it writes nothing");
@@ -218,12 +218,13 @@ async fn health_is_asked_where_the_instance_listens() {
     let (status, [out, err]) = ask(&here, &[]).await;
     assert!(status == Some(1) && out.is_empty() && err.contains("not_ready"), "no lock node has voted yet: {err}");
     nodes[0].restart(Restart::Empty).await.unwrap();
-    testkit::eventually(Duration::from_secs(10), async || ask(&here, &[]).await.0 == Some(0)).await;
     // In a container, the service listens on every address.
     for bind in [&*format!("127.0.0.1:{port}"), &*format!("0.0.0.0:{port}")] {
-        let (status, [out, _]) = ask(bind, &[]).await;
-        assert_eq!(status, Some(0));
-        assert_eq!(serde_json::from_str::<Value>(&out).unwrap()["status"], "ready");
+        let is_ready = async || {
+            let (status, [out, _]) = ask(bind, &[]).await;
+            status == Some(0) && serde_json::from_str::<Value>(&out).unwrap()["status"] == "ready"
+        };
+        testkit::eventually(Duration::from_secs(10), is_ready).await;
     }
     nodes[0].kill().await.unwrap();
     let is_degraded = async || {

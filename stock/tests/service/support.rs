@@ -1,6 +1,7 @@
 //! A service in this process, and a client that checks every answer.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::{Value, json};
@@ -9,6 +10,9 @@ use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
 use stock::settings::Settings;
 use tempfile::TempDir;
+
+/// The part of an answer of `/readyz` that says that everything works.
+pub(crate) const READY: &str = r#""status":"ready""#;
 
 /// A running service and its files.
 pub(crate) struct Running {
@@ -88,7 +92,7 @@ impl Client {
         let line = format!("stock_http_requests_in_flight {}", requests + 1);
         let is_there = |figures: &str| figures.lines().any(|found| found == line);
         let looked = async || self.get("/metrics").await.body.as_str().is_some_and(is_there);
-        testkit::eventually(std::time::Duration::from_secs(10), looked).await;
+        testkit::eventually(Duration::from_secs(10), looked).await;
     }
 
     pub(crate) fn new(url: &str) -> Self {
@@ -117,6 +121,20 @@ impl Client {
 
     pub(crate) async fn get(&self, path: &str) -> Answer {
         Answer::of(self.ask(Method::GET, path).send().await.unwrap()).await
+    }
+
+    /// Polls `/readyz`, and returns the first answer that contains the text. On a busy machine, any single check of the
+    /// database or the lock nodes can time out.
+    pub(crate) async fn until_readiness(&self, text: &str) -> Answer {
+        let started = Instant::now();
+        loop {
+            let answer = self.get("/readyz").await;
+            if answer.body.to_string().contains(text) {
+                return answer;
+            }
+            assert!(started.elapsed() < Duration::from_secs(10), "{text} is not in {answer:?}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
     }
 
     pub(crate) async fn put(&self, path: &str, body: Value) -> Answer {

@@ -84,12 +84,7 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
     open_with(url, Access::default()).await
 }
 
-/// Like [`open`], for writers that hold leases of at most `lease`.
-pub async fn open_for_leases(url: &DatabaseUrl, lease: Duration) -> Result<Arc<Store>, StoreError> {
-    open_with(url, Access { lease, writers: Writers::HoldLeases, ..Access::default() }).await
-}
-
-/// Like [`open`], for this use.
+/// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
     let [writers, readers] = match url {
         DatabaseUrl::MySql(url) => mysql::open(url, access).await?,
@@ -187,6 +182,11 @@ impl Store {
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         Ok(Transaction { session: self.writers.session().await?.begin().await? })
+    }
+
+    /// Whether two transactions can be open at once.
+    pub(crate) fn has_several_write_connections(&self) -> bool {
+        matches!(&self.writers, Pool::MySql(pool, _) if pool.options().get_max_connections() > 1)
     }
 
     /// All that a reading statement finds.

@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use backends::{Backend, sim_locks};
+use backends::{Backend, leased, sim_locks};
 use stock::error::RepositoryError;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use stock::settings::LEASE;
 use stock::store;
 use stock::unit_of_work::Answer;
 use testkit::{Mode, Proxy, SqlServer, eventually};
@@ -56,10 +55,10 @@ impl Apart {
     async fn new(backend: Backend, moment: &'static str) -> Self {
         let proxy = Arc::new(Proxy::start(backend.server().addr()).await);
         let direct = format!(":{}/", backend.server().port());
-        let url = backend.url.replace(&direct, &format!(":{}/", proxy.addr().port())).parse().unwrap();
+        let url = backend.url.replace(&direct, &format!(":{}/", proxy.addr().port()));
         let repository: Arc<dyn StockRepository> = match moment {
-            ROW_LOCK => Arc::new(RowLock::new(store::open(&url).await.unwrap())),
-            _ => Arc::new(Redlocked::new(store::open_for_leases(&url, LEASE).await.unwrap(), sim_locks())),
+            ROW_LOCK => Arc::new(RowLock::new(store::open(&url.parse().unwrap()).await.unwrap())),
+            _ => Arc::new(Redlocked::new(leased(&url).await, sim_locks())),
         };
         Self { backend, proxy, repository, moment }
     }

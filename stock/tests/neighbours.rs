@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use backends::{Backend, leased, sim_locks};
+use backends::{Backend, leased, leased_with, sim_locks};
 use figures::figure;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, StockRepository};
 use stock::request::{Change, Request};
+use stock::store::Access;
 use testkit::{Mode, Proxy, SqlServer, eventually};
 use tokio::task::JoinSet;
 
@@ -195,4 +196,25 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
         }
         () = other => {}
     }
+}
+
+/// A row probe would keep the connection for 900 ms, again and again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
+    stock::metrics::install();
+    let backend = Backend::mariadb().await;
+    let store = leased_with(&backend.url, Access { connections: 2, ..Access::default() }).await;
+    let repository = Redlocked::new(store, sim_locks()).wait(2 * SOON);
+    let keys = make(&repository, 2).await;
+    let mut holder = backend.store.begin().await.unwrap();
+    holder.lock_rows(&keys[..1]).await.unwrap();
+    let stuck = Rush::on(&repository, &keys[..1]);
+    eventually(SOON, async || figure(ALONE) > 0).await;
+    let row_waits = async || backend.server().query("", "SHOW STATUS LIKE 'Innodb_row_lock_waits'").await.unwrap();
+    let before = row_waits().await;
+    let other = Rush::on(&repository, &keys[1..]);
+    eventually(SOON, async || figure(COMMITS) > 100).await;
+    assert_eq!(row_waits().await, before, "the connection has waited for the row again");
+    holder.rollback().await;
+    tokio::join!(stuck.end(), other.end());
 }

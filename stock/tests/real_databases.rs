@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use backends::{Backend, migrated, sim_locks};
+use backends::{Backend, leased, migrated, sim_locks};
 use futures_util::future::join_all;
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::instance::{Instance, Mode};
@@ -26,9 +26,8 @@ fn lock(key: StockKey) -> Change {
 
 /// Both repositories that write to the database, each with its own connections.
 async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
-    let url = url.parse().unwrap();
-    let leased = store::open_for_leases(&url, LEASE).await.unwrap();
-    [Arc::new(RowLock::new(store::open(&url).await.unwrap())), Arc::new(Redlocked::new(leased, sim_locks()))]
+    let store = store::open(&url.parse().unwrap()).await.unwrap();
+    [Arc::new(RowLock::new(store)), Arc::new(Redlocked::new(leased(url).await, sim_locks()))]
 }
 
 /// Every session sets the variables that it needs. Otherwise changes would be answered and lost, for example with

@@ -5,12 +5,11 @@ use crate::{backends, suite};
 use std::io::{Seek as _, SeekFrom, Write as _};
 use std::sync::Arc;
 
-use backends::{Backend, migrated, sim_locks};
+use backends::{Backend, leased, migrated, sim_locks};
 use stock::operation::{Id, Operation, Quantity, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, OrderId, Request, RequestId};
-use stock::settings::LEASE;
-use stock::store::{self, Access, Creation, DatabaseUrl, PageSize, StoreError, Writers};
+use stock::store::{self, Access, Creation, PageSize, StoreError, Writers};
 use stock::unit_of_work::UnitOfWork;
 use testkit::SqlServer;
 
@@ -89,9 +88,9 @@ async fn a_server_that_turns_read_only_is_named() {
     for sql in ["CREATE USER clerk@'%' IDENTIFIED BY 'hush'", "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'"] {
         backend.server().query("", sql).await.unwrap();
     }
-    let url: DatabaseUrl = backend.url.replace("root@", "clerk:hush@").parse().unwrap();
-    let row_lock = RowLock::new(store::open(&url).await.unwrap());
-    let redlocked = Redlocked::new(store::open_for_leases(&url, LEASE).await.unwrap(), sim_locks());
+    let url = backend.url.replace("root@", "clerk:hush@");
+    let row_lock = RowLock::new(store::open(&url.parse().unwrap()).await.unwrap());
+    let redlocked = Redlocked::new(leased(&url).await, sim_locks());
     let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
     let key = suite::make(&row_lock, 10).await;
     for repository in repositories {

@@ -9,7 +9,7 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::settings::LEASE;
-use stock::store::{self, DatabaseUrl, Store};
+use stock::store::{self, Access, DatabaseUrl, Store, Writers};
 use tempfile::TempDir;
 use testkit::{RedisServer, SqlServer};
 
@@ -88,7 +88,12 @@ pub(crate) async fn migrated(url: &str) -> Arc<Store> {
 
 /// The same for writers with leases.
 pub(crate) async fn leased(url: &str) -> Arc<Store> {
-    store::open_for_leases(&url.parse().unwrap(), LEASE).await.unwrap()
+    leased_with(url, Access { lease: LEASE, ..Access::default() }).await
+}
+
+/// Like [`leased`], with another lease time or number of connections.
+pub(crate) async fn leased_with(url: &str, access: Access) -> Arc<Store> {
+    store::open_with(&url.parse().unwrap(), Access { writers: Writers::HoldLeases, ..access }).await.unwrap()
 }
 
 /// Five in-process nodes.

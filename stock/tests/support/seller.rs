@@ -1,6 +1,7 @@
 //! A process with the resident repository. It sells a record until it is stopped, and reports the answers. The process
 //! is this test program, started again with only the test `process`.
 
+use crate::backends::leased_with;
 use crate::suite;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,7 @@ use stock::operation::{Operation, StockKey};
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use stock::store;
+use stock::store::Access;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::task::JoinHandle;
@@ -41,7 +42,7 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) async fn open(&self) -> Resident {
-        let store = store::open_for_leases(&self.database.parse().unwrap(), TTL).await.unwrap();
+        let store = leased_with(&self.database, Access { lease: TTL, ..Access::default() }).await;
         let locks = Redlock::builder().nodes([&*self.redis]).ttl(TTL).restart_guard(RestartGuard::Off);
         Resident::open(store, locks.build().unwrap(), ResidentConfig::new(&*self.redis)).await.unwrap()
     }

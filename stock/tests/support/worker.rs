@@ -3,6 +3,7 @@
 
 #![allow(dead_code, reason = "each suite uses a part of it")]
 
+use crate::backends::leased_with;
 use crate::suite;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request};
-use stock::store;
+use stock::store::{self, Access};
 use testkit::RedisServer;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -43,7 +44,7 @@ pub(crate) fn urls(nodes: &[RedisServer]) -> String {
 
 /// The redlock repository of the process.
 pub(crate) async fn repository(database: &str, nodes: &str) -> Redlocked {
-    let store = store::open_for_leases(&database.parse().unwrap(), TTL).await.unwrap();
+    let store = leased_with(database, Access { lease: TTL, ..Access::default() }).await;
     Redlocked::new(store, short_locks(nodes))
 }
 

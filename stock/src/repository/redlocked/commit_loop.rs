@@ -78,10 +78,6 @@ impl QueuedRequest {
         (Self { until, batch, lost_leases: 0, met_locked_rows: false, caller: Some(caller) }, answer)
     }
 
-    fn is_given_up(&self) -> bool {
-        self.caller.as_ref().is_none_or(oneshot::Sender::is_closed)
-    }
-
     fn answer(&mut self, answer: AnswerOrError) {
         if let Some(caller) = self.caller.take() {
             let _ = caller.send(answer);
@@ -107,7 +103,7 @@ pub(super) struct CommitLoop {
     /// Rows that other writers keep locked, with their versions.
     locked_rows: HashMap<StockKey, u64>,
     retry_locked_at: Instant,
-    /// At most one [`probe`] of a locked row.
+    /// At most one [`probe`] of a locked row. It needs a second write connection, or other requests would wait for it.
     probe: JoinSet<Option<StockKey>>,
     /// Whether requests are no longer accepted.
     is_closing: bool,
@@ -243,7 +239,7 @@ impl CommitLoop {
     fn next_batch(&mut self, now: Instant, needs_locked_rows: bool) -> (Vec<QueuedRequest>, HashMap<StockKey, Lease>) {
         let (mut batch, mut leases, mut changes) = (Vec::new(), HashMap::new(), 0);
         for request in std::mem::take(&mut self.queue) {
-            if request.is_given_up() {
+            if request.caller.as_ref().is_none_or(oneshot::Sender::is_closed) {
                 continue;
             }
             let more = request.batch.request.changes.len();
@@ -303,7 +299,8 @@ impl CommitLoop {
             // If a row has changed since the last attempt, its writers are only busy.
             self.locked_rows.retain(|key, version| !tried.contains(key) || locked_rows.get(key) == Some(version));
             let unchanged = locked_rows.into_keys().filter(|key| self.locked_rows.contains_key(key));
-            if let Some(key) = unchanged.choose(&mut rand::rng()).filter(|_| self.probe.is_empty()) {
+            let can_probe = self.probe.is_empty() && self.store.has_several_write_connections();
+            if can_probe && let Some(key) = unchanged.choose(&mut rand::rng()) {
                 self.probe.spawn(probe(self.store.clone(), key));
             }
         }
@@ -360,3 +357,6 @@ async fn probe(store: Arc<Store>, key: StockKey) -> Option<StockKey> {
     transaction.rollback().await;
     rows.ok()?.map(|_| key)
 }
+
+#[cfg(test)]
+mod tests;

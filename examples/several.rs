@@ -41,7 +41,8 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
     let held = one.lock("article:1").await?;
     match two.try_lock(["article:1", "article:2"]).await {
         Err(LockError::Contended { .. }) => println!("article:1 is taken, so neither is locked"),
-        other => anyhow::bail!("two holders at once: {other:?}"),
+        Err(error) => return Err(error.into()),
+        Ok(_) => anyhow::bail!("two holders at once"),
     }
     // This succeeds at once, because the failed attempt has released its keys.
     let other_is_free = two.lock("article:2").wait(Duration::from_secs(5)).await.is_ok();

@@ -18,11 +18,11 @@ fn servers() -> (Runtime, Vec<RedisServer>) {
 #[test]
 fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
     let (runtime, servers) = servers();
-    let redlock = over(&servers).ttl(SECOND).build().unwrap();
+    let redlock = over(&servers).ttl(2 * SECOND).build().unwrap();
     let guard = redlock.blocking_lock("job").unwrap();
     let other = over(&servers).wait(millis(200)).build().unwrap();
     // Twice the ttl: the lease has been renewed meanwhile.
-    sleep(2 * SECOND);
+    sleep(4 * SECOND);
     assert!(guard.is_valid());
     let refused = other.blocking_lock("job").expect_err("it is held");
     assert!(refused.is_contended(), "{refused:?}");

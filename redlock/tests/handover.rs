@@ -285,8 +285,8 @@ async fn alone_a_dropped_task_leaves_the_queue_at_once() {
 #[tokio::test]
 async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers).ttl(millis(600)).build().unwrap();
-    let forgotten = redlock.lock("order:42").renew(false).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    let forgotten = redlock.lock("order:42").ttl(SECOND).renew(false).await.unwrap();
     let started = Instant::now();
     // The remaining time is read later. So a task that waits for the end of the lease waits longer than this.
     let left = forgotten.validity();

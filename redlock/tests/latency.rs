@@ -1,13 +1,12 @@
 //! Each lock over a network takes one round trip, even while other requests are in flight.
 
-use std::sync::{Arc, Mutex};
+use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use rand::RngExt;
 use redis::aio::MultiplexedConnection;
 use redlock::{Guard, LockRequest, Redlock, RestartGuard};
 use testkit::{Mode, Proxy, RedisServer};
-use tokio::task::JoinHandle;
 
 use crate::support::{command, median, millis, warm_up};
 
@@ -16,9 +15,9 @@ const NETWORKS: [(Duration, Duration); 4] =
     [(Duration::from_micros(500), DEFAULT), (millis(5), DEFAULT), (millis(13), DEFAULT), (millis(25), millis(75))];
 const DEFAULT: Duration = millis(50);
 
-/// The most measurements of one network. A failed one is repeated if a PING was over 1 ms slower than the median, which
-/// suggests a busy machine. At 13 ms each way, a pause of 24 ms makes even a perfect lock time out.
-const MEASUREMENTS: usize = 3;
+/// How long failed measurements of one network are repeated while the machine is busy. At 13 ms each way, a pause of
+/// 24 ms makes even a perfect lock time out.
+const BUSY_MACHINE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Three nodes with the same delay.
 struct Network {
@@ -59,45 +58,47 @@ impl Network {
     async fn quiet(&self) {
         tokio::time::sleep(4 * self.distance).await;
     }
-
-    /// Sends a PING to all nodes again and again, and measures the time to a quorum of answers.
-    async fn ping(&self) -> Pings {
-        let mut connections = Vec::new();
-        for url in self.urls() {
-            let client = redis::Client::open(url).unwrap();
-            connections.push(client.get_multiplexed_async_connection().await.unwrap());
-        }
-        let times = Arc::new(Mutex::new(Vec::new()));
-        let (noted, pause) = (Arc::clone(&times), 4 * self.distance);
-        let task = tokio::spawn(async move {
-            loop {
-                let asked = Instant::now();
-                let ping = async |connection: &mut MultiplexedConnection| {
-                    redis::cmd("PING").exec_async(connection).await.unwrap();
-                    asked.elapsed()
-                };
-                let answers = futures_util::future::join_all(connections.iter_mut().map(ping)).await;
-                noted.lock().unwrap().push(median(answers));
-                tokio::time::sleep(pause).await;
-            }
-        });
-        Pings { times, task }
-    }
 }
 
-/// Measured at the same time as the locks, because the machine may be busy.
+/// PINGs to all nodes. They are sent at the same time as the locks, because the machine may be busy.
 struct Pings {
-    times: Arc<Mutex<Vec<Duration>>>,
-    task: JoinHandle<()>,
+    connections: Vec<MultiplexedConnection>,
+    /// The times to a quorum of answers.
+    times: Vec<Duration>,
+    /// The real lengths of the pauses between PINGs.
+    pauses: Vec<Duration>,
 }
 
 impl Pings {
-    /// Returns the median, and whether the machine has delayed a PING.
-    fn finish(self) -> (Duration, bool) {
-        self.task.abort();
-        let times = self.times.lock().unwrap();
-        let usual = median(times.clone());
-        (usual, times.iter().any(|time| *time > usual + millis(1)))
+    async fn connect(network: &Network) -> Self {
+        let mut connections = Vec::new();
+        for url in network.urls() {
+            let client = redis::Client::open(url).unwrap();
+            connections.push(client.get_multiplexed_async_connection().await.unwrap());
+        }
+        Self { connections, times: Vec::new(), pauses: Vec::new() }
+    }
+
+    /// Sends PINGs until the future is dropped.
+    async fn send(&mut self, network: &Network) -> Infallible {
+        loop {
+            let asked = Instant::now();
+            let ping = async |connection: &mut MultiplexedConnection| {
+                redis::cmd("PING").exec_async(connection).await.unwrap();
+                asked.elapsed()
+            };
+            let answers = futures_util::future::join_all(self.connections.iter_mut().map(ping)).await;
+            self.times.push(median(answers));
+            let answered = Instant::now();
+            network.quiet().await;
+            self.pauses.push(answered.elapsed());
+        }
+    }
+
+    /// Whether a busy machine has delayed a PING or a pause. Pauses vary more, because timers have steps of 1 ms.
+    fn were_delayed(&self) -> bool {
+        let exceeds_median = |times: &[Duration], by| times.iter().max() > Some(&(median(times.to_vec()) + by));
+        exceeds_median(&self.times, millis(1)) || exceeds_median(&self.pauses, millis(3))
     }
 }
 
@@ -134,12 +135,16 @@ async fn at_every_distance(locks: impl AsyncFn(&Network, &Redlock) -> Locks) {
         let network = Network::start(settings).await;
         let redlock = network.manager();
         warm_up(&redlock).await;
-        for measurement in 1..=MEASUREMENTS {
-            let pings = network.ping().await;
-            let locks = locks(&network, &redlock).await;
-            let (ping, was_disturbed) = pings.finish();
-            let fault = locks.fault(ping);
-            if fault.is_none() || !was_disturbed || measurement == MEASUREMENTS {
+        let started = Instant::now();
+        loop {
+            let mut pings = Pings::connect(&network).await;
+            // Both begin on this thread, and so both have to wake the thread of their connections.
+            let locks = tokio::select! {
+                never = pings.send(&network) => match never {},
+                locks = locks(&network, &redlock) => locks,
+            };
+            let fault = locks.fault(median(pings.times.clone()));
+            if fault.is_none() || !pings.were_delayed() || started.elapsed() > BUSY_MACHINE_TIMEOUT {
                 faults.extend(fault);
                 break;
             }

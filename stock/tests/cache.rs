@@ -430,8 +430,8 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_redis_there_is_this_process_for_a_moment() {
     let backend = Backend::sqlite().await;
-    let (first, second) =
-        (Instance::new(&backend, &Settings::default()), Instance::new(&backend, &Settings::default()));
+    let first = Instance::new(&backend, &Settings { blind: SOON, ..Settings::default() });
+    let second = Instance::new(&backend, &Settings::default());
     let key = make(&first.cached, 10).await;
     second.read(key).await;
     first.lock(key).await;

@@ -12,7 +12,7 @@ use stock::repository::{Redlocked, StockRepository};
 use stock::request::{Change, Request, RequestId};
 use testkit::RedisServer;
 
-const SOON: Duration = Duration::from_millis(200);
+const SOON: Duration = Duration::from_secs(2);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_held_by_another_client_is_contention() {

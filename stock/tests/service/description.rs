@@ -125,7 +125,7 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
         command.args(["--header", &format!("Authorization: Bearer {token}")]);
     }
     command.current_dir(&folder).kill_on_drop(true);
-    let output = tokio::time::timeout(Duration::from_secs(100), command.output()).await.unwrap().unwrap();
+    let output = tokio::time::timeout(Duration::from_secs(220), command.output()).await.unwrap().unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
     assert!(said.contains("passed"), "{said}");

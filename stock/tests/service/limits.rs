@@ -163,13 +163,13 @@ async fn what_did_not_begin_in_time_is_never_done() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_takes_too_long_is_unknown_and_goes_on() {
     let server = SqlServer::start().await.unwrap();
-    let (client, _running) = on_rows_of(&server, Duration::from_secs(1)).await;
+    let (client, _running) = on_rows_of(&server, Duration::from_secs(3)).await;
     server.pause().await.unwrap();
     let unknown = client.change(1, "lock", json!({"quantity": 2})).await;
     server.resume().await.unwrap();
     unknown.is_problem(503, "outcome_unknown");
     let id = unknown.body["request_id"].as_str().unwrap().to_owned();
-    eventually(Duration::from_secs(10), async || client.get("/v1/stocks/1/0").await.ok()["locked_stock"] == 2).await;
+    eventually(Duration::from_secs(10), async || client.get("/v1/stocks/1/0").await.body["locked_stock"] == 2).await;
     let again = client.change(1, "lock", json!({"quantity": 2, "request_id": id})).await;
     assert_eq!(again.headers["stock-replayed"], "true", "it can be found under the id that was told");
 }

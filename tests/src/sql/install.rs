@@ -1,6 +1,8 @@
 //! The installed MariaDB or MySQL, and how each creates a new data folder.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -55,6 +57,29 @@ impl Installation {
 
     fn prepare_now(&self, folder: &Path) -> Result<(), StartError> {
         fs::write(folder.join("start.sql"), AT_START).map_err(StartError::io("cannot write the start script"))?;
+        let template = self.template().map_err(StartError::io("cannot find the template of data folders"))?;
+        let failed = || StartError::io(format!("cannot use the template {}", template.display()));
+        let lock = File::create(template.with_extension("lock")).map_err(failed())?;
+        lock.lock().map_err(failed())?;
+        if template.exists() {
+            drop(lock);
+            return copy_folder(&template, &folder.join("data")).map_err(failed());
+        }
+        self.initialize(folder)?;
+        // The template gets its name last, because the process may be killed while it copies.
+        let partial = template.with_extension("partial");
+        copy_folder(&folder.join("data"), &partial).and_then(|()| fs::rename(&partial, &template)).map_err(failed())
+    }
+
+    /// Returns the path of a new data folder that tests copy, because creating system tables takes seconds. It is beside
+    /// the test program, so `cargo clean` removes it. An update of the server changes its name.
+    fn template(&self) -> io::Result<PathBuf> {
+        let server = fs::metadata(self.server())?;
+        Ok(std::env::current_exe()?.with_file_name(format!("sql-template-{}-{}", server.len(), server.mtime())))
+    }
+
+    /// Creates the system tables.
+    fn initialize(&self, folder: &Path) -> Result<(), StartError> {
         let mut command = match self {
             Self::MariaDb { install, .. } => {
                 let mut command = Command::new(install);
@@ -104,6 +129,19 @@ impl Installation {
         });
         args
     }
+}
+
+fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            copy_folder(&entry.path(), &to.join(entry.file_name()))?;
+        } else {
+            fs::copy(entry.path(), to.join(entry.file_name()))?;
+        }
+    }
+    Ok(())
 }
 
 /// Both servers need this argument to run as root.

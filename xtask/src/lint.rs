@@ -2,11 +2,18 @@
 
 use std::process::Command;
 
-use crate::command::{announce, cargo, root, run, run_quietly, target};
+use crate::command::{announce, cargo, root, run, run_quietly};
 use crate::{layers, python};
 
-/// Common feature combinations of `redlock`.
-const COMBINATIONS: [&str; 7] = ["default", "", "sim", "metrics", "tls", "redis,sim", "cli"];
+/// Common feature combinations of `redlock`, in addition to the defaults of each crate.
+const COMBINATIONS: [&[&str]; 6] = [
+    &["--no-default-features"],
+    &["--no-default-features", "--features", "sim"],
+    &["--no-default-features", "--features", "metrics"],
+    &["--no-default-features", "--features", "tls"],
+    &["--no-default-features", "--features", "redis,sim"],
+    &["--no-default-features", "--features", "cli"],
+];
 
 /// Runs every check. Stops at the first failure.
 ///
@@ -19,8 +26,8 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("layers");
     layers::check(&root())?;
     let python = std::thread::scope(|scope| {
-        // pip and the small builds cannot keep two processors busy, so the large builds run meanwhile.
-        let python = scope.spawn(|| check_features().and_then(|()| python::environment()));
+        // pip mostly waits for the network, so the compiler runs meanwhile.
+        let python = scope.spawn(python::environment);
         check_crates()?;
         python.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })?;
@@ -41,19 +48,14 @@ fn check_crates() -> anyhow::Result<()> {
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
-    // A build of the workspace unifies features. This would hide features that a crate forgot to enable.
-    announce("stock on its own");
-    run(&mut cargo(&["clippy", "-p", "stock", "--", "-D", "warnings"]))
-}
-
-/// Checks `redlock` on its own with each feature combination. Uses a separate target folder, because cargo runs one
-/// build at a time in each.
-fn check_features() -> anyhow::Result<()> {
-    for features in COMBINATIONS {
-        announce(&format!("redlock with the features [{features}]"));
-        let mut clippy =
-            cargo(&["clippy", "--quiet", "-p", "redlock", "--no-default-features", "--features", features]);
-        run(clippy.arg("--target-dir").arg(target().join("features")).args(["--", "-D", "warnings"]))?;
+    for published in ["redlock", "stock"] {
+        // A build of the workspace unifies features. This would hide features that a crate forgot to enable.
+        announce(&format!("{published} on its own"));
+        run(&mut cargo(&["clippy", "-p", published, "--", "-D", "warnings"]))?;
+    }
+    for combination in COMBINATIONS {
+        announce(&format!("redlock with {}", combination.join(" ")));
+        run(cargo(&["clippy", "-p", "redlock"]).args(combination).args(["--", "-D", "warnings"]))?;
     }
     Ok(())
 }

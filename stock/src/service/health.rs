@@ -62,7 +62,7 @@ pub(super) struct Ready {
     status: &'static str,
     /// Always `up`.
     database: &'static str,
-    /// The number of lock nodes that vote. Null if the instance needs none.
+    /// The number of lock nodes that are known to vote. Null if the instance needs none.
     #[schema(example = 3)]
     voting: Option<usize>,
     /// The number of lock nodes that are needed. Null if the instance needs none.
@@ -224,8 +224,8 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     let asked = tokio::join!(timeout(PATIENCE, redlock.inspect(PROBE)), timeout(PATIENCE, redlock.try_lock(PROBE)));
     let (inspection, lock) = match asked {
         (Ok(inspection), Ok(lock)) => (inspection, lock),
-        // The inspection waits for a node that is still connecting. The lock shows that at least a quorum votes.
-        (_, Ok(Ok(_) | Err(LockError::Contended { .. }))) => return Some(((quorum, quorum), None)),
+        // The inspection waits for a node that is still connecting. A lock with a holder shows that a quorum votes.
+        (_, Ok(Ok(_) | Err(LockError::Contended { holder: Some(_), .. }))) => return Some(((quorum, quorum), None)),
         _ => return Some(((0, quorum), Some(Fault::of_locks("too few lock nodes vote in time".to_owned(), None)))),
     };
     // A node can answer and still refuse every lock, for example because its memory is full.

@@ -10,7 +10,7 @@ use crate::backends::Backend;
 use crate::support::{Answer, Client, READY, Running, config, open};
 
 /// Starts a service with these lock nodes and this restart guard.
-async fn on_nodes(nodes: &[RedisServer], restart_guard: &str) -> Running {
+async fn start_with_nodes(nodes: &[RedisServer], restart_guard: &str) -> Running {
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     let locks = config(&[("REDLOCK_NODES", &urls.join(",")), ("REDLOCK_RESTART_GUARD", restart_guard)]);
     Running::with(|settings| {
@@ -23,15 +23,15 @@ async fn on_nodes(nodes: &[RedisServer], restart_guard: &str) -> Running {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_do_not_work() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    let Running { client, .. } = &on_nodes(&nodes, "off").await;
-    assert_eq!(client.until_readiness(READY).await.ok()["quorum"], 2);
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    assert_eq!(client.until_readyz_contains(READY).await.ok()["quorum"], 2);
     nodes[0].pause().await.unwrap();
-    client.until_readiness(r#""voting":2"#).await;
+    client.until_readyz_contains(r#""voting":2"#).await;
     nodes[1].kill().await.unwrap();
     let problem = r#""problems":["writes do not work: 1 of 3 lock nodes vote, the quorum is 2"#;
-    assert_eq!(client.until_readiness(problem).await.ok()["status"], "degraded");
+    assert_eq!(client.until_readyz_contains(problem).await.ok()["status"], "degraded");
     nodes[0].resume().await.unwrap();
-    client.until_readiness(READY).await;
+    client.until_readyz_contains(READY).await;
 }
 
 /// The paused node accepts the connection, and does not answer the handshake.
@@ -39,16 +39,27 @@ async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_
 async fn alone_one_lock_node_that_is_still_connecting_does_not_make_an_instance_unready() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     nodes[0].pause().await.unwrap();
-    let Running { client, .. } = &on_nodes(&nodes, "off").await;
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
     let ready = client.get("/readyz").await.ok();
     assert_eq!(ready, json!({"status": "ready", "database": "up", "voting": 2, "quorum": 2}));
+}
+
+/// The only node that answers has the key of another instance's readiness check.
+#[tokio::test(flavor = "multi_thread")]
+async fn contention_on_one_lock_node_of_three_does_not_make_an_instance_ready() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    nodes[0].pause().await.unwrap();
+    nodes[1].kill().await.unwrap();
+    nodes[2].command(&["SET", "lock:product_stock:readiness", "other", "PX", "60000"]).await.unwrap();
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    client.get("/readyz").await.is_problem(503, "not_ready");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_in_quarantine_keep_it_from_being_ready_and_it_says_for_how_long() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    let Running { client, .. } = &on_nodes(&nodes, "max-ttl").await;
-    let unready = client.until_readiness("enough will vote in").await;
+    let Running { client, .. } = &start_with_nodes(&nodes, "max-ttl").await;
+    let unready = client.until_readyz_contains("enough will vote in").await;
     unready.is_problem(503, "not_ready");
     let after: u64 = unready.headers["retry-after"].to_str().unwrap().parse().unwrap();
     assert!((2..=12).contains(&after), "{after}");
@@ -64,13 +75,13 @@ async fn lock_nodes_without_memory_do_not_look_healthy() {
         }
     };
     limit_memory("1").await;
-    let Running { client, .. } = &on_nodes(&nodes, "off").await;
-    let unready = client.until_readiness("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0").await;
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    let unready = client.until_readyz_contains("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0").await;
     unready.is_problem(503, "not_ready");
     limit_memory("0").await;
-    client.until_readiness(READY).await;
+    client.until_readyz_contains(READY).await;
     limit_memory("1").await;
-    let degraded = client.until_readiness(r#""problems":["writes do not work: 1 of 3 lock nodes vote"#).await;
+    let degraded = client.until_readyz_contains(r#""problems":["writes do not work: 1 of 3 lock nodes vote"#).await;
     assert_eq!(degraded.ok()["status"], "degraded");
 }
 
@@ -82,12 +93,12 @@ async fn an_instance_on_a_newer_schema_is_ready_and_says_that_it_is_old() {
     let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
     let client = Client::new(service.url());
     let figures = async || client.get("/metrics").await.body.as_str().unwrap().to_owned();
-    client.until_readiness(READY).await.ok();
+    client.until_readyz_contains(READY).await.ok();
     assert!(figures().await.contains("\nstock_schema_is_newer 0\n"));
     let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                  VALUES (9999, 'colours', TRUE, '', 0)";
     backend.by_hand(newer).await;
-    let ready = client.until_readiness(r#""status":"degraded""#).await.ok();
+    let ready = client.until_readyz_contains(r#""status":"degraded""#).await.ok();
     assert_eq!(ready["problems"], json!(["a newer version has migrated the database: update this instance"]));
     assert!(figures().await.contains("\nstock_schema_is_newer 1\n"));
     client.make(1, 5).await;
@@ -109,10 +120,10 @@ async fn readiness_names_parts_and_states_and_nothing_else() {
     ];
     let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
     let client = Client::new(service.url());
-    let ready = client.until_readiness(READY).await.ok();
+    let ready = client.until_readyz_contains(READY).await.ok();
     assert_eq!(ready, json!({"status": "ready", "database": "up", "voting": 1, "quorum": 1}));
     server.query("test", "DELETE FROM _sqlx_migrations WHERE version = 5").await.unwrap();
-    client.until_readiness(r#""detail":"database: store_schema""#).await.is_problem(503, "not_ready");
+    client.until_readyz_contains(r#""detail":"database: store_schema""#).await.is_problem(503, "not_ready");
     server.kill().await.unwrap();
     nodes[0].kill().await.unwrap();
     let locks = "; writes do not work: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";

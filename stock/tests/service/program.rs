@@ -102,7 +102,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
     }
     assert_eq!(program.client.get("/v1/stocks/1/0").await.ok()["locked_stock"], 20);
     for _ in 0..20 {
-        program.client.until_readiness(READY).await.ok();
+        program.client.until_readyz_contains(READY).await.ok();
     }
     let waiting = redis.command(&["XLEN", "product_stock:resident:orders"]).await.unwrap();
     assert_eq!(waiting, Reply::Int(20), "a look at it writes nothing");

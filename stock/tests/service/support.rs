@@ -125,7 +125,7 @@ impl Client {
 
     /// Polls `/readyz`, and returns the first answer that contains the text. On a busy machine, any single check of the
     /// database or the lock nodes can time out.
-    pub(crate) async fn until_readiness(&self, text: &str) -> Answer {
+    pub(crate) async fn until_readyz_contains(&self, text: &str) -> Answer {
         let started = Instant::now();
         loop {
             let answer = self.get("/readyz").await;

@@ -15,9 +15,13 @@ const NETWORKS: [(Duration, Duration); 4] =
     [(Duration::from_micros(500), DEFAULT), (millis(5), DEFAULT), (millis(13), DEFAULT), (millis(25), millis(75))];
 const DEFAULT: Duration = millis(50);
 
-/// How long failed measurements of one network are repeated while the machine is busy. At 13 ms each way, a pause of
-/// 24 ms makes even a perfect lock time out.
-const BUSY_MACHINE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The most measurements of one network. A failed one is repeated only if the PINGs show a busy machine.
+const MEASUREMENTS: usize = 3;
+
+/// A failed measurement with such a delay does not count, until [`STALLS_TIMEOUT`] is over. At 13 ms each way, a stall
+/// of 24 ms makes even a perfect lock time out.
+const STALL: Duration = millis(10);
+const STALLS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Three nodes with the same delay.
 struct Network {
@@ -65,8 +69,8 @@ struct Pings {
     connections: Vec<MultiplexedConnection>,
     /// The times to a quorum of answers.
     times: Vec<Duration>,
-    /// The real lengths of the pauses between PINGs.
-    pauses: Vec<Duration>,
+    /// The measured durations of the sleeps between PINGs.
+    sleeps: Vec<Duration>,
 }
 
 impl Pings {
@@ -76,7 +80,7 @@ impl Pings {
             let client = redis::Client::open(url).unwrap();
             connections.push(client.get_multiplexed_async_connection().await.unwrap());
         }
-        Self { connections, times: Vec::new(), pauses: Vec::new() }
+        Self { connections, times: Vec::new(), sleeps: Vec::new() }
     }
 
     /// Sends PINGs until the future is dropped.
@@ -91,14 +95,14 @@ impl Pings {
             self.times.push(median(answers));
             let answered = Instant::now();
             network.quiet().await;
-            self.pauses.push(answered.elapsed());
+            self.sleeps.push(answered.elapsed());
         }
     }
 
-    /// Whether a busy machine has delayed a PING or a pause. Pauses vary more, because timers have steps of 1 ms.
-    fn were_delayed(&self) -> bool {
-        let exceeds_median = |times: &[Duration], by| times.iter().max() > Some(&(median(times.to_vec()) + by));
-        exceeds_median(&self.times, millis(1)) || exceeds_median(&self.pauses, millis(3))
+    /// The longest delay of a PING or a sleep. Sleeps vary by 2 ms even on an idle machine, because timers are coarse.
+    fn longest_delay(&self) -> Duration {
+        let above_median = |times: &[Duration]| *times.iter().max().unwrap() - median(times.to_vec());
+        above_median(&self.times).max(above_median(&self.sleeps).saturating_sub(millis(2)))
     }
 }
 
@@ -135,16 +139,20 @@ async fn at_every_distance(locks: impl AsyncFn(&Network, &Redlock) -> Locks) {
         let network = Network::start(settings).await;
         let redlock = network.manager();
         warm_up(&redlock).await;
-        let started = Instant::now();
+        let (started, mut measurements) = (Instant::now(), 0);
         loop {
             let mut pings = Pings::connect(&network).await;
-            // Both begin on this thread, and so both have to wake the thread of their connections.
+            // PINGs and locks share this task. So both times include waking the thread that drives the connections.
             let locks = tokio::select! {
                 never = pings.send(&network) => match never {},
                 locks = locks(&network, &redlock) => locks,
             };
             let fault = locks.fault(median(pings.times.clone()));
-            if fault.is_none() || !pings.were_delayed() || started.elapsed() > BUSY_MACHINE_TIMEOUT {
+            let delay = pings.longest_delay();
+            if delay < STALL || started.elapsed() > STALLS_TIMEOUT {
+                measurements += 1;
+            }
+            if fault.is_none() || delay <= millis(1) || measurements == MEASUREMENTS {
                 faults.extend(fault);
                 break;
             }

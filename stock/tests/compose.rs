@@ -65,7 +65,7 @@ impl Project {
         let mut published = HashMap::new();
         for service in ["mysql", "cache", "redis-1", "redis-2", "redis-3", "redis-4", "redis-5"] {
             let (default, inner) = ports(service);
-            let address = self.compose(&["port", service, inner]).await;
+            let address = self.address(service, inner).await;
             published.insert(default, address.rsplit_once(':').unwrap().1.to_owned());
         }
         let sample = with_ports(include_str!("../../.env.sample"), &published);
@@ -93,13 +93,20 @@ impl Project {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     }
 
+    /// Returns the id of a service's container. Asks docker, because Compose 1 needs a second to start.
     async fn container(&self, service: &str) -> String {
-        self.compose(&["ps", "--quiet", service]).await
+        let label = |name, value| format!("--filter=label=com.docker.compose.{name}={value}");
+        self.docker(&["ps", "--quiet", &label("project", &*self.name), &label("service", service)]).await
+    }
+
+    /// Returns the address on the host at which a port of a service is published.
+    async fn address(&self, service: &str, port: &str) -> String {
+        self.docker(&["port", &self.container(service).await, port]).await
     }
 
     /// A client for the published port of a service.
     async fn client(&self, service: &str) -> Instance {
-        let place = self.compose(&["port", service, "8080"]).await;
+        let place = self.address(service, "8080").await;
         let _ = rustls::crypto::ring::default_provider().install_default();
         Instance { url: format!("http://{place}"), http: reqwest::Client::new() }
     }
@@ -188,7 +195,7 @@ impl Instance {
     }
 
     /// Waits until the path has this answer.
-    async fn until(&self, path: &str, expected: &Value) {
+    async fn until_get_returns(&self, path: &str, expected: &Value) {
         eventually(SOON, async || {
             let (status, text) = self.ask(Method::GET, path, None).await;
             status == 200 && serde_json::from_str::<Value>(&text).unwrap() == *expected
@@ -221,7 +228,7 @@ async fn container_compose_brings_up_a_system_that_works() {
     };
     eventually(SOON, async || five_up(first.get("/v1/room").await).await).await;
     let ready = json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3});
-    second.until("/readyz", &ready).await;
+    second.until_get_returns("/readyz", &ready).await;
     let stranger = reqwest::get(format!("{}/v1/room", first.url)).await.unwrap();
     assert_eq!(stranger.status(), 401);
 
@@ -231,7 +238,7 @@ async fn container_compose_brings_up_a_system_that_works() {
     let (status, changed) = first.ask(Method::POST, "/v1/stocks/1/0/lock", Some(change.clone())).await;
     assert_eq!(status, 200, "{changed}");
     let mut changed: Value = serde_json::from_str(&changed).unwrap();
-    second.until("/v1/stocks/1/0", &changed).await;
+    second.until_get_returns("/v1/stocks/1/0", &changed).await;
     let (_, again) = second.ask(Method::POST, "/v1/stocks/1/0/lock", Some(change)).await;
     (changed["replayed"], changed["holds"]) = (json!(true), json!([]));
     assert_eq!(serde_json::from_str::<Value>(&again).unwrap(), changed, "the other instance knows the request");

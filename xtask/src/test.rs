@@ -81,7 +81,7 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
     let python = python::environment()?;
 
     if options.runner.is_empty() {
-        // One build of all programs keeps the processors busier than a build of the libraries first.
+        // Doc tests would build only the libraries, which leaves processors idle.
         announce("build");
         run(&mut cargo(&["test", "--workspace", "--all-features", "--no-run"]))?;
         announce("doc tests");

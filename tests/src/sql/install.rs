@@ -57,7 +57,7 @@ impl Installation {
 
     fn prepare_now(&self, folder: &Path) -> Result<(), StartError> {
         fs::write(folder.join("start.sql"), AT_START).map_err(StartError::io("cannot write the start script"))?;
-        let template = self.template().map_err(StartError::io("cannot find the template of data folders"))?;
+        let template = self.template().map_err(StartError::io("cannot find the SQL server or the test program"))?;
         let failed = || StartError::io(format!("cannot use the template {}", template.display()));
         let lock = File::create(template.with_extension("lock")).map_err(failed())?;
         lock.lock().map_err(failed())?;
@@ -66,19 +66,19 @@ impl Installation {
             return copy_folder(&template, &folder.join("data")).map_err(failed());
         }
         self.initialize(folder)?;
-        // The template gets its name last, because the process may be killed while it copies.
+        // Copies and then renames, so that a killed process leaves no incomplete template.
         let partial = template.with_extension("partial");
         copy_folder(&folder.join("data"), &partial).and_then(|()| fs::rename(&partial, &template)).map_err(failed())
     }
 
-    /// Returns the path of a new data folder that tests copy, because creating system tables takes seconds. It is beside
-    /// the test program, so `cargo clean` removes it. An update of the server changes its name.
+    /// Returns the path of the template data folder. Tests copy the template, because creating system tables takes
+    /// seconds. Each server binary has its own template, beside the test program.
     fn template(&self) -> io::Result<PathBuf> {
         let server = fs::metadata(self.server())?;
         Ok(std::env::current_exe()?.with_file_name(format!("sql-template-{}-{}", server.len(), server.mtime())))
     }
 
-    /// Creates the system tables.
+    /// Creates the system tables. NOTE: after a change of the arguments, the template must get another name.
     fn initialize(&self, folder: &Path) -> Result<(), StartError> {
         let mut command = match self {
             Self::MariaDb { install, .. } => {
@@ -131,13 +131,14 @@ impl Installation {
     }
 }
 
+/// Copies a data folder. Leaves out the file with the UUID of a MySQL server, because a replica needs its own.
 fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             copy_folder(&entry.path(), &to.join(entry.file_name()))?;
-        } else {
+        } else if entry.file_name() != "auto.cnf" {
             fs::copy(entry.path(), to.join(entry.file_name()))?;
         }
     }

@@ -52,7 +52,7 @@ async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late()
 }
 
 #[tokio::test]
-async fn a_successful_row_probe_counts_after_every_kind_of_transaction() {
+async fn a_successful_row_probe_clears_the_locked_row_after_any_transaction() {
     for lock_wait in [LockWait::None, LockWait::Short, LockWait::Medium] {
         let (mut commit_loop, _folder) = commit_loop().await;
         commit_loop.locked_rows.insert(key(1), 0);

@@ -19,6 +19,9 @@ while read -r line; do
   esac
 done
 
+# Usually the process has removed everything itself. The search below starts a program for each process of the machine.
+[ -n "$list" ] || exit 0
+
 for entry in $list; do
   case $entry in 'pid '*) kill -KILL "${entry#pid }" ;; esac
 done

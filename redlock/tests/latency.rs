@@ -18,9 +18,11 @@ const DEFAULT: Duration = millis(50);
 /// The most measurements of one network. A failed one is repeated only if the PINGs show a busy machine.
 const MEASUREMENTS: usize = 3;
 
-/// A failed measurement with such a delay does not count, until [`STALLS_TIMEOUT`] is over. At 13 ms each way, a stall
-/// of 24 ms makes even a perfect lock time out.
+/// The shortest delay that counts as a stall of the machine. At 13 ms each way, a stall of 24 ms makes even a perfect
+/// lock time out.
 const STALL: Duration = millis(10);
+
+/// How long measurements with a stall are repeated without counting towards [`MEASUREMENTS`].
 const STALLS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Three nodes with the same delay.

@@ -103,7 +103,7 @@ pub(super) struct CommitLoop {
     /// Rows that other writers keep locked, with their versions.
     locked_rows: HashMap<StockKey, u64>,
     retry_locked_at: Instant,
-    /// At most one [`probe`] of a locked row. None runs on the only write connection, which other requests need.
+    /// At most one [`probe`] of a locked row. With only one write connection, a probe would block other requests.
     probe: JoinSet<Option<StockKey>>,
     /// Whether requests are no longer accepted.
     is_closing: bool,

@@ -12,6 +12,8 @@ use tempfile::TempDir;
 use testkit::documents::{Document, root};
 use testkit::eventually;
 
+use crate::http::http_client;
+
 /// The token of the compose file.
 const TOKEN: &str = "for-a-machine-of-ones-own";
 
@@ -107,8 +109,7 @@ impl Project {
     /// A client for the published port of a service.
     async fn client(&self, service: &str) -> Instance {
         let place = self.address(service, "8080").await;
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        Instance { url: format!("http://{place}"), http: reqwest::Client::new() }
+        Instance { url: format!("http://{place}"), http: http_client() }
     }
 }
 
@@ -229,7 +230,7 @@ async fn container_compose_brings_up_a_system_that_works() {
     eventually(SOON, async || five_up(first.get("/v1/room").await).await).await;
     let ready = json!({"status": "ready", "database": "up", "voting": 5, "quorum": 3});
     second.until_get_returns("/readyz", &ready).await;
-    let stranger = reqwest::get(format!("{}/v1/room", first.url)).await.unwrap();
+    let stranger = http_client().get(format!("{}/v1/room", first.url)).send().await.unwrap();
     assert_eq!(stranger.status(), 401);
 
     let record = json!({"product_id": 7, "stock": 10});

@@ -5,6 +5,8 @@ use std::process::{Command, Output};
 use testkit::{RedisServer, SqlServer};
 use tokio::io::AsyncBufReadExt as _;
 
+use crate::http::http_client;
+
 /// Runs `stock demo` with these arguments, and with only these variables.
 async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
@@ -165,8 +167,7 @@ impl Playing {
 #[cfg(unix)]
 #[tokio::test]
 async fn without_a_quorum_the_sale_stops_until_visitors_let_nodes_answer_again() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let (mut playing, client) = (Playing::start(), reqwest::Client::new());
+    let (mut playing, client) = (Playing::start(), http_client());
     let url = playing.says("Control room: ").await;
     let page = client.get(&url).send().await.unwrap().text().await.unwrap();
     assert!(page.contains("<title>stock · control room</title>"), "{page}");

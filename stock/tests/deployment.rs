@@ -12,6 +12,8 @@ use load::Load;
 use serde_json::json;
 use testkit::{Proxy, RedisServer, SqlServer};
 
+use crate::http::http_client;
+
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The settings of every instance.
@@ -141,7 +143,7 @@ async fn a_lock_node_that_fails_over_behind_one_address_delays_no_change() {
 
 /// Makes this many changes, two in each request, while instances and the database fail.
 async fn make_changes(urls: Vec<String>, changes: usize) {
-    let http = reqwest::Client::new();
+    let http = http_client();
     let clients = (0..16).map(async |client| {
         for number in (client..changes / 2).step_by(16) {
             let add = |variant| json!({"variant_id": variant, "warehouse_id": 0, "operation": "add", "quantity": 1});
@@ -169,7 +171,7 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
         instances.push(Instance::start(&settings).await);
     }
     let urls: Vec<_> = instances.iter().map(Instance::url).collect();
-    let http = reqwest::Client::new();
+    let http = http_client();
     for variant in 1..=5 {
         let record = json!({"product_id": 7, "stock": 0});
         let made = http.put(format!("{}/v1/stocks/{variant}/0", urls[0])).json(&record).send().await.unwrap();

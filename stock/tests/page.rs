@@ -19,6 +19,8 @@ use tempfile::TempDir;
 use testkit::RedisServer;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
+use crate::http::http_client;
+
 const SOON: Duration = Duration::from_secs(15);
 /// Time limit for showing a dead node.
 const AT_ONCE: Duration = Duration::from_secs(2);
@@ -50,9 +52,7 @@ impl Running {
     }
 
     async fn ask(&self, method: reqwest::Method, path: &str, body: Value) -> Value {
-        // TLS clients need a provider. This fails if another test has installed it.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let answer = reqwest::Client::new()
+        let answer = http_client()
             .request(method, self.url(path))
             .json(&body)
             .header("idempotency-key", RequestId::make().as_str())

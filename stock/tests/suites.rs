@@ -8,6 +8,8 @@
 mod backends;
 #[path = "support/figures.rs"]
 mod figures;
+#[path = "support/http.rs"]
+mod http;
 #[path = "support/program.rs"]
 mod program;
 #[path = "support/seller.rs"]

@@ -7,6 +7,8 @@ use serde_json::Value;
 use testkit::eventually;
 use tokio::task::JoinHandle;
 
+use crate::http::http_client;
+
 /// Number, variant and version of a change.
 pub(crate) type Change = [u64; 3];
 
@@ -56,7 +58,7 @@ async fn read(url: &str, cursor: &mut String, by_events: bool, kept: &Mutex<Vec<
         kept.lock().unwrap().extend(list["items"].as_array().unwrap().iter().map(change));
         *cursor = list["next_cursor"].as_str().unwrap().to_owned();
     };
-    let http = reqwest::Client::new();
+    let http = http_client();
     if !by_events {
         let answer = http.get(format!("{url}/v1/changes?wait=1&after={after}")).send().await?.error_for_status()?;
         keep(&answer.text().await?);

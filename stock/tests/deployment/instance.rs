@@ -9,6 +9,8 @@ use tempfile::TempDir;
 use testkit::{Port, Process, eventually};
 use tokio::process::Child;
 
+use crate::http::http_client;
+
 const START: Duration = Duration::from_secs(30);
 
 /// One instance. It is killed when dropped.
@@ -49,12 +51,12 @@ impl Instance {
 
     async fn until_ready(&self) {
         let url = format!("{}/readyz", self.url());
-        eventually(START, async || reqwest::get(&url).await.is_ok_and(|answer| answer.status() == 200)).await;
+        eventually(START, async || http_client().get(&url).send().await.is_ok_and(|answer| answer.status() == 200))
+            .await;
     }
 }
 
 fn serve(port: &Port, folder: &TempDir, settings: &[(String, String)]) -> Child {
-    let _ = rustls::crypto::ring::default_provider().install_default();
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
     command.args(["serve", "--bind", &port.addr().to_string()]).current_dir(folder).env_clear();
     command.envs(settings.iter().cloned()).stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap()
@@ -98,7 +100,7 @@ impl Balancer {
     pub(crate) async fn until_ready(&self, instances: usize) {
         let url = format!("{}/haproxy;csv", self.url);
         let is_ready = async || {
-            let Ok(answer) = reqwest::get(&url).await else { return false };
+            let Ok(answer) = http_client().get(&url).send().await else { return false };
             let table = answer.text().await.unwrap_or_default();
             table.lines().filter(|line| line.starts_with("stock,stock-") && line.contains(",UP,")).count() == instances
         };

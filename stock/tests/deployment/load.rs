@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 use testkit::eventually;
 use tokio::task::JoinHandle;
 
+use crate::http::http_client;
+
 /// The pause between two requests. Clients do not wait for answers.
 const EVERY: Duration = Duration::from_millis(20);
 /// The number of records.
@@ -35,7 +37,7 @@ pub(crate) struct Load {
 impl Load {
     /// Creates records with many units, and starts to send requests to `url`.
     pub(crate) async fn start(url: &str) -> Self {
-        let http = reqwest::Client::new();
+        let http = http_client();
         for variant in 0..RECORDS {
             let record = json!({"product_id": 7, "stock": 1_000_000});
             let made = http.put(format!("{url}/v1/stocks/{}/0", variant + 1)).json(&record).send().await.unwrap();
@@ -125,7 +127,7 @@ impl Answered {
         for (number, answered) in self.locked.iter().enumerate() {
             let url = format!("{url}/v1/stocks/{}/0", number + 1);
             let found = async || {
-                let record: Value = reqwest::get(&url).await.unwrap().json().await.unwrap();
+                let record: Value = http_client().get(&url).send().await.unwrap().json().await.unwrap();
                 record["locked_stock"].as_u64().unwrap()
             };
             // Another instance may have an older copy for a moment.

@@ -7,6 +7,7 @@ use testkit::{RedisServer, eventually};
 
 use super::SOON;
 use crate::backends::Backend;
+use crate::http::http_client;
 use crate::program::{Service, run};
 
 /// A part of every secret here. It looks the same in a URL and in quotes.
@@ -99,7 +100,7 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
     ];
     let service = Service::start(&settings).await;
     eventually(SOON, async || service.get("/readyz").await.status() == 200).await;
-    let http = reqwest::Client::new();
+    let http = http_client();
     let ask = async |method: &Method, path: &str, token: &str| {
         let request = http.request(method.clone(), format!("{}{path}", service.url())).bearer_auth(token);
         let request = request.header("idempotency-key", "once");

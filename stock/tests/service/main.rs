@@ -13,6 +13,8 @@ mod end;
 mod gaps;
 mod guarded;
 mod health;
+#[path = "../support/http.rs"]
+mod http;
 mod limits;
 mod operations;
 mod outages;

@@ -11,6 +11,8 @@ use stock::service::{BoundListener, Service};
 use stock::settings::Settings;
 use tempfile::TempDir;
 
+use crate::http::http_client;
+
 /// The part of an answer of `/readyz` that says that everything works.
 pub(crate) const READY: &str = r#""status":"ready""#;
 
@@ -96,9 +98,7 @@ impl Client {
     }
 
     pub(crate) fn new(url: &str) -> Self {
-        // The client needs a provider even without TLS. Only the first call has an effect.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        Self { http: reqwest::Client::new(), url: url.to_owned(), token: None }
+        Self { http: http_client(), url: url.to_owned(), token: None }
     }
 
     /// The URL of the service.

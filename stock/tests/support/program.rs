@@ -11,6 +11,8 @@ use testkit::SilentHost;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
+use crate::http::http_client;
+
 /// A running `stock serve`. It is killed when dropped.
 pub(crate) struct Service {
     _child: Child,
@@ -58,14 +60,12 @@ impl Service {
     }
 
     pub(crate) async fn get(&self, path: &str) -> reqwest::Response {
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        reqwest::get(format!("{}{path}", self.url)).await.unwrap()
+        http_client().get(format!("{}{path}", self.url)).send().await.unwrap()
     }
 
     /// Sends a JSON body.
     pub(crate) async fn post(&self, path: &str, body: &serde_json::Value) -> reqwest::Response {
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        reqwest::Client::new().post(format!("{}{path}", self.url)).json(body).send().await.unwrap()
+        http_client().post(format!("{}{path}", self.url)).json(body).send().await.unwrap()
     }
 
     /// One of its metrics. Zero if it was never reported.

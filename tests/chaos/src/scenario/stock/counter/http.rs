@@ -88,11 +88,11 @@ impl From<Said> for Levels {
 }
 
 impl Http {
-    /// A client without proxies, because the service is on this machine.
+    /// A client without proxies or certificates, because the service is on this machine.
     pub(crate) fn new() -> anyhow::Result<Self> {
         // TLS libraries need a provider, even for plain HTTP.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        Ok(Self { client: Client::builder().no_proxy().build()?, url: Mutex::default() })
+        Ok(Self { client: Client::builder().no_proxy().tls_certs_only([]).build()?, url: Mutex::default() })
     }
 
     /// Another client of the same service, with separate connections. It knows only the present process.

@@ -58,6 +58,22 @@ pub(crate) fn run_quietly(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Runs an installation and a build at the same time, because installations mostly wait for the network and the disk.
+///
+/// # Errors
+///
+/// If one of them fails. The other still runs to its end.
+pub(crate) fn install_while_building<T: Send>(
+    install: impl FnOnce() -> anyhow::Result<T> + Send,
+    build: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<T> {
+    std::thread::scope(|scope| {
+        let installation = scope.spawn(install);
+        build()?;
+        installation.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
 /// Whether a command can be started and succeeds within the given time. Its output is not shown.
 pub(crate) fn succeeds(command: &mut Command, within: Duration) -> bool {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

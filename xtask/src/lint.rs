@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::command::{announce, cargo, root, run, run_quietly};
+use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
 use crate::{layers, python};
 
 /// Common feature combinations of `redlock`, in addition to the defaults of each crate.
@@ -25,12 +25,7 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     run(&mut cargo(&["fmt", "--all", "--check"]))?;
     announce("layers");
     layers::check(&root())?;
-    let python = std::thread::scope(|scope| {
-        // pip mostly waits for the network, so the compiler runs meanwhile.
-        let python = scope.spawn(python::environment);
-        check_crates()?;
-        python.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })?;
+    let python = install_while_building(python::environment, check_crates)?;
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.
     let deny = python.with_file_name("cargo-deny");

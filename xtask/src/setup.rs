@@ -77,14 +77,14 @@ const COMPOSE: Need = Need {
     replaceable: false,
 };
 
-/// Installs servers and other programs if they are missing.
+/// Returns the packages to [`install`] for missing servers and other programs.
 ///
 /// # Errors
 ///
 /// If something is missing that can neither be installed nor be replaced by a container.
-pub(crate) fn packages(containers: bool) -> anyhow::Result<()> {
+pub(crate) fn missing_packages(containers: bool) -> anyhow::Result<Vec<&'static str>> {
     announce("servers");
-    provide(NEEDS.iter().chain(containers.then_some(&COMPOSE)), containers)
+    packages_for(NEEDS.iter().chain(containers.then_some(&COMPOSE)), containers)
 }
 
 /// Installs Python if it is missing.
@@ -93,24 +93,24 @@ pub(crate) fn packages(containers: bool) -> anyhow::Result<()> {
 ///
 /// If it cannot be installed.
 pub(crate) fn python() -> anyhow::Result<()> {
-    provide([&PYTHON], false)
+    install(&packages_for([&PYTHON], false)?)
 }
 
-fn provide<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool) -> anyhow::Result<()> {
+fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool) -> anyhow::Result<Vec<&'static str>> {
     let missing: Vec<_> = needs.into_iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         eprintln!("  everything is there");
-        return Ok(());
+        return Ok(Vec::new());
     }
     if is_debian() && (is_root() || has_sudo()) {
-        return install(&missing.iter().flat_map(|need| need.packages).copied().collect::<Vec<_>>());
+        return Ok(missing.iter().flat_map(|need| need.packages).copied().collect());
     }
     for need in &missing {
         eprintln!("  missing: {} (Debian, Ubuntu: apt-get install {})", need.what, need.packages.join(" "));
     }
     if missing.iter().all(|need| need.replaceable && containers) {
         eprintln!("  containers stand in for what is missing");
-        return Ok(());
+        return Ok(Vec::new());
     }
     bail!("please install what is missing, or run this as root or with sudo on Debian or Ubuntu");
 }
@@ -129,7 +129,15 @@ pub(crate) fn nextest() -> anyhow::Result<()> {
     run(&mut cargo(&["install", "--locked", "cargo-nextest"]))
 }
 
-fn install(packages: &[&str]) -> anyhow::Result<()> {
+/// Installs Debian packages. Does nothing for an empty list.
+///
+/// # Errors
+///
+/// If apt-get fails.
+pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
+    if packages.is_empty() {
+        return Ok(());
+    }
     let mut command = Command::new(if is_root() { "sh" } else { "sudo" });
     if !is_root() {
         command.arg("sh");

@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode, ExitStatus, Stdio};
 use anyhow::{Context, bail};
 use clap::ValueEnum;
 
-use crate::command::{announce, cargo, root, run};
+use crate::command::{announce, cargo, install_while_building, root, run};
 use crate::{containers, python, setup};
 
 /// The options of `cargo xtask test`.
@@ -76,23 +76,29 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
         }
         Err(reason) => eprintln!("  the container suites will not run: {reason}"),
     }
-    setup::packages(containers.is_ok())?;
+    let packages = setup::missing_packages(containers.is_ok())?;
     setup::nextest()?;
-    let python = python::environment()?;
-
-    if options.runner.is_empty() {
-        // Doc tests would build only the libraries, which leaves processors idle.
-        announce("build");
-        run(&mut cargo(&["test", "--workspace", "--all-features", "--no-run"]))?;
+    let install = || setup::install(&packages).and_then(|()| python::environment());
+    let python = if options.runner.is_empty() {
+        let python = install_while_building(install, build_tests)?;
         announce("doc tests");
         run(&mut cargo(&["test", "--workspace", "--doc", "--all-features"]))?;
-    }
+        python
+    } else {
+        install()?
+    };
     announce("tests");
     let status = match containers {
         Ok(()) => runner(&python, "default", &options.runner).status()?,
         Err(reason) => without_containers(&python, options, &reason)?,
     };
     Ok(code(status))
+}
+
+/// Builds all tests. Doc tests would build only the libraries, which leaves processors idle.
+fn build_tests() -> anyhow::Result<()> {
+    announce("build");
+    run(&mut cargo(&["test", "--workspace", "--all-features", "--no-run"]))
 }
 
 /// A runner that was ended by a signal has no exit code. This is a failure too.

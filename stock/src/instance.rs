@@ -234,15 +234,14 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = "MySQL and MariaDB need real lock nodes: set REDLOCK_NODES, or use STOCK_REPOSITORY=row-lock";
-        return Err(SettingsError::new("REDLOCK_NODES", "in-process", reason));
+        let reason = "in-process nodes work only with SQLite. Set Redis URLs, or use STOCK_REPOSITORY=row-lock";
+        return Err(SettingsError::new("REDLOCK_NODES", "", reason));
     }
     Ok(())
 }
 
 fn no_redis() -> SettingsError {
-    let reason = "this repository keeps the stock in Redis: set REDIS_HOST";
-    SettingsError::new("STOCK_REPOSITORY", RepositoryKind::Resident, reason)
+    SettingsError::new("REDIS_HOST", "", "resident records (STOCK_REPOSITORY=resident) are kept in Redis")
 }
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
@@ -267,10 +266,10 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes, and this one would not keep them out; if the set has \
-         really changed, stop all of them and run `stock locks adopt`"
+        "the instances on {database} have agreed on other lock nodes. To change the nodes, stop all instances, wait \
+         {LEASE:?}, and run `stock locks adopt` with the same DATABASE_URL and REDLOCK_NODES as this command"
     );
-    Err(SettingsError::of_nodes(nodes, reason).into())
+    Err(SettingsError::new("REDLOCK_NODES", redlock::node::mask_urls(&nodes.join(",")), reason).into())
 }
 
 /// Logs a warning if the database may lose answered changes.

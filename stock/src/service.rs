@@ -67,8 +67,8 @@ impl BoundListener {
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
         settings.check_exposure()?;
         let tls = settings.tls()?.as_ref().map(listen::acceptor).transpose()?;
-        let listener =
-            TcpListener::bind(settings.bind).await.with_context(|| format!("cannot listen on {}", settings.bind))?;
+        let refused = || format!("cannot listen on {} (--bind or STOCK_BIND sets the address)", settings.bind);
+        let listener = TcpListener::bind(settings.bind).await.with_context(refused)?;
         let address = listener.local_addr().context("cannot read the listening address")?;
         Ok(Self { listener, address, tls, settings: settings.clone() })
     }

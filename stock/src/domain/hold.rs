@@ -55,7 +55,8 @@ impl Held {
     fn shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
         match operation {
-            Operation::Release | Operation::Deduct if locked > 0 => {
+            Operation::Release if locked > 0 => format!("{reserved} reserved units ({locked} locked): use `unlock`"),
+            Operation::Deduct if locked > 0 => {
                 format!("{reserved} reserved units ({locked} locked): reserve them first")
             }
             Operation::Release | Operation::Deduct => format!("{reserved} reserved units"),

@@ -268,7 +268,7 @@ pub enum InvalidRequest {
     Changes { count: usize },
     #[error("a hold cannot expire in {seconds} seconds; expected 1 to {MAX_EXPIRES_IN}")]
     ExpiresIn { seconds: u64 },
-    #[error("only a lock for an order can expire")]
+    #[error("`expires_in` is only for `lock` with an `order_id`")]
     NothingExpires,
     #[error("`expected_stock` is for `reset` only; `version` is for all operations")]
     NothingCounted,

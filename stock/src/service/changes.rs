@@ -49,7 +49,7 @@ impl Feed {
             if !last.as_ref().is_some_and(is_usable) {
                 let began = Instant::now();
                 let found = app.read(async { Ok(app.repository().store().changes(cursor).await?) }).await?;
-                let pruned = || Problem::new(Code::ChangesPruned, "the cursor is too old: read all records again");
+                let pruned = || Problem::new(Code::ChangesPruned, "old or unknown cursor: read all records again");
                 *last = Some((began, Arc::new(found.ok_or_else(pruned)?)));
             }
             let Some((began, changes)) = last.clone() else { continue };

@@ -36,7 +36,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 macro_rules! operation {
     ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
         #[derive(Debug, Deserialize, ToSchema)]
-        #[serde(deny_unknown_fields)]
+        #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
         pub(super) struct $name {
             $($own)*
@@ -105,7 +105,7 @@ pub(super) struct OperationPath {
 
 /// Several operations, all or nothing.
 #[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a JSON object")]
 #[schema(example = json!({"request_id": "order-43-lock", "operations": [
     {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
 pub(super) struct Batch {

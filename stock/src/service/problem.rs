@@ -253,7 +253,7 @@ pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
 
 /// The answer for an unknown path.
 pub(super) async fn nothing_here() -> Problem {
-    Problem::new(Code::NotFound, "no such path")
+    Problem::new(Code::NotFound, "no such path; /docs lists all paths")
 }
 
 #[cfg(test)]

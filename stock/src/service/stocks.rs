@@ -31,7 +31,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 
 /// A new record.
 #[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, expecting = "a JSON object")]
 pub(super) struct NewRecord {
     /// The product that the variant belongs to.
     #[schema(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 7)]

@@ -4,13 +4,13 @@ use std::fmt;
 
 use redlock::node::mask_urls;
 
-/// A setting whose value cannot be used. Passwords in it are masked.
+/// A setting that is missing, or whose value cannot be used. Passwords in it are masked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{variable}: `{value}` cannot be used: {reason}")]
+#[error("{variable}{}: {reason}", if value.is_empty() { " is not set".into() } else { format!(": `{value}` cannot be used") })]
 pub struct SettingsError {
     /// The variable.
     pub variable: &'static str,
-    /// Its value, with passwords masked.
+    /// Its value, with passwords masked. Empty if the variable is not set.
     pub value: String,
     /// What is wrong, and what is allowed.
     pub reason: String,

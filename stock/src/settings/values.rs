@@ -59,7 +59,7 @@ where
 /// Parses whole seconds within these bounds.
 pub(super) fn seconds(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     let number = number(allowed);
-    move |text| number(text).map(Duration::from_secs)
+    move |text| number(text).map(Duration::from_secs).map_err(|expected| expected + " seconds, without a unit")
 }
 
 /// Parses an age of at least an hour.

@@ -199,6 +199,44 @@ async fn what_cannot_be_served_is_named() {
     }
 }
 
+#[tokio::test]
+async fn errors_of_commands_say_what_to_do() {
+    let (folder, taken) = (TempDir::new().unwrap(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let taken_address = taken.local_addr().unwrap().to_string();
+    for (args, status, advice) in [
+        (&["serve", "--bind", &taken_address][..], 1, "--bind or STOCK_BIND"),
+        (&["serve", "--drain", "5s"], 2, "0 to 600 seconds, without a unit"),
+        (&["reconcile"], 2, "REDIS_HOST is not set"),
+        (&["cache", "clear"], 2, "REDIS_HOST is not set"),
+        (&["locks", "adopt", "--database-url", "mysql://h/d"], 2, "REDLOCK_NODES is not set"),
+        (&["logs", "prune", "--before", "1d"], 1, "stock.db does not exist; set DATABASE_URL"),
+        (&["migrate", "--database-url", "sqlite:missing/stock.db"], 1, "unable to open database file"),
+    ] {
+        let output = run(&folder, args, &[]).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!((output.status.code(), said.matches(advice).count()), (Some(status), 1), "{args:?}: {said}");
+        assert!(!folder.path().join("stock.db").exists(), "{args:?} has created a database");
+    }
+}
+
+#[tokio::test]
+async fn help_shows_only_the_settings_that_a_command_uses() {
+    let folder = TempDir::new().unwrap();
+    for (args, shown) in [
+        (&["health"][..], ["--live", "--bind"]),
+        (&["migrate"], ["--database-url", "--database-password"]),
+        (&["logs", "prune"], ["--before", "--database-url"]),
+        (&["locks", "adopt"], ["--database-url", "--redlock-nodes"]),
+        (&["cache", "clear"], ["--redis-host", "--redis-tls"]),
+        (&["cache", "warm"], ["Records to load", "--cache-warm"]),
+        (&["reconcile"], ["--redis-host", "--redlock-nodes"]),
+        (&["residents", "release"], ["Records to move", "--redis-host"]),
+    ] {
+        let help = String::from_utf8(run(&folder, &[args, &["--help"]].concat(), &[]).await.stdout).unwrap();
+        assert!(shown.iter().all(|part| help.contains(part)) && !help.contains("--origins"), "{help}");
+    }
+}
+
 /// `stock health` finds the instance with the same settings.
 #[tokio::test]
 async fn health_is_asked_where_the_instance_listens() {

@@ -10,8 +10,10 @@ use stock::instance::lock_nodes;
 use stock::operation::StockKey;
 use stock::redis_address::RedisAddress;
 use stock::repository::RowLock;
-use stock::settings::Settings;
+use stock::settings::{Settings, SettingsError};
 use stock::store::{self, DatabaseUrl, Store};
+
+use super::help;
 
 /// How long to wait for the Redis of the cache.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -19,10 +21,12 @@ const PATIENCE: Duration = Duration::from_secs(10);
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
     /// Clears the caches of all instances. Needed after the database was restored from a backup.
+    #[command(mut_args = help::only_settings(&["redis"]))]
     Clear(Settings),
     /// Loads records into the shared Redis.
     ///
     /// With STOCK_CACHE_WARM each instance does this at its start, also for its own cache.
+    #[command(mut_args = help::only_settings(&["database", "redis", "cache-warm"]))]
     Warm(Warm),
 }
 
@@ -41,6 +45,7 @@ pub(crate) enum Locks {
     ///
     /// Instances with different lock nodes do not exclude each other. So stop all instances (or run them with row-lock), wait
     /// 10 seconds until all leases are over, run this command, and start the instances with the new nodes.
+    #[command(mut_args = help::only_settings(&["database", "redlock-nodes"]))]
     Adopt(Settings),
 }
 
@@ -49,6 +54,7 @@ pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
     /// Their request ids are deleted, too. A request that is repeated after that is carried out again.
+    #[command(mut_args = help::only_settings(&["database"]))]
     Prune(Prune),
 }
 
@@ -76,7 +82,8 @@ impl Cache {
     }
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
-        let address = settings.redis()?.context("REDIS_HOST is not set")?;
+        let missing = || SettingsError::new("REDIS_HOST", "", "expected the host name of the shared cache");
+        let address = settings.redis()?.ok_or_else(missing)?;
         match self {
             Self::Clear(_) => {
                 let (generation, removed) = cache::clear(&address).await.with_context(|| address.to_string())?;
@@ -96,7 +103,7 @@ impl Cache {
 
 /// Loads the records through a cache that exists only for this command.
 async fn warm(settings: &Settings, address: &RedisAddress, records: &[StockKey]) -> anyhow::Result<Warmed> {
-    let (url, store) = open(settings).await?;
+    let (url, store) = open_existing(settings).await?;
     let near = cache::Settings { redis: Some(address.clone()), ..cache::Settings::default() };
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
     anyhow::ensure!(cache.connected(PATIENCE).await, "{address} does not answer");
@@ -114,8 +121,10 @@ impl Locks {
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let (is_file, nodes) = (matches!(settings.database()?, DatabaseUrl::Sqlite(_)), settings.nodes()?);
-        anyhow::ensure!(is_file || !nodes.is_empty(), "REDLOCK_NODES is not set");
-        let (url, store) = open(settings).await?;
+        if !is_file && nodes.is_empty() {
+            return Err(SettingsError::new("REDLOCK_NODES", "", "expected the URLs of the new lock nodes").into());
+        }
+        let (url, store) = open_existing(settings).await?;
         store.adopt_lock_nodes(&lock_nodes(&nodes)).await.with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
@@ -134,7 +143,7 @@ impl Logs {
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
-        let (url, store) = open(settings).await?;
+        let (url, store) = open_existing(settings).await?;
         let (removed, holds) = store.prune(*before).await.with_context(|| url.to_string())?;
         store.close().await;
         println!("{removed} log entries and {holds} closed holds removed from {url}");
@@ -149,6 +158,16 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
     store.close().await;
     println!("{url} is up to date");
     Ok(())
+}
+
+/// Opens the database, but does not create a missing SQLite file.
+async fn open_existing(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
+    if let DatabaseUrl::Sqlite(file) = settings.database()?
+        && matches!(file.path.try_exists(), Ok(false))
+    {
+        anyhow::bail!("{} does not exist; set DATABASE_URL, or run `stock migrate` to create it", file.path.display());
+    }
+    open(settings).await
 }
 
 async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {

@@ -52,7 +52,8 @@ const TICK: Duration = Duration::from_millis(800);
 /// Simulates a flash sale and checks that nothing was oversold.
 ///
 /// First a few units are sold without a lock, to show what happens then. The second sale has locks, while lock nodes
-/// fail. Open the address that is printed to watch, and to freeze and kill lock nodes.
+/// fail. Open the address that is printed to watch, and to freeze and kill lock nodes. The demo listens on
+/// 127.0.0.1:8080, or on a free port if 8080 is taken. It ignores STOCK_BIND.
 ///
 /// Nothing has to be installed. If DATABASE_URL and REDLOCK_NODES are set, the demo uses this database and these lock
 /// nodes. It leaves two records and their log in the database.

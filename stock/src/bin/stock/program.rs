@@ -3,6 +3,7 @@
 mod admin;
 mod demo;
 mod health;
+mod help;
 mod resident;
 mod serve;
 mod show;
@@ -47,8 +48,11 @@ enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
     Config(Show),
+    #[command(mut_args = help::only_settings(&["bind", "tls"]))]
     Health(health::Health),
+    #[command(mut_args = help::only_settings(&["database"]))]
     Migrate(admin::Migrate),
+    #[command(mut_args = help::only_settings(resident::SETTINGS))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
     #[command(subcommand)]
@@ -101,13 +105,19 @@ pub async fn main() -> ExitCode {
     match run(cli.command, &matches).await {
         Ok(status) => status,
         Err(error) => {
-            eprintln!("stock: {error:#}");
+            eprintln!("stock: {}", with_causes(&error));
             if error.is::<SettingsError>() {
                 return ExitCode::from(USAGE);
             }
             ExitCode::FAILURE
         }
     }
+}
+
+/// Formats an error and its causes. Leaves out causes that the message already ends with, as those of sqlx do.
+fn with_causes(error: &anyhow::Error) -> String {
+    let causes = error.chain().skip(1).map(ToString::to_string);
+    causes.fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
 }
 
 /// Prints the error as clap does, and ends the process. Hides arguments with an `@`, because they may be URLs with a

@@ -11,6 +11,11 @@ use stock::repository::Resident;
 use stock::settings::{RepositoryKind, Settings};
 use stock::store::PageSize;
 
+use super::help;
+
+/// The prefixes of the settings that these commands use.
+pub(super) const SETTINGS: &[&str] = &["database", "redlock", "redis"];
+
 /// Time limit for writing the remaining orders.
 const LAST_STEPS: Duration = Duration::from_secs(30);
 
@@ -30,6 +35,7 @@ pub(crate) enum Residents {
     /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be changed.
     ///
     /// Stop all instances first: an instance that still sells a record makes it resident again.
+    #[command(mut_args = help::only_settings(SETTINGS))]
     Release {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]

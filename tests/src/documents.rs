@@ -125,13 +125,13 @@ impl Document {
 }
 
 impl Block {
-    /// Splits a block into commands and their output. Commands begin with `$`, and a `\` at the end continues them.
+    /// Splits a block into commands and their output. Commands begin with `$`.
     fn steps(&self) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
         for line in self.text.lines() {
             match (line.strip_prefix("$ "), steps.last_mut()) {
                 (Some(command), _) => steps.push(Step { command: command.to_owned(), answer: String::new() }),
-                (None, Some(step)) if step.command.ends_with('\\') => step.command += &format!("\n{line}"),
+                (None, Some(step)) if step.continues() => step.command += &format!("\n{line}"),
                 (None, Some(step)) => step.answer += &format!("{line}\n"),
                 (None, None) => panic!("a console block begins with `$`, not with {line}"),
             }
@@ -141,6 +141,12 @@ impl Block {
 }
 
 impl Step {
+    /// Whether the next line belongs to the command: after a `\`, or inside single quotes.
+    fn continues(&self) -> bool {
+        let without_comment = self.command.split(" # ").next().unwrap_or_default();
+        self.command.ends_with('\\') || without_comment.matches('\'').count() % 2 == 1
+    }
+
     fn is_for_us(&self) -> bool {
         let left_out = ELSEWHERE.iter().find(|(start, _)| self.command.starts_with(start));
         if let Some((_, test)) = left_out {

@@ -234,14 +234,15 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = "in-process nodes work only with SQLite. Set Redis URLs, or use STOCK_REPOSITORY=row-lock";
-        return Err(SettingsError::new("REDLOCK_NODES", "", reason));
+        let reason = "MySQL and MariaDB need Redis URLs there, not in-process nodes; or use STOCK_REPOSITORY=row-lock";
+        return Err(SettingsError::NotSet { variable: "REDLOCK_NODES", reason: reason.into() });
     }
     Ok(())
 }
 
 fn no_redis() -> SettingsError {
-    SettingsError::new("REDIS_HOST", "", "resident records (STOCK_REPOSITORY=resident) are kept in Redis")
+    let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
+    SettingsError::NotSet { variable: "REDIS_HOST", reason }
 }
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
@@ -266,10 +267,11 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes. To change the nodes, stop all instances, wait \
-         {LEASE:?}, and run `stock locks adopt` with the same DATABASE_URL and REDLOCK_NODES as this command"
+        "the instances on {database} have agreed on other lock nodes. Use their list. To change the list, stop all \
+         instances, wait {LEASE:?}, and run `stock locks adopt` with the new REDLOCK_NODES"
     );
-    Err(SettingsError::new("REDLOCK_NODES", redlock::node::mask_urls(&nodes.join(",")), reason).into())
+    let value = if nodes.is_empty() { "in-process".into() } else { redlock::node::mask_urls(&nodes.join(",")) };
+    Err(SettingsError::new("REDLOCK_NODES", value, reason).into())
 }
 
 /// Logs a warning if the database may lose answered changes.

@@ -195,7 +195,7 @@ impl Settings {
     pub fn redis(&self) -> Result<Option<RedisAddress>, SettingsError> {
         let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else { return Ok(None) };
         if host.contains(['/', '@', ' ']) {
-            let reason = "expected a host name or an IP address; set REDIS_PORT and REDIS_PASSWORD separately";
+            let reason = "expected a name or an address, not a URL; set REDIS_PORT and REDIS_PASSWORD separately";
             return Err(SettingsError::new("REDIS_HOST", mask(host), reason));
         }
         let password = self.redis_password.as_ref().map(|password| password.reveal().to_owned());

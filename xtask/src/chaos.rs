@@ -36,7 +36,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     let mut command = cargo(&["run", "--quiet", "-p", "chaos", "--"]);
     command.args(options.arguments());
     if !options.list {
-        setup::install(&setup::missing_packages(containers::check().is_ok())?)?;
+        setup::install(&setup::packages_to_install(containers::check().is_ok())?)?;
         command.env("TESTKIT_PYTHON", python::environment()?).arg("--reports").arg(target().join("chaos"));
         // `chaos` also starts the program `stock`, with the bugs that can be planted.
         run_to_its_end(&mut cargo(&["build", "--quiet", "-p", "chaos", "--bins"]))?;

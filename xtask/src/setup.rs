@@ -77,12 +77,12 @@ const COMPOSE: Need = Need {
     replaceable: false,
 };
 
-/// Returns the packages to [`install`] for missing servers and other programs.
+/// Returns the packages to [`install`] for missing programs. Returns none if containers must replace the programs.
 ///
 /// # Errors
 ///
 /// If something is missing that can neither be installed nor be replaced by a container.
-pub(crate) fn missing_packages(containers: bool) -> anyhow::Result<Vec<&'static str>> {
+pub(crate) fn packages_to_install(containers: bool) -> anyhow::Result<Vec<&'static str>> {
     announce("servers");
     packages_for(NEEDS.iter().chain(containers.then_some(&COMPOSE)), containers)
 }

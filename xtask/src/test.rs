@@ -76,7 +76,7 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
         }
         Err(reason) => eprintln!("  the container suites will not run: {reason}"),
     }
-    let packages = setup::missing_packages(containers.is_ok())?;
+    let packages = setup::packages_to_install(containers.is_ok())?;
     setup::nextest()?;
     let install = || setup::install(&packages).and_then(|()| python::environment());
     let python = if options.runner.is_empty() {
@@ -95,7 +95,7 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
     Ok(code(status))
 }
 
-/// Builds all tests. Doc tests would build only the libraries, which leaves processors idle.
+/// Builds all tests before the doc tests run. `cargo test --doc` builds only the libraries, which leaves processors idle.
 fn build_tests() -> anyhow::Result<()> {
     announce("build");
     run(&mut cargo(&["test", "--workspace", "--all-features", "--no-run"]))

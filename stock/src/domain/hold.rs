@@ -55,7 +55,7 @@ impl Held {
     fn shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
         match operation {
-            Operation::Release if locked > 0 => format!("{reserved} reserved units ({locked} locked): use `unlock`"),
+            Operation::Release if locked > 0 => format!("{reserved} reserved units ({locked} locked): unlock those"),
             Operation::Deduct if locked > 0 => {
                 format!("{reserved} reserved units ({locked} locked): reserve them first")
             }

@@ -6,20 +6,18 @@ use redlock::node::mask_urls;
 
 /// A setting that is missing, or whose value cannot be used. Passwords in it are masked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{variable}{}: {reason}", if value.is_empty() { " is not set".into() } else { format!(": `{value}` cannot be used") })]
-pub struct SettingsError {
-    /// The variable.
-    pub variable: &'static str,
-    /// Its value, with passwords masked. Empty if the variable is not set.
-    pub value: String,
-    /// What is wrong, and what is allowed.
-    pub reason: String,
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum SettingsError {
+    #[error("{variable} is not set: {reason}")]
+    NotSet { variable: &'static str, reason: String },
+    #[error("{variable}: `{value}` cannot be used: {reason}")]
+    Invalid { variable: &'static str, value: String, reason: String },
 }
 
 impl SettingsError {
     /// An error about a value that contains no secret.
     pub fn new(variable: &'static str, value: impl fmt::Display, reason: impl Into<String>) -> Self {
-        Self { variable, value: value.to_string(), reason: reason.into() }
+        Self::Invalid { variable, value: value.to_string(), reason: reason.into() }
     }
 
     /// An error about the lock nodes. Shows no passwords.

@@ -21,12 +21,12 @@ const PATIENCE: Duration = Duration::from_secs(10);
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
     /// Clears the caches of all instances. Needed after the database was restored from a backup.
-    #[command(mut_args = help::only_settings(&["redis"]))]
+    #[command(mut_args = help::show_only_settings(&["redis"]))]
     Clear(Settings),
     /// Loads records into the shared Redis.
     ///
     /// With STOCK_CACHE_WARM each instance does this at its start, also for its own cache.
-    #[command(mut_args = help::only_settings(&["database", "redis", "cache-warm"]))]
+    #[command(mut_args = help::show_only_settings(&["database", "redis", "cache-warm"]))]
     Warm(Warm),
 }
 
@@ -45,7 +45,7 @@ pub(crate) enum Locks {
     ///
     /// Instances with different lock nodes do not exclude each other. So stop all instances (or run them with row-lock), wait
     /// 10 seconds until all leases are over, run this command, and start the instances with the new nodes.
-    #[command(mut_args = help::only_settings(&["database", "redlock-nodes"]))]
+    #[command(mut_args = help::show_only_settings(&["database", "redlock-nodes"]))]
     Adopt(Settings),
 }
 
@@ -54,7 +54,7 @@ pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
     /// Their request ids are deleted, too. A request that is repeated after that is carried out again.
-    #[command(mut_args = help::only_settings(&["database"]))]
+    #[command(mut_args = help::show_only_settings(&["database"]))]
     Prune(Prune),
 }
 
@@ -82,7 +82,10 @@ impl Cache {
     }
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
-        let missing = || SettingsError::new("REDIS_HOST", "", "expected the host name of the shared cache");
+        let missing = || SettingsError::NotSet {
+            variable: "REDIS_HOST",
+            reason: "expected the host name of the shared cache".into(),
+        };
         let address = settings.redis()?.ok_or_else(missing)?;
         match self {
             Self::Clear(_) => {
@@ -122,7 +125,11 @@ impl Locks {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let (is_file, nodes) = (matches!(settings.database()?, DatabaseUrl::Sqlite(_)), settings.nodes()?);
         if !is_file && nodes.is_empty() {
-            return Err(SettingsError::new("REDLOCK_NODES", "", "expected the URLs of the new lock nodes").into());
+            return Err(SettingsError::NotSet {
+                variable: "REDLOCK_NODES",
+                reason: "expected the URLs of the new lock nodes".into(),
+            }
+            .into());
         }
         let (url, store) = open_existing(settings).await?;
         store.adopt_lock_nodes(&lock_nodes(&nodes)).await.with_context(|| url.to_string())?;

@@ -2,8 +2,8 @@
 
 use clap::Arg;
 
-/// Hides the settings whose flags begin with none of the prefixes. The command still accepts hidden settings.
-pub(super) fn only_settings(prefixes: &'static [&'static str]) -> impl Fn(Arg) -> Arg {
+/// Shows only the settings whose flags start with one of `prefixes`. The command still accepts the others.
+pub(super) fn show_only_settings(prefixes: &'static [&'static str]) -> impl Fn(Arg) -> Arg {
     move |arg| {
         // The command's own flags have no heading.
         let is_setting = arg.get_help_heading().is_some();

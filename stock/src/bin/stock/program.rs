@@ -48,11 +48,11 @@ enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
     Config(Show),
-    #[command(mut_args = help::only_settings(&["bind", "tls"]))]
+    #[command(mut_args = help::show_only_settings(&["bind", "tls"]))]
     Health(health::Health),
-    #[command(mut_args = help::only_settings(&["database"]))]
+    #[command(mut_args = help::show_only_settings(&["database"]))]
     Migrate(admin::Migrate),
-    #[command(mut_args = help::only_settings(resident::SETTINGS))]
+    #[command(mut_args = help::show_only_settings(resident::FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
     #[command(subcommand)]
@@ -105,7 +105,7 @@ pub async fn main() -> ExitCode {
     match run(cli.command, &matches).await {
         Ok(status) => status,
         Err(error) => {
-            eprintln!("stock: {}", with_causes(&error));
+            eprintln!("stock: {}", format_error_chain(&error));
             if error.is::<SettingsError>() {
                 return ExitCode::from(USAGE);
             }
@@ -114,8 +114,8 @@ pub async fn main() -> ExitCode {
     }
 }
 
-/// Formats an error and its causes. Leaves out causes that the message already ends with, as those of sqlx do.
-fn with_causes(error: &anyhow::Error) -> String {
+/// Formats an error and its causes. Skips a repeated cause, because errors of sqlx have their cause in their message.
+fn format_error_chain(error: &anyhow::Error) -> String {
     let causes = error.chain().skip(1).map(ToString::to_string);
     causes.fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
 }

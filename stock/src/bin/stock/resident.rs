@@ -14,7 +14,7 @@ use stock::store::PageSize;
 use super::help;
 
 /// The prefixes of the settings that these commands use.
-pub(super) const SETTINGS: &[&str] = &["database", "redlock", "redis"];
+pub(super) const FLAG_PREFIXES: &[&str] = &["database", "migrate", "no-migrate", "redlock", "redis"];
 
 /// Time limit for writing the remaining orders.
 const LAST_STEPS: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ pub(crate) enum Residents {
     /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be changed.
     ///
     /// Stop all instances first: an instance that still sells a record makes it resident again.
-    #[command(mut_args = help::only_settings(SETTINGS))]
+    #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
     Release {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]

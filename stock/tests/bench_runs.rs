@@ -37,8 +37,15 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
     let contenders = ["row-lock", "redlock", "resident", "conditional-update", "unit-rows"];
     let nodes = nodes.iter().map(RedisServer::url).collect();
     let plan = Plan { nodes, redis: Some(levels.url()), ..plan(&backend.url, &contenders, scenes) };
-    let sheet = bench::run(&plan).await.unwrap();
-    let figures = serde_json::to_value(&sheet).unwrap();
+    let mut sheet = bench::run(&plan).await.unwrap();
+    let mut figures = serde_json::to_value(&sheet).unwrap();
+    let rounds = || figures["rows"].as_array().unwrap().iter().map(|row| &row["rounds"][0]);
+    // On a busy machine, one request can take longer than the whole measurement.
+    if rounds().any(|round| round["rate"] == 0.0) && rounds().all(|round| round["failed"] == 0) {
+        let longer = 10 * plan.measured;
+        sheet = bench::run(&Plan { measured: longer, burst: longer, ..plan }).await.unwrap();
+        figures = serde_json::to_value(&sheet).unwrap();
+    }
     let measured = figures["rows"].as_array().unwrap();
     assert_eq!(measured.len(), rows, "{figures:#}");
     for row in measured {

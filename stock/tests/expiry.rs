@@ -165,7 +165,9 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
     for (first, step) in [(900, 50), (0, 200), (0, 600)] {
         let mut payments = tokio::task::JoinSet::new();
         for number in 0..40 {
-            payments.spawn(pay_after(repository.clone(), key, Duration::from_millis(first + number * step)));
+            // Orders are placed one by one, so that they do not time out in the queue for a connection.
+            let order = hold(repository.as_ref(), key).await;
+            payments.spawn(pay_after(repository.clone(), key, order, Duration::from_millis(first + number * step)));
             orders += 1;
         }
         paid += payments.join_all().await.into_iter().filter(|paid| *paid).count() as u64;
@@ -181,9 +183,8 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
     assert!((1..orders).contains(&paid), "{paid} of {orders} paid: the payments were all too early or too late");
 }
 
-/// Places an order, and pays after `delay`. Returns false if its hold has expired.
-async fn pay_after(repository: Arc<dyn StockRepository>, key: StockKey, delay: Duration) -> bool {
-    let order = hold(repository.as_ref(), key).await;
+/// Pays for an order after `delay`. Returns false if its hold has expired.
+async fn pay_after(repository: Arc<dyn StockRepository>, key: StockKey, order: OrderId, delay: Duration) -> bool {
     tokio::time::sleep(delay).await;
     let paid = repository.change(Change::new(key, Operation::Reserve, quantity(2)).order(order)).await;
     paid.inspect_err(|error| assert_eq!(error.code(), "hold_expired", "{error}")).is_ok()

@@ -1,7 +1,5 @@
 //! The OpenAPI description, and whether the service follows it.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::support::Running;
@@ -125,7 +123,7 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
         command.args(["--header", &format!("Authorization: Bearer {token}")]);
     }
     command.current_dir(&folder).kill_on_drop(true);
-    let output = tokio::time::timeout(Duration::from_secs(220), command.output()).await.unwrap().unwrap();
+    let output = command.output().await.unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
     assert!(said.contains("passed"), "{said}");

@@ -87,6 +87,9 @@ async fn a_port_that_is_not_redis_is_an_unexpected_answer() {
         while let Ok((mut stream, _)) = listener.accept().await {
             let answer = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n";
             let _ = tokio::io::AsyncWriteExt::write_all(&mut stream, answer).await;
+            let _ = tokio::io::AsyncWriteExt::shutdown(&mut stream).await;
+            // Closing a socket with unread data resets the connection, and the client can miss the answer.
+            tokio::spawn(async move { tokio::io::copy(&mut stream, &mut tokio::io::sink()).await });
         }
     });
     let redlock = unguarded().nodes([format!("redis://{address}")]).build().unwrap();

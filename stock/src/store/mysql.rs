@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
-use sqlx::pool::PoolConnectionMetadata;
 use sqlx::{AssertSqlSafe, Connection, Executor as _, Row as _};
 
 use super::connection::{Pool, within};
@@ -79,12 +78,26 @@ pub(super) async fn expiry_lock(url: &MySqlUrl, pools: [&Pool; 2]) -> Result<Opt
     Ok(None)
 }
 
+/// The time of the latest event of one kind. Clones share it.
+#[derive(Debug, Clone, Default)]
+struct Latest(Arc<Mutex<Option<Instant>>>);
+
+impl Latest {
+    fn set(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    fn is_within(&self, time: Duration) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|latest| latest.elapsed() <= time)
+    }
+}
+
 /// The time at which the server last refused to work, although it answered.
 ///
 /// After a failover the old server may be read-only, and keep its connections. New ones lead to the new server. So older
 /// connections are not used again.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Refusals(Arc<Mutex<Option<Instant>>>);
+pub(super) struct Refusals(Latest);
 
 impl Refusals {
     /// Each connection is replaced at most once a second, also if there is no other server.
@@ -92,37 +105,42 @@ impl Refusals {
 
     pub(super) fn note(&self, error: &StoreError) {
         let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else { return };
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if source.as_database_error().is_some() && last.is_none_or(|last| last.elapsed() > Self::PAUSE) {
-            *last = Some(Instant::now());
+        if source.as_database_error().is_some() && !self.0.is_within(Self::PAUSE) {
+            self.0.set();
         }
-    }
-
-    /// Whether a connection of this age was there at the last refusal.
-    fn concern(&self, age: Duration) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|last| last.elapsed() <= age)
     }
 }
 
 /// Connections are made when they are needed.
-fn pool(options: &MySqlConnectOptions, access: Access, refusals: Refusals) -> MySqlPool {
+fn pool(options: &MySqlConnectOptions, access: Access, Refusals(last_refusal): Refusals) -> MySqlPool {
+    let silence = Duration::from_secs(silence(access));
+    let (last_release, last_failed_ping) = (Latest::default(), Latest::default());
     MySqlPoolOptions::new()
         .max_connections(access.connections)
         .acquire_timeout(CONNECT_TIMEOUT)
         // Before the server closes them.
-        .idle_timeout(Duration::from_secs(silence(access)) / 2)
+        .idle_timeout(silence / 2)
         .test_before_acquire(false)
+        .after_release({
+            let last_release = last_release.clone();
+            move |_, _| {
+                last_release.set();
+                Box::pin(async { Ok(true) })
+            }
+        })
         .before_acquire(move |connection, used| {
-            let is_refused = refusals.concern(used.age);
-            Box::pin(async move { Ok(!is_refused && is_alive(connection, used).await) })
+            // sqlx resets `idle_for` of all connections each time it checks their idle timeout. So the pool must also be
+            // in use, and must not have found a broken connection lately.
+            let is_trusted =
+                used.idle_for < TRUSTED && last_release.is_within(TRUSTED) && !last_failed_ping.is_within(silence);
+            let (is_refused, last_failed_ping) = (last_refusal.is_within(used.age), last_failed_ping.clone());
+            Box::pin(async move {
+                Ok(!is_refused
+                    && (is_trusted || connection.ping().await.inspect_err(|_| last_failed_ping.set()).is_ok()))
+            })
         })
         .after_connect(move |connection, _| Box::pin(prepare(connection, access)))
         .connect_lazy_with(options.clone())
-}
-
-/// Whether a free connection still works. The test costs a round trip.
-async fn is_alive(connection: &mut MySqlConnection, used: PoolConnectionMetadata) -> bool {
-    used.idle_for < TRUSTED || connection.ping().await.is_ok()
 }
 
 /// Connects outside of the pools. Returns the connection, which the caller closes, and options for the same address.

@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use testkit::SqlServer;
+use testkit::{Proxy, SqlServer, eventually};
+use tokio::time::{sleep, sleep_until};
 
 use super::*;
 use crate::store::DatabaseUrl;
@@ -29,5 +30,29 @@ async fn every_session_is_set_up() {
         is("autocommit", "ON");
         let isolation = variables.get("transaction_isolation").or(variables.get("tx_isolation"));
         assert_eq!(isolation.unwrap(), "READ-COMMITTED");
+    }
+}
+
+/// Acquires a connection just after sqlx has checked idle timeouts, when all connections look as if they were just used.
+#[tokio::test]
+async fn connections_that_all_broke_while_idle_are_replaced() {
+    let server = SqlServer::start().await.unwrap();
+    let proxy = Proxy::start(server.addr()).await;
+    let DatabaseUrl::MySql(url) = format!("mysql://root@{}/test", proxy.addr()).parse().unwrap() else {
+        panic!("it is MySQL")
+    };
+    for is_in_use in [false, true] {
+        let access = Access { lease: Duration::from_secs(4), ..Access::default() };
+        let pool = pool(&url.options, access, Refusals::default());
+        let idle_check = Instant::now() + pool.options().get_idle_timeout().unwrap();
+        drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
+        eventually(Duration::from_secs(10), async || pool.num_idle() == pool.size() as usize).await;
+        proxy.reset_connections();
+        sleep(TRUSTED).await;
+        let replacement = if is_in_use { Some(pool.acquire().await.unwrap()) } else { None };
+        sleep_until((idle_check + TRUSTED / 5).into()).await;
+        drop(replacement);
+        sleep(TRUSTED / 5).await;
+        pool.execute("SELECT 1").await.unwrap_or_else(|error| panic!("pool in use: {is_in_use}: {error}"));
     }
 }

@@ -77,7 +77,7 @@ const COMPOSE: Need = Need {
     replaceable: false,
 };
 
-/// Returns the packages to [`install`] for missing programs. Returns none if containers must replace the programs.
+/// Returns the packages to [`install`]. The list is empty if no program is missing, or if containers replace them.
 ///
 /// # Errors
 ///

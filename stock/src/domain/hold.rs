@@ -55,7 +55,9 @@ impl Held {
     fn shortage(self, operation: Operation) -> String {
         let Self { locked, reserved } = self;
         match operation {
-            Operation::Release if locked > 0 => format!("{reserved} reserved units ({locked} locked): unlock those"),
+            Operation::Release if locked > 0 => {
+                format!("{reserved} reserved units ({locked} locked): unlock the locked ones")
+            }
             Operation::Deduct if locked > 0 => {
                 format!("{reserved} reserved units ({locked} locked): reserve them first")
             }

@@ -1,4 +1,4 @@
-//! The error for an invalid setting.
+//! The error for a missing or invalid setting.
 
 use std::fmt;
 

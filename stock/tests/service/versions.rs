@@ -93,7 +93,7 @@ async fn refusals_say_what_to_do() {
             json!({"quantity": 1, "order_id": "42"}),
             "order 42 has 0 reserved units (2 locked): reserve them first",
         ),
-        ("release", json!({"quantity": 1, "order_id": "42"}), "(2 locked): unlock those"),
+        ("release", json!({"quantity": 1, "order_id": "42"}), "(2 locked): unlock the locked ones"),
         ("unlock", json!({"quantity": 1, "order_id": "43"}), "(3 reserved): release the reserved ones"),
         ("unlock", json!({"quantity": 1, "order_id": "44"}), "lock some with this `order_id` first"),
         ("unlock", json!({"quantity": 1}), "name the order in `order_id`"),

@@ -26,7 +26,7 @@ pub(crate) enum Cache {
     /// Loads records into the shared Redis.
     ///
     /// With STOCK_CACHE_WARM each instance does this at its start, also for its own cache.
-    #[command(mut_args = help::show_only_settings(&["database", "redis", "cache-warm"]))]
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
     Warm(Warm),
 }
 
@@ -45,7 +45,7 @@ pub(crate) enum Locks {
     ///
     /// Instances with different lock nodes do not exclude each other. So stop all instances (or run them with row-lock), wait
     /// 10 seconds until all leases are over, run this command, and start the instances with the new nodes.
-    #[command(mut_args = help::show_only_settings(&["database", "redlock-nodes"]))]
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
     Adopt(Settings),
 }
 
@@ -54,7 +54,7 @@ pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
     /// Their request ids are deleted, too. A request that is repeated after that is carried out again.
-    #[command(mut_args = help::show_only_settings(&["database"]))]
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Prune(Prune),
 }
 

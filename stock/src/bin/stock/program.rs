@@ -50,7 +50,7 @@ enum Command {
     Config(Show),
     #[command(mut_args = help::show_only_settings(&["bind", "tls"]))]
     Health(health::Health),
-    #[command(mut_args = help::show_only_settings(&["database"]))]
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Migrate(admin::Migrate),
     #[command(mut_args = help::show_only_settings(resident::FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),

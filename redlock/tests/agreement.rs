@@ -221,5 +221,5 @@ async fn on_a_counter_that_nothing_raised() {
 /// Valkey now has its own implementation of scripts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn container_valkey_9() {
-    compare(in_container("valkey/valkey", "9", "valkey-server").await).await;
+    compare(in_container("valkey/valkey:9", "valkey-server").await).await;
 }

@@ -17,23 +17,23 @@ async fn keeps_the_rules(server: &RedisServer) {
     assert!(redlock.lock("order:42").await.unwrap().fence() > token);
 }
 
-pub(crate) async fn in_container(name: &'static str, tag: &'static str, program: &'static str) -> RedisServer {
-    RedisBuilder::default().image(name, tag, program).start_container().await.unwrap()
+pub(crate) async fn in_container(image: &'static str, program: &'static str) -> RedisServer {
+    RedisBuilder::default().image(image, program).start_container().await.unwrap()
 }
 
 #[tokio::test]
 async fn container_redis_7() {
-    keeps_the_rules(&in_container("redis", "7", "redis-server").await).await;
+    keeps_the_rules(&in_container("redis:7", "redis-server").await).await;
 }
 
 #[tokio::test]
 async fn container_redis_8() {
-    keeps_the_rules(&in_container("redis", "8", "redis-server").await).await;
+    keeps_the_rules(&in_container("redis:8", "redis-server").await).await;
 }
 
 #[tokio::test]
 async fn container_valkey_9() {
-    keeps_the_rules(&in_container("valkey/valkey", "9", "valkey-server").await).await;
+    keeps_the_rules(&in_container("valkey/valkey:9", "valkey-server").await).await;
 }
 
 #[tokio::test]

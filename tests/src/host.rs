@@ -1,6 +1,5 @@
 //! The places where a server can run, and the faults there. They are the same for Redis and SQL servers.
 
-#[cfg(feature = "containers")]
 pub(crate) mod container;
 pub(crate) mod local;
 
@@ -8,12 +7,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use crate::error::{FaultError, StartError};
-#[cfg(feature = "containers")]
-use container::Container;
+use container::ContainerHost;
 use local::LocalHost;
 
 /// How long a server may take to answer. This is much longer than usual, because test machines get busy.
-const READY_WITHIN: Duration = Duration::from_secs(60);
+const READY_WITHIN: Duration = Duration::from_secs(90);
 
 /// One of the places where a server can run.
 #[derive(Debug)]
@@ -21,8 +19,7 @@ pub(crate) enum Host {
     /// A child process.
     Local(LocalHost),
     /// A container.
-    #[cfg(feature = "containers")]
-    Container(Box<dyn Container>),
+    Container(ContainerHost),
     /// A server in an environment variable, which tests must not stop.
     Elsewhere(SocketAddr),
 }
@@ -32,25 +29,19 @@ impl Host {
     pub(crate) fn addr(&self) -> SocketAddr {
         match self {
             Self::Local(host) => host.addr(),
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.addr(),
             Self::Elsewhere(addr) => *addr,
         }
     }
 
     pub(crate) fn is_in_container(&self) -> bool {
-        match self {
-            #[cfg(feature = "containers")]
-            Self::Container(_) => true,
-            Self::Local(_) | Self::Elsewhere(_) => false,
-        }
+        matches!(self, Self::Container(_))
     }
 
     /// Kills the server.
     pub(crate) async fn kill(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.kill().await,
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.kill().await?,
             Self::Elsewhere(addr) => return Err(FaultError::NotOurs { addr: *addr }),
         }
@@ -61,7 +52,6 @@ impl Host {
     pub(crate) async fn pause(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.pause().await,
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.pause().await,
             Self::Elsewhere(addr) => Err(FaultError::NotOurs { addr: *addr }),
         }
@@ -71,7 +61,6 @@ impl Host {
     pub(crate) async fn resume(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.resume().await,
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.resume().await,
             Self::Elsewhere(addr) => Err(FaultError::NotOurs { addr: *addr }),
         }
@@ -80,7 +69,6 @@ impl Host {
     /// Disconnects a container from its network.
     pub(crate) async fn disconnect(&self) -> Result<(), FaultError> {
         match self {
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.disconnect().await,
             _ => Err(FaultError::NoNetwork { addr: self.addr() }),
         }
@@ -89,7 +77,6 @@ impl Host {
     /// Connects a container to its network again.
     pub(crate) async fn connect(&self) -> Result<(), FaultError> {
         match self {
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.connect().await,
             _ => Err(FaultError::NoNetwork { addr: self.addr() }),
         }
@@ -99,8 +86,7 @@ impl Host {
     pub(crate) async fn start_again(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.launch().await?,
-            #[cfg(feature = "containers")]
-            Self::Container(host) => host.start_again().await?,
+            Self::Container(host) => host.launch().await?,
             Self::Elsewhere(addr) => return Err(FaultError::NotOurs { addr: *addr }),
         }
         Ok(())
@@ -110,7 +96,6 @@ impl Host {
     pub(crate) async fn forget_data(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.forget_data()?,
-            #[cfg(feature = "containers")]
             Self::Container(host) => host.forget_data().await?,
             Self::Elsewhere(addr) => return Err(FaultError::NotOurs { addr: *addr }),
         }
@@ -121,9 +106,7 @@ impl Host {
     pub(crate) async fn process_id(&self) -> Option<u32> {
         match self {
             Self::Local(host) => host.process_id().await,
-            #[cfg(feature = "containers")]
-            Self::Container(_) => None,
-            Self::Elsewhere(_) => None,
+            Self::Container(_) | Self::Elsewhere(_) => None,
         }
     }
 
@@ -134,6 +117,8 @@ impl Host {
         F: Future<Output = bool>,
     {
         let started = Instant::now();
+        // A container takes seconds, and each probe makes work for the engine's proxy.
+        let pause = Duration::from_millis(if self.is_in_container() { 50 } else { 4 });
         loop {
             if let Self::Local(host) = self {
                 host.check_alive().await?;
@@ -142,17 +127,16 @@ impl Host {
                 return Ok(());
             }
             if started.elapsed() > READY_WITHIN {
-                return Err(self.not_ready());
+                return Err(self.not_ready().await);
             }
-            tokio::time::sleep(Duration::from_millis(4)).await;
+            tokio::time::sleep(pause).await;
         }
     }
 
-    fn not_ready(&self) -> StartError {
+    async fn not_ready(&self) -> StartError {
         let (program, log) = match self {
             Self::Local(host) => (host.program(), host.log()),
-            #[cfg(feature = "containers")]
-            Self::Container(host) => (host.image(), "see `docker logs`".to_owned()),
+            Self::Container(host) => (host.image(), host.log().await),
             Self::Elsewhere(addr) => (addr.to_string(), String::new()),
         };
         StartError::NotReady { program, after: READY_WITHIN, log }

@@ -36,15 +36,7 @@ pub use sql::{Row, SqlBuilder, SqlServer, shared_sql};
 
 /// Whether container tests can run: a container engine has the images `redis:7` and `mysql:9`, or can pull them. The
 /// result is found once in each process. The first call may take as long as a pull.
-#[cfg(feature = "containers")]
 #[must_use]
 pub fn containers_available() -> bool {
     host::container::available()
-}
-
-/// Always false without the feature `containers`.
-#[cfg(not(feature = "containers"))]
-#[must_use]
-pub fn containers_available() -> bool {
-    false
 }

@@ -54,7 +54,6 @@ impl Reaper {
     }
 
     /// Adds a container that is removed at the end.
-    #[cfg(feature = "containers")]
     pub(crate) fn watch_container(&self, name: &str) -> Result<(), StartError> {
         self.say(&format!("container {name}")).map_err(StartError::io("cannot tell the reaper of a container"))
     }

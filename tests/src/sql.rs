@@ -51,7 +51,6 @@ impl SqlServer {
     ///
     /// If the container engine or the image is not available. [`containers_available`](crate::containers_available)
     /// checks this.
-    #[cfg(feature = "containers")]
     pub async fn container_mysql9() -> Result<Self, StartError> {
         Self::builder().start_container().await
     }
@@ -78,7 +77,6 @@ impl SqlServer {
     /// If the container engine fails.
     pub async fn direct_url(&self, database: &str) -> Result<String, FaultError> {
         match &self.host {
-            #[cfg(feature = "containers")]
             Host::Container(host) => Ok(format!("mysql://root@{}/{database}", host.direct_addr().await?)),
             _ => Ok(self.url(database)),
         }

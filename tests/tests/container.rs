@@ -1,7 +1,5 @@
 //! MySQL 9 in a container, with the same faults as a child process.
 
-#![cfg(feature = "containers")]
-
 use std::process::Command;
 use std::time::Duration;
 

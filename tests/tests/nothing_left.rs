@@ -77,7 +77,6 @@ fn after_the_owner_is_killed_while_it_starts_servers() {
     }
 }
 
-#[cfg(feature = "containers")]
 #[test]
 fn container_after_the_owner_is_killed() {
     assert!(testkit::containers_available(), "needs an engine with redis:7 and mysql:9");

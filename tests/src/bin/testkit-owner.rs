@@ -7,7 +7,6 @@ use testkit::{RedisServer, SqlServer, StartError};
 async fn main() -> Result<(), StartError> {
     match std::env::args().nth(1).as_deref() {
         Some("storm") => storm().await,
-        #[cfg(feature = "containers")]
         Some("container") => {
             let server = SqlServer::container_mysql9().await?;
             println!("ready");

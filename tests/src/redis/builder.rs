@@ -3,6 +3,7 @@
 use crate::error::StartError;
 use crate::folder::Folder;
 use crate::host::Host;
+use crate::host::container::{ContainerHost, Recipe, has_image};
 use crate::host::local::LocalHost;
 use crate::port::Port;
 use crate::program;
@@ -19,13 +20,13 @@ pub struct RedisBuilder {
     env: Vec<(String, String)>,
     persistent: bool,
     program: Option<String>,
-    /// Name, tag and program of the image for a container.
-    image: (&'static str, &'static str, &'static str),
+    /// The image for a container, and its program.
+    image: (&'static str, &'static str),
 }
 
 impl Default for RedisBuilder {
     fn default() -> Self {
-        let image = ("redis", "7", "redis-server");
+        let image = ("redis:7", "redis-server");
         Self { args: Vec::new(), env: Vec::new(), persistent: false, program: None, image }
     }
 }
@@ -49,10 +50,10 @@ impl RedisBuilder {
         self
     }
 
-    /// Uses this image for a container, such as `valkey/valkey` with the tag `9` and the program `valkey-server`.
+    /// Uses this image for a container, such as `valkey/valkey:9` with the program `valkey-server`.
     /// Default: `redis:7`.
-    pub fn image(mut self, name: &'static str, tag: &'static str, program: &'static str) -> Self {
-        self.image = (name, tag, program);
+    pub fn image(mut self, name: &'static str, program: &'static str) -> Self {
+        self.image = (name, program);
         self
     }
 
@@ -132,23 +133,14 @@ impl RedisBuilder {
         password.map(|password| vec!["AUTH".to_owned(), password]).into_iter().collect()
     }
 
-    #[cfg(feature = "containers")]
     async fn container_host(&self) -> Result<Host, StartError> {
-        use crate::host::container::{Recipe, start};
-
-        let (image, tag, program) = self.image;
-        if !crate::host::container::has_image(&format!("{image}:{tag}")) {
+        let (image, program) = self.image;
+        if !has_image(image) {
             return Err(not_installed());
         }
         let mut command = vec![program.to_owned()];
         command.extend(self.common_args());
-        let recipe = Recipe { image, tag, port: 6379, ready: "Ready to accept connections", env: &[], command };
-        Ok(Host::Container(start(recipe).await?))
-    }
-
-    #[cfg(not(feature = "containers"))]
-    async fn container_host(&self) -> Result<Host, StartError> {
-        Err(not_installed())
+        Ok(Host::Container(ContainerHost::start(Recipe { image, port: 6379, env: &[], command }).await?))
     }
 }
 

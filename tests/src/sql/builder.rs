@@ -3,10 +3,13 @@
 use crate::error::StartError;
 use crate::folder::Folder;
 use crate::host::Host;
+use crate::host::container::{ContainerHost, Recipe, has_image};
 use crate::host::local::LocalHost;
 use crate::port::Port;
 use crate::sql::SqlServer;
 use crate::sql::install::{self, Installation};
+
+const IMAGE: &str = "mysql:9";
 
 /// The arguments of every server. It is small, because several run side by side, and durable.
 const ALWAYS: [&str; 8] = [
@@ -66,18 +69,8 @@ impl SqlBuilder {
         Ok(server)
     }
 
-    #[cfg(feature = "containers")]
     async fn fall_back(&self) -> Result<SqlServer, StartError> {
-        if crate::host::container::has_image("mysql:9") {
-            self.start_container().await
-        } else {
-            Err(install::not_installed())
-        }
-    }
-
-    #[cfg(not(feature = "containers"))]
-    async fn fall_back(&self) -> Result<SqlServer, StartError> {
-        Err(install::not_installed())
+        if has_image(IMAGE) { self.start_container().await } else { Err(install::not_installed()) }
     }
 
     /// Starts MySQL 9 in a container.
@@ -85,16 +78,12 @@ impl SqlBuilder {
     /// # Errors
     ///
     /// As [`SqlServer::container_mysql9`].
-    #[cfg(feature = "containers")]
     pub async fn start_container(&self) -> Result<SqlServer, StartError> {
-        use crate::host::container::{Recipe, start};
-
         let mut command = vec!["mysqld".to_owned()];
         command.extend(ALWAYS.iter().map(|&word| word.to_owned()));
         command.extend(self.args.iter().cloned());
-        let env = &[("MYSQL_ALLOW_EMPTY_PASSWORD", "yes"), ("MYSQL_DATABASE", "test")];
-        let recipe = Recipe { image: "mysql", tag: "9", port: 3306, ready: "port: 3306", env, command };
-        let host = Host::Container(start(recipe).await?);
+        let env = &["MYSQL_ALLOW_EMPTY_PASSWORD=yes", "MYSQL_DATABASE=test"];
+        let host = Host::Container(ContainerHost::start(Recipe { image: IMAGE, port: 3306, env, command }).await?);
         let server = SqlServer { host, named: None };
         server.wait_ready().await?;
         Ok(server)

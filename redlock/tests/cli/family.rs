@@ -31,8 +31,9 @@ async fn a_process_that_handles_sigterm_gets_the_grace_period() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(
-        "trap 'sleep 0.3; echo cleaned >> {0}; exit 0' TERM; echo up >> {0}; while :; do sleep 0.05; done",
-        notes.quoted("log")
+        "trap 'sleep 0.3; echo cleaned >> {0}; exit 0' TERM; echo up >> {0}; {1}",
+        notes.quoted("log"),
+        notes.until_end()
     );
     let started = Instant::now();
     let child = script(&servers, &["--max-hold", "2s", "--grace", "30s"], &work).spawn().unwrap();
@@ -45,8 +46,8 @@ async fn a_process_that_handles_sigterm_gets_the_grace_period() {
 async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
-    let (pid, end) = (notes.quoted("pid"), notes.quoted("end"));
-    let daemon = format!("echo $$ > {pid}; while [ ! -e {end} ]; do sleep 0.05; done");
+    let pid = notes.quoted("pid");
+    let daemon = format!("echo $$ > {pid}; {}", notes.until_end());
     let work = format!("({daemon}) > /dev/null 2>&1 & while [ ! -s {pid} ]; do sleep 0.05; done");
     // `$$` in a subshell is the id of the script, so the daemon gets its own shell.
     let work = work.replace(&format!("({daemon})"), &format!("sh -c \"{}\"", daemon.replace('$', "\\$")));
@@ -55,7 +56,7 @@ async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
     let pid = notes.lines("pid", 1).await.remove(0);
     assert!(state(&pid).is_some());
     assert_eq!(lock_keys(&servers).await, [""; 0]);
-    std::fs::write(notes.path("end"), "").unwrap();
+    notes.end();
     eventually(10 * SECOND, || async { state(&pid).is_none() }).await;
 }
 
@@ -64,16 +65,16 @@ async fn orphans_that_end_are_buried_while_the_command_goes_on() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(
-        "(sh -c 'sleep 0.2 & echo $! > {0}'); echo up > {1}; while [ ! -e {2} ]; do sleep 0.05; done",
+        "(sh -c 'sleep 0.2 & echo $! > {0}'); echo up > {1}; {2}",
         notes.path("pid").display(),
         notes.quoted("up"),
-        notes.quoted("end")
+        notes.until_end()
     );
     let child = script(&servers, &[], &work).spawn().unwrap();
     notes.lines("up", 1).await;
     let pid = notes.lines("pid", 1).await.remove(0);
     // The process has ended, and is no zombie.
     eventually(10 * SECOND, || async { !std::path::Path::new(&format!("/proc/{pid}")).exists() }).await;
-    std::fs::write(notes.path("end"), "").unwrap();
+    notes.end();
     assert_status(&ended(child).await, 0);
 }

@@ -28,8 +28,7 @@ async fn the_command_gets_its_token_and_gives_its_status() {
 async fn the_lock_is_held_and_renewed_while_the_command_runs() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let notes = Notes::new();
-    let work =
-        format!("echo up > {0}; while [ ! -e {1} ]; do sleep 0.05; done", notes.quoted("up"), notes.quoted("end"));
+    let work = format!("echo up > {}; {}", notes.quoted("up"), notes.until_end());
     let child = script(&servers, &["--ttl", "6s", "--owner", "nightly"], &work).spawn().unwrap();
     notes.lines("up", 1).await;
     let holder = || async {
@@ -43,7 +42,7 @@ async fn the_lock_is_held_and_renewed_while_the_command_runs() {
     // Longer than the lease, so the lease must have been renewed.
     tokio::time::sleep(7 * SECOND).await;
     assert_eq!(holder().await, first);
-    std::fs::write(notes.path("end"), "").unwrap();
+    notes.end();
     assert_status(&ended(child).await, 0);
     assert_eq!(lock_keys(&servers).await, [""; 0]);
 }

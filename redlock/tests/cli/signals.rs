@@ -21,7 +21,7 @@ async fn signals_are_passed_on_to_the_command() {
         ("USR2", Signal::USR2),
     ] {
         let notes = Notes::new();
-        let work = format!("trap 'exit 7' {name}; echo up > {}; while :; do sleep 0.02; done", notes.quoted("up"));
+        let work = format!("trap 'exit 7' {name}; echo up > {}; {}", notes.quoted("up"), notes.until_end());
         let child = script(&servers, &[], &work).spawn().unwrap();
         notes.lines("up", 1).await;
         send(&child, signal);
@@ -60,8 +60,7 @@ async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
 async fn what_is_ignored_stays_ignored() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
-    let (up, end) = (notes.quoted("up"), notes.quoted("end"));
-    let work = format!("echo up > {up}; while [ ! -e {end} ]; do sleep 0.02; done; exit 4");
+    let work = format!("echo up > {}; {}; exit 4", notes.quoted("up"), notes.until_end());
     let redlock = script(&servers, &[], &work);
     let mut command = Command::new("sh");
     command.args(["-c", "trap '' HUP; exec \"$@\"", "sh"]).arg(redlock.as_std().get_program());
@@ -70,7 +69,7 @@ async fn what_is_ignored_stays_ignored() {
     let child = command.spawn().unwrap();
     notes.lines("up", 1).await;
     send(&child, Signal::HUP);
-    std::fs::write(notes.path("end"), "").unwrap();
+    notes.end();
     assert_status(&ended(child).await, 4);
 }
 
@@ -98,9 +97,8 @@ async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
     let notes = Notes::new();
     let log = notes.quoted("log");
     let work = format!(
-        "trap 'echo interrupted >> {log}' INT; read line; echo \"$line\" >> {log}; \
-         while [ ! -e {} ]; do sleep 0.02; done; exit 6",
-        notes.quoted("end")
+        "trap 'echo interrupted >> {log}' INT; read line; echo \"$line\" >> {log}; {}; exit 6",
+        notes.until_end()
     );
     std::fs::write(notes.path("work.sh"), work).unwrap();
     let program = env!("CARGO_BIN_EXE_redlock");
@@ -115,7 +113,7 @@ async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
     assert_eq!(notes.lines("log", 1).await, ["typed"]);
     keyboard.write_all(b"\x03").await.unwrap();
     notes.lines("log", 2).await;
-    std::fs::write(notes.path("end"), "").unwrap();
+    notes.end();
     assert_status(&ended(child).await, 6);
     assert_eq!(notes.lines("log", 2).await, ["typed", "interrupted"]);
     drop(keyboard);

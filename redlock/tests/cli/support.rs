@@ -91,6 +91,16 @@ impl Notes {
         format!("'{}'", self.path(name).display())
     }
 
+    /// A shell loop that waits for [`Self::end`]. It also ends with this folder, so a failed test leaves no process.
+    pub(crate) fn until_end(&self) -> String {
+        format!("while [ -d {} ] && [ ! -e {} ]; do sleep 0.02; done", self.quoted(""), self.quoted("end"))
+    }
+
+    /// Ends the loop of [`Self::until_end`].
+    pub(crate) fn end(&self) {
+        std::fs::write(self.path("end"), "").unwrap();
+    }
+
     pub(crate) fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.path(name)).unwrap_or_default()
     }

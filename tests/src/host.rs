@@ -117,14 +117,19 @@ impl Host {
         F: Future<Output = bool>,
     {
         let started = Instant::now();
-        // A container takes seconds, and each probe makes work for the engine's proxy.
-        let pause = Duration::from_millis(if self.is_in_container() { 50 } else { 4 });
+        // A container needs seconds to start, and each check of its state starts a program.
+        let pause = Duration::from_millis(if self.is_in_container() { 200 } else { 4 });
         loop {
             if let Self::Local(host) = self {
                 host.check_alive().await?;
             }
             if probe().await {
                 return Ok(());
+            }
+            if let Self::Container(host) = self
+                && host.has_ended().await
+            {
+                return Err(StartError::Exited { program: host.image(), log: host.log().await });
             }
             if started.elapsed() > READY_WITHIN {
                 return Err(self.not_ready().await);

@@ -29,7 +29,7 @@ impl Port {
 
     fn claim(number: u16) -> Option<Self> {
         let claim = UdpSocket::bind((Ipv4Addr::LOCALHOST, number)).ok()?;
-        // Checks both addresses, because containers are published on every address.
+        // Checks both addresses, because another program may listen on either one.
         TcpListener::bind((Ipv4Addr::UNSPECIFIED, number)).ok()?;
         TcpListener::bind((Ipv4Addr::LOCALHOST, number)).ok()?;
         Some(Self { number, _claim: claim })

@@ -58,7 +58,7 @@ impl Reaper {
         self.say(&format!("container {name}")).map_err(StartError::io("cannot tell the reaper of a container"))
     }
 
-    /// Removes a process id, a path or a name from the list.
+    /// Removes a process id or a path from the list.
     pub(crate) fn forget(&self, what: &str) {
         // If the reaper has ended, its list is empty.
         let _ = self.say(&format!("gone {what}"));

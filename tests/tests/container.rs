@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use testkit::{FaultError, SqlServer};
+use testkit::{FaultError, SqlServer, StartError};
 use tokio::time::timeout;
 
 #[tokio::test]
@@ -37,4 +37,10 @@ async fn container_mysql9_survives_its_faults_on_the_same_port() {
     let left = format!("name=testkit-{}-", std::process::id());
     let listed = Command::new("docker").args(["ps", "--all", "--quiet", "--filter", &left]).output();
     assert_eq!(listed.unwrap().stdout, b"");
+}
+
+#[tokio::test]
+async fn container_that_ends_at_its_start_shows_its_log() {
+    let error = SqlServer::builder().arg("--no-such-option").start_container().await.unwrap_err();
+    assert!(matches!(&error, StartError::Exited { log, .. } if log.contains("no-such-option")), "{error}");
 }

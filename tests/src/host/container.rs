@@ -2,8 +2,9 @@
 //!
 //! Each action is one call of the `docker` command. A client library would add a minute to each first build.
 
+use std::io;
 use std::net::SocketAddr;
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -13,8 +14,8 @@ use crate::error::{FaultError, StartError};
 use crate::port::Port;
 use crate::reaper::Reaper;
 
-/// Time limit for pulling an image.
-const PULL_WITHIN: Duration = Duration::from_secs(120);
+/// Time limit for an action, which may have to pull an image.
+const DONE_WITHIN: Duration = Duration::from_secs(120);
 
 /// The network of containers by default.
 const NETWORK: &str = "bridge";
@@ -74,9 +75,14 @@ impl ContainerHost {
         self.recipe.image.to_owned()
     }
 
+    /// Whether the server has ended. False if the engine does not answer.
+    pub(crate) async fn has_ended(&self) -> bool {
+        self.inspect("{{.State.Status}}").await.is_ok_and(|status| status != "running" && status != "paused")
+    }
+
     /// The end of the server's log.
     pub(crate) async fn log(&self) -> String {
-        let output = Command::new("docker").args(["logs", "--tail", "20", &self.name]).output().await;
+        let output = output(&["logs", "--tail", "20", &self.name]).await;
         output.map_or_else(|error| error.to_string(), |output| text(&[output.stdout, output.stderr].concat()))
     }
 
@@ -98,7 +104,7 @@ impl ContainerHost {
         self.act_on_running("pause").await
     }
 
-    /// Resumes them.
+    /// Resumes every process in the container.
     pub(crate) async fn resume(&self) -> Result<(), FaultError> {
         self.act_on_running("unpause").await
     }
@@ -108,7 +114,7 @@ impl ContainerHost {
         self.act(&["network", "disconnect", NETWORK]).await
     }
 
-    /// Connects it to its network again, with the same published port.
+    /// Connects the container to its network again, with the same published port.
     pub(crate) async fn connect(&self) -> Result<(), FaultError> {
         self.act(&["network", "connect", NETWORK]).await
     }
@@ -135,7 +141,7 @@ impl ContainerHost {
 
     async fn act_on_running(&self, action: &str) -> Result<(), FaultError> {
         match self.act(&[action]).await {
-            Err(_) if self.inspect("{{.State.Running}}").await? == "false" => Err(FaultError::NotRunning),
+            Err(_) if self.has_ended().await => Err(FaultError::NotRunning),
             done => done,
         }
     }
@@ -147,12 +153,8 @@ impl ContainerHost {
 
 impl Drop for ContainerHost {
     fn drop(&mut self) {
-        // If the removal fails, the container stays on the reaper's list.
-        if succeeds(&[&REMOVE[..], &[&self.name]].concat(), Duration::from_secs(60))
-            && let Ok(reaper) = Reaper::get()
-        {
-            reaper.forget(&self.name);
-        }
+        // The name stays on the reaper's list, because a cancelled creation can still succeed later.
+        succeeds(&[&REMOVE[..], &[&self.name]].concat(), DONE_WITHIN);
     }
 }
 
@@ -166,7 +168,7 @@ pub(crate) fn available() -> bool {
 pub(crate) fn has_image(image: &str) -> bool {
     let quick = Duration::from_secs(10);
     succeeds(&["info"], quick)
-        && (succeeds(&["image", "inspect", image], quick) || succeeds(&["pull", "--quiet", image], PULL_WITHIN))
+        && (succeeds(&["image", "inspect", image], quick) || succeeds(&["pull", "--quiet", image], DONE_WITHIN))
 }
 
 /// Whether `docker` succeeds in time. Blocks the thread.
@@ -189,8 +191,14 @@ fn succeeds(args: &[&str], within: Duration) -> bool {
 
 /// Runs `docker`, and returns its output.
 async fn docker(args: &[&str]) -> Result<String, FaultError> {
-    let output = Command::new("docker").args(args).stdin(Stdio::null()).output().await?;
+    let output = output(args).await?;
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(FaultError::Container(text(&output.stderr))) }
+}
+
+async fn output(args: &[&str]) -> io::Result<Output> {
+    let output = Command::new("docker").args(args).stdin(Stdio::null()).kill_on_drop(true).output();
+    let late = |_| io::Error::other(format!("`docker {}` did not end within {DONE_WITHIN:?}", args.join(" ")));
+    tokio::time::timeout(DONE_WITHIN, output).await.map_err(late)?
 }
 
 fn text(bytes: &[u8]) -> String {

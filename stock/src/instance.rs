@@ -234,7 +234,8 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = "in-process nodes work with SQLite only; list your lock nodes, or use STOCK_REPOSITORY=row-lock";
+        let reason =
+            "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
         return Err(SettingsError::NotSet { variable: "REDLOCK_NODES", reason: reason.into() });
     }
     Ok(())

@@ -129,8 +129,8 @@ fn pool(options: &MySqlConnectOptions, access: Access, Refusals(last_refusal): R
             }
         })
         .before_acquire(move |connection, used| {
-            // sqlx resets `idle_for` of all connections each time it checks their idle timeout. So the pool must also be
-            // in use, and must not have found a broken connection lately.
+            // sqlx resets `idle_for` of all connections each time it checks their idle timeout, so two more conditions
+            // are needed. After a failed ping, other broken connections can stay in the pool for `silence`.
             let is_trusted =
                 used.idle_for < TRUSTED && last_release.is_within(TRUSTED) && !last_failed_ping.is_within(silence);
             let (is_refused, last_failed_ping) = (last_refusal.is_within(used.age), last_failed_ping.clone());

@@ -271,8 +271,10 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         "the instances on {database} have agreed on other lock nodes. Use their list. To change the list, stop all \
          instances, wait {LEASE:?}, and run `stock locks adopt` with the new REDLOCK_NODES"
     );
-    let value = if nodes.is_empty() { "in-process".into() } else { redlock::node::mask_urls(&nodes.join(",")) };
-    Err(SettingsError::new("REDLOCK_NODES", value, reason).into())
+    Err(match nodes {
+        [] => SettingsError::NotSet { variable: "REDLOCK_NODES", reason }.into(),
+        _ => SettingsError::new("REDLOCK_NODES", redlock::node::mask_urls(&nodes.join(",")), reason).into(),
+    })
 }
 
 /// Logs a warning if the database may lose answered changes.

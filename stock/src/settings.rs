@@ -194,8 +194,8 @@ impl Settings {
     /// The Redis that instances share, if one is set.
     pub fn redis(&self) -> Result<Option<RedisAddress>, SettingsError> {
         let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else { return Ok(None) };
-        if host.contains(['/', '@', ' ']) {
-            let reason = "expected a name or an address, not a URL; set REDIS_PORT and REDIS_PASSWORD separately";
+        if host.contains(['/', '@', ' ']) || host.matches(':').count() == 1 {
+            let reason = "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
             return Err(SettingsError::new("REDIS_HOST", mask(host), reason));
         }
         let password = self.redis_password.as_ref().map(|password| password.reveal().to_owned());

@@ -22,7 +22,7 @@ impl SettingsError {
 
     /// An error about the lock nodes. Shows no passwords.
     pub fn of_nodes(nodes: &[String], reason: impl fmt::Display) -> Self {
-        let reason = format!("{reason}; expected redis://host:port URLs, separated by commas");
+        let reason = format!("{reason}. A list has the form redis://host:port,redis://host:port");
         Self::new("REDLOCK_NODES", mask_urls(&nodes.join(",")), reason)
     }
 }

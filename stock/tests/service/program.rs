@@ -209,6 +209,9 @@ async fn errors_of_commands_say_what_to_do() {
         (&["reconcile"], 2, "REDIS_HOST is not set"),
         (&["cache", "clear"], 2, "REDIS_HOST is not set"),
         (&["locks", "adopt", "--database-url", "mysql://h/d"], 2, "REDLOCK_NODES is not set"),
+        (&["locks", "adopt", "--redlock-nodes", "localhost:6379"], 2, "is not a valid URL"),
+        (&["cache", "clear", "--redis-host", "localhost:6379"], 2, "set REDIS_PORT"),
+        (&["logs", "prune", "--before", "2999-01-01"], 2, "in the future"),
         (&["logs", "prune", "--before", "1d"], 1, "stock.db does not exist; set DATABASE_URL"),
         (&["migrate", "--database-url", "sqlite:missing/stock.db"], 1, "unable to open database file"),
     ] {
@@ -371,6 +374,8 @@ async fn lock_nodes_are_adopted_by_hand() {
     assert_eq!(refused.status.code(), Some(2), "{refused:?}");
     let adopted = run(&folder, &["locks", "adopt"], &variables).await;
     assert!(adopted.status.success(), "{adopted:?}");
+    let unset = run(&folder, &["serve", "--bind", "127.0.0.1:0"], &[]).await;
+    assert!(String::from_utf8_lossy(&unset.stderr).contains("REDLOCK_NODES is not set"), "{unset:?}");
     let program = Program::start(&folder, &variables).await;
     program.client.make(1, 1).await;
     program.client.change(1, "lock", json!({"quantity": 1})).await.ok();

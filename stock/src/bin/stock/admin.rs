@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use redlock::Redlock;
 use stock::cache::{self, Cached, Warmed};
 use stock::instance::lock_nodes;
 use stock::operation::StockKey;
@@ -131,13 +132,19 @@ impl Locks {
             }
             .into());
         }
+        if !nodes.is_empty() {
+            // No instance could start with an invalid list.
+            Redlock::builder().nodes(&nodes).build().map_err(|error| SettingsError::of_nodes(&nodes, error))?;
+        }
         let (url, store) = open_existing(settings).await?;
         store.adopt_lock_nodes(&lock_nodes(&nodes)).await.with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
             0 => println!("in-process lock nodes adopted for {url}"),
+            1 => println!("1 lock node adopted for {url}"),
             nodes => println!("{nodes} lock nodes adopted for {url}"),
         }
+        println!("running instances keep their old lock nodes: stop them before you start new ones");
         Ok(())
     }
 }
@@ -183,12 +190,16 @@ async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> 
     Ok((url, store))
 }
 
-/// A moment, or an age.
+/// Parses a moment in the past, or an age. With a moment in the future, even the newest request ids would be deleted.
 fn moment(text: &str) -> Result<SystemTime, String> {
     let midnight = format!("{text}T00:00:00Z");
     let moment = humantime::parse_rfc3339_weak(text).or_else(|_| humantime::parse_rfc3339_weak(&midnight)).ok();
     let ago = || SystemTime::now().checked_sub(humantime::parse_duration(text).ok()?);
-    moment.or_else(ago).ok_or_else(|| "expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d".into())
+    let moment = moment.or_else(ago).ok_or("expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")?;
+    if moment > SystemTime::now() {
+        return Err("this is in the future; expected a past date (UTC) or an age like 90d".into());
+    }
+    Ok(moment)
 }
 
 #[cfg(test)]

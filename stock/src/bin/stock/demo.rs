@@ -155,8 +155,10 @@ impl Stage {
 
         let unguarded = Arc::new(Unguarded::new(self.instance.store().clone()));
         let first = Sale::open("Without a lock", unguarded, FIRST_UNITS * demo.buyers).await?;
-        let (text, sales) =
-            ("First without a lock: each buyer reads the stock, decides, and writes it back.", [&first]);
+        let (text, sales) = (
+            "First without a lock: buyers overwrite each other's changes, so the database shows too many units.",
+            [&first],
+        );
         self.screen.say(text);
         let end = async {
             tokio::select! {

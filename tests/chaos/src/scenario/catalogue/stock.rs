@@ -136,7 +136,7 @@ pub(super) fn all() -> Vec<Scenario> {
             ..scenario(
                 "stock-forgetful",
                 "orders are taken in a Redis that forgets: lost is what was answered a moment before, and nothing else",
-                10,
+                13,
                 StockStage {
                     levels: Some(Servers::Forgetful),
                     instances: &[RESIDENT, RESIDENT],

@@ -108,7 +108,10 @@ pub(super) fn resident(world: &StockWorld, seed: u64, length: Duration) -> Vec<S
 }
 
 pub(super) fn forgetful(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
-    random(seed, length, 1, &[levels_faults(world, 10..=400, How::KillAndForget)])
+    // Each fault excuses lost orders of the two seconds before it. Without a quiet start, almost all would be excused.
+    let quiet = 3 * SECOND;
+    let steps = random(seed, length.saturating_sub(quiet), 1, &[levels_faults(world, 10..=400, How::KillAndForget)]);
+    steps.into_iter().map(|step| Step { at: step.at + quiet, ..step }).collect()
 }
 
 pub(super) fn cut(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {

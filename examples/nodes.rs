@@ -15,10 +15,10 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    /// Uses `REDLOCK_NODES`, or starts three servers.
+    /// Uses `REDLOCK_NODES`, or starts three servers. Tests always start their own.
     pub(crate) async fn named_or_own() -> anyhow::Result<Self> {
         match std::env::var("REDLOCK_NODES") {
-            Ok(urls) if !urls.is_empty() => {
+            Ok(urls) if !urls.is_empty() && !cfg!(test) => {
                 let urls = urls.split(',').map(|url| url.trim().to_owned()).collect();
                 Ok(Self { urls, own: Vec::new() })
             }

@@ -121,9 +121,8 @@ impl Case {
     }
 
     async fn run(self) {
-        let servers = futures_util::future::join_all(
-            self.ahead.map(async |ahead| with_clock(ahead).unwrap_or_else(RedisServer::builder).start().await.unwrap()),
-        );
+        let servers =
+            futures_util::future::join_all(self.ahead.map(async |ahead| with_clock(ahead).start().await.unwrap()));
         let servers = servers.await;
         let (holder, early) = (self.client(0, &servers), self.client(1, &servers));
         assert!(holder.ready(15 * SECOND).await && early.ready(15 * SECOND).await, "{self:?}");

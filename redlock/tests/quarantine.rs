@@ -195,8 +195,7 @@ async fn replicas_vote_some_time_after_their_promotion() {
 /// The client cannot tell whether the node's clock was always wrong, or was changed since the start.
 #[tokio::test]
 async fn a_clock_two_seconds_apart_does_not_keep_old_nodes_out() {
-    let Some(builder) = with_clock(-2) else { return println!("not run: libfaketime is not installed") };
-    let server = builder.start().await.unwrap();
+    let server = with_clock(-2).start().await.unwrap();
     let servers = std::slice::from_ref(&server);
     let guarded = || over(servers).ttl(SECOND).max_ttl(SECOND).restart_guard(RestartGuard::MaxTtl).build().unwrap();
     let first = guarded();

@@ -46,7 +46,7 @@ async fn a_user_without_permission_for_the_key_ends_the_wait_at_once() {
 async fn a_sentinel_in_the_place_of_a_node_ends_the_wait_at_once() {
     let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
     let settings = folder.path().join("sentinel.conf");
-    std::fs::write(&settings, format!("port {}\n", port.number())).unwrap();
+    std::fs::write(&settings, format!("bind 127.0.0.1\nport {}\n", port.number())).unwrap();
     let mut sentinel = tokio::process::Command::new("redis-server");
     sentinel.arg(&settings).arg("--sentinel").stdout(std::process::Stdio::null()).kill_on_drop(true);
     let _sentinel = sentinel.spawn().unwrap();

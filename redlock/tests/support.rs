@@ -100,15 +100,8 @@ pub(crate) fn median(mut values: Vec<Duration>) -> Duration {
     values[values.len() / 2]
 }
 
-/// A server whose clock is this many seconds `ahead`. `None` if libfaketime is not where Debian installs it.
-pub(crate) fn with_clock(ahead: i64) -> Option<RedisBuilder> {
-    let libraries = |machine: &str| {
-        let [faketime, libc] =
-            ["faketime/libfaketime.so.1", "libc.so.6"].map(|name| format!("/usr/lib/{machine}/{name}"));
-        // Without the C library, the allocator of redis-server does not start.
-        std::path::Path::new(&faketime).exists().then(|| format!("{faketime}:{libc}"))
-    };
-    let libraries = ["x86_64-linux-gnu", "aarch64-linux-gnu"].into_iter().find_map(libraries)?;
-    let builder = RedisServer::builder().env("LD_PRELOAD", libraries).env("FAKETIME_NO_CACHE", "1");
-    Some(builder.env("FAKETIME", format!("{ahead:+}s")))
+/// A server whose clock is this many seconds `ahead`.
+pub(crate) fn with_clock(ahead: i64) -> RedisBuilder {
+    let builder = RedisServer::builder().env("LD_PRELOAD", testkit::libfaketime().unwrap());
+    builder.env("FAKETIME_NO_CACHE", "1").env("FAKETIME", format!("{ahead:+}s"))
 }

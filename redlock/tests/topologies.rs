@@ -28,7 +28,8 @@ async fn a_node_behind_sentinel() {
     let master = RedisServer::start().await.unwrap();
     let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
     let settings = folder.path().join("sentinel.conf");
-    let watched = format!("port {}\nsentinel monitor locks 127.0.0.1 {} 1\n", port.number(), master.port());
+    let watched =
+        format!("bind 127.0.0.1\nport {}\nsentinel monitor locks 127.0.0.1 {} 1\n", port.number(), master.port());
     std::fs::write(&settings, watched).unwrap();
     let _sentinel = tokio::process::Command::new("redis-server")
         .arg(&settings)

@@ -2,6 +2,7 @@
 //! the tests are built with, on free ports.
 
 use std::collections::HashMap;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -53,12 +54,30 @@ impl Project {
     async fn up(&self) {
         let place = self.context.path().join("target/release");
         std::fs::create_dir_all(&place).unwrap();
-        std::fs::copy(root().join("Dockerfile"), self.context.path().join("Dockerfile")).unwrap();
+        std::fs::write(self.context.path().join("Dockerfile"), self.dockerfile().await).unwrap();
         std::fs::copy(env!("CARGO_BIN_EXE_stock"), place.join("stock")).unwrap();
         let command = readme_command("docker compose up");
         // Compose 1 has no `--wait`.
         let args: Vec<_> = command.split_whitespace().skip(2).filter(|arg| *arg != "--wait" || has_plugin()).collect();
         self.compose(&args).await;
+    }
+
+    /// The project's Dockerfile, changed so that the program uses the libraries of this machine. They may be newer than
+    /// those of the image.
+    async fn dockerfile(&self) -> String {
+        let folder = self.context.path().join("host");
+        std::fs::create_dir(&folder).unwrap();
+        let mut ldd = Command::new("ldd");
+        ldd.arg(env!("CARGO_BIN_EXE_stock"));
+        for library in self.run(ldd).await.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new) {
+            std::fs::copy(library, folder.join(library.file_name().unwrap())).unwrap();
+        }
+        let script = "#!/bin/sh\nexec /host/ld-* --library-path /host /usr/local/bin/stock \"$@\"\n";
+        std::fs::write(folder.join("stock"), script).unwrap();
+        std::fs::set_permissions(folder.join("stock"), PermissionsExt::from_mode(0o755)).unwrap();
+        let (dockerfile, stage) = (include_str!("../../Dockerfile"), "FROM base AS host\n");
+        assert!(dockerfile.contains(stage), "{dockerfile}");
+        dockerfile.replace(stage, &format!("{stage}COPY host /host\nENV PATH=/host:$PATH\n"))
     }
 
     /// Runs the README's demo on the servers of this project, and returns its output. The default ports of the compose
@@ -74,7 +93,7 @@ impl Project {
         std::fs::write(self.context.path().join(".env.sample"), sample).unwrap();
         let command = readme_command("(set -a").replace("stock demo", "target/release/stock demo --seconds 1");
         let mut shell = Command::new("sh");
-        shell.args(["-c", &command]).current_dir(&self.context);
+        shell.args(["-c", &command]).current_dir(&self.context).env_clear();
         self.run(shell).await
     }
 

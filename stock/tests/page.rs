@@ -293,7 +293,7 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
 async fn the_picture_of_the_front_page() {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
     command.args(["demo", "--seconds", "3600", "--stock", "2000"]).stderr(Stdio::piped()).kill_on_drop(true);
-    let mut demo = command.spawn().unwrap();
+    let mut demo = command.env_clear().spawn().unwrap();
     let mut lines = BufReader::new(demo.stderr.take().unwrap()).lines();
     let url = loop {
         let line = lines.next_line().await.unwrap().expect("it says where the control room is");

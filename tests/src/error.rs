@@ -8,10 +8,10 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// Neither a program nor a container engine was found.
-    #[error("no {what} to be had: {advice}")]
+    /// A library is missing, or both a program and a container engine.
+    #[error("{what} is not installed: {advice}")]
     NotInstalled {
-        /// The kind of server.
+        /// The kind of server, or the library.
         what: &'static str,
         /// What to install, or which variable to set.
         advice: String,

@@ -28,6 +28,7 @@ pub use error::{FaultError, StartError};
 pub use eventually::eventually;
 pub use port::Port;
 pub use process::Process;
+pub use program::libfaketime;
 pub use proxy::{Mode, Proxy};
 pub use redis::{RedisBuilder, RedisServer, Restart, shared_redis};
 pub use resp::{Reply, cli};

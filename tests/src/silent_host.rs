@@ -9,11 +9,14 @@ use tokio::process::Command;
 
 use crate::error::StartError;
 use crate::folder::Folder;
+use crate::program::library;
 
 /// A host name with two addresses. The first answers no attempt to connect, like a host that is gone.
 #[derive(Debug)]
 pub struct SilentHost {
     folder: Folder,
+    /// The path of nss_wrapper, which replaces `/etc/hosts` for a process without any privileges.
+    wrapper: String,
     _listener: TcpListener,
     _waiting: Vec<TcpStream>,
 }
@@ -28,21 +31,21 @@ impl SilentHost {
     ///
     /// # Errors
     ///
-    /// If another program listens there.
+    /// If another program listens there, or nss_wrapper is not installed.
     pub async fn new(port: u16) -> Result<Self, StartError> {
         let failed = || StartError::io("cannot make an address silent");
-        let folder = Folder::create()?;
+        let (wrapper, folder) = (library("libnss_wrapper.so", "libnss-wrapper")?, Folder::create()?);
         let hosts = Self::ADDRESSES.map(|address| format!("{address} {}\n", Self::NAME)).concat();
         std::fs::write(folder.path().join("hosts"), hosts).map_err(failed())?;
         let (listener, waiting) = silence(Self::ADDRESSES[0], port).await.map_err(failed())?;
-        Ok(Self { folder, _listener: listener, _waiting: waiting })
+        Ok(Self { folder, wrapper, _listener: listener, _waiting: waiting })
     }
 
-    /// A command that knows the host name, and no other. Linux only.
+    /// A command that knows the host name, also after `env_clear`. Linux only.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
-        let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--mount", "sh", "-c", "mount --bind \"$0\" /etc/hosts && exec \"$@\""]);
-        command.arg(self.folder.path().join("hosts")).arg(program);
+        let hosts = format!("NSS_WRAPPER_HOSTS={}/hosts", self.folder.path().display());
+        let mut command = Command::new("env");
+        command.arg(format!("LD_PRELOAD={}", self.wrapper)).arg(hosts).arg(program);
         command
     }
 }

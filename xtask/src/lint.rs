@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
-use crate::{layers, python};
+use crate::{layers, python, setup};
 
 /// Common feature combinations of `redlock`, in addition to the defaults of each crate.
 const COMBINATIONS: [&[&str]; 6] = [
@@ -25,6 +25,7 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     run(&mut cargo(&["fmt", "--all", "--check"]))?;
     announce("layers");
     layers::check(&root())?;
+    setup::python()?;
     let python = install_while_building(python::environment, check_crates)?;
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.

@@ -7,7 +7,6 @@ use std::process::Command;
 use anyhow::Context;
 
 use crate::command::{announce, run, target};
-use crate::setup;
 
 /// The versions are fixed, so that a failure comes from our changes.
 const PACKAGES: &str = include_str!("../requirements.txt");
@@ -25,7 +24,6 @@ pub(crate) fn environment() -> anyhow::Result<PathBuf> {
         eprintln!("  {} is there", folder.display());
         return Ok(python);
     }
-    setup::python()?;
     run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&folder))?;
     let wanted = folder.join("wanted.txt");
     fs::write(&wanted, PACKAGES).context("cannot write into the new environment")?;

@@ -1,6 +1,7 @@
 //! Installs the programs that tests need, or says what to install.
 
 use std::fs;
+use std::io::IsTerminal;
 use std::process::Command;
 use std::time::Duration;
 
@@ -35,13 +36,9 @@ struct Need {
     replaceable: bool,
 }
 
-const NEEDS: [Need; 6] = [
-    Need {
-        what: "redis-server or valkey-server",
-        packages: &["redis-server"],
-        present: || on_path("redis-server") || on_path("valkey-server"),
-        replaceable: true,
-    },
+const NEEDS: [Need; 7] = [
+    // Tests of Sentinel and of wrong clocks cannot use a container.
+    Need { what: "redis-server", packages: &["redis-server"], present: || on_path("redis-server"), replaceable: false },
     Need {
         what: "MariaDB (mariadbd and mariadb-install-db) or MySQL (mysqld)",
         packages: &["mariadb-server"],
@@ -49,6 +46,7 @@ const NEEDS: [Need; 6] = [
         replaceable: true,
     },
     Need { what: "libfaketime", packages: &["faketime"], present: || on_path("faketime"), replaceable: false },
+    Need { what: "nss_wrapper", packages: &["libnss-wrapper"], present: has_nss_wrapper, replaceable: false },
     Need { what: "promtool", packages: &["prometheus"], present: || on_path("promtool"), replaceable: false },
     Need { what: "HAProxy", packages: &["haproxy"], present: || on_path("haproxy"), replaceable: false },
     Need {
@@ -84,7 +82,7 @@ const COMPOSE: Need = Need {
 /// If something is missing that can neither be installed nor be replaced by a container.
 pub(crate) fn packages_to_install(containers: bool) -> anyhow::Result<Vec<&'static str>> {
     announce("servers");
-    packages_for(NEEDS.iter().chain(containers.then_some(&COMPOSE)), containers)
+    packages_for(NEEDS.iter().chain([&PYTHON]).chain(containers.then_some(&COMPOSE)), containers)
 }
 
 /// Installs Python if it is missing.
@@ -102,17 +100,18 @@ fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool)
         eprintln!("  everything is there");
         return Ok(Vec::new());
     }
-    if is_debian() && (is_root() || has_sudo()) {
-        return Ok(missing.iter().flat_map(|need| need.packages).copied().collect());
-    }
     for need in &missing {
-        eprintln!("  missing: {} (Debian, Ubuntu: apt-get install {})", need.what, need.packages.join(" "));
+        eprintln!("  missing: {}", need.what);
+    }
+    let packages: Vec<_> = missing.iter().flat_map(|need| need.packages).copied().collect();
+    if is_debian() && (is_root() || has_sudo()) {
+        return Ok(packages);
     }
     if missing.iter().all(|need| need.replaceable && containers) {
         eprintln!("  containers stand in for what is missing");
         return Ok(Vec::new());
     }
-    bail!("please install what is missing, or run this as root or with sudo on Debian or Ubuntu");
+    bail!("please install what is missing. On Debian and Ubuntu: sudo apt-get install {}", packages.join(" "));
 }
 
 /// Installs the test runner if it is missing.
@@ -157,8 +156,19 @@ fn is_root() -> bool {
     id.is_ok_and(|output| output.stdout.trim_ascii() == b"0")
 }
 
+/// Whether `sudo` works. On a terminal it may ask for the user's password.
 fn has_sudo() -> bool {
-    succeeds(Command::new("sudo").args(["-n", "true"]), Duration::from_secs(5))
+    let options = if std::io::stdin().is_terminal() { &["true"][..] } else { &["--non-interactive", "true"] };
+    Command::new("sudo").args(options).status().is_ok_and(|status| status.success())
+}
+
+/// Whether a program that preloads the library finds it in its own memory.
+fn has_nss_wrapper() -> bool {
+    let mut grep = Command::new("grep");
+    succeeds(
+        grep.env("LD_PRELOAD", "libnss_wrapper.so").args(["nss_wrapper", "/proc/self/maps"]),
+        Duration::from_secs(30),
+    )
 }
 
 /// Whether a program is in `PATH`, or in a folder of servers that ordinary users do not have there.

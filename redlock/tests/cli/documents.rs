@@ -23,7 +23,7 @@ async fn the_commands_of_the_readme_work() {
     let (_servers, urls) = nodes().await;
     let programs = Path::new(env!("CARGO_BIN_EXE_redlock")).parent().unwrap().display();
     let before = format!(
-        "PATH={programs}:$PATH; export REDLOCK_RESTART_GUARD=off
+        "PATH='{programs}':$PATH; export REDLOCK_RESTART_GUARD=off
          printf '#!/bin/sh\\necho token $REDLOCK_FENCE' >backup.sh; chmod +x backup.sh"
     );
     let here = [("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls), ("/etc/bash_completion.d/", "./")];
@@ -42,7 +42,7 @@ async fn the_crontab_of_the_readme_works() {
     assert!(variables.insert("REDLOCK_NODES", &urls).is_some(), "{crontab}");
     assert_eq!(jobs.len(), 1, "{crontab}");
     let job = jobs[0].splitn(6, ' ').nth(5).unwrap();
-    let job = job.replace("/usr/local/bin/redlock", env!("CARGO_BIN_EXE_redlock"));
+    let job = job.replace("/usr/local/bin/redlock", concat!("'", env!("CARGO_BIN_EXE_redlock"), "'"));
     let job = job.replace("/usr/local/bin/report.sh", &report);
     let mut cron = tokio::process::Command::new("/bin/sh");
     cron.args(["-c", &job]).env_clear().envs(variables).env("REDLOCK_RESTART_GUARD", "off");

@@ -120,7 +120,7 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
         (&["config", "--json"], &password, 0),
         (&["cache", "clear"], &password, 0),
         (&["cache", "clear"], &wrong, 1),
-        (&["serve", "--repository", "resident"], &wrong, 1),
+        (&["serve", "--bind", "127.0.0.1:0", "--repository", "resident"], &wrong, 1),
         (&["serve", "--redis-tls", "perhaps"], &password, 2),
     ] {
         let output = run(args, &settings(password)).await;

@@ -122,7 +122,7 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
     if let Some(token) = token {
         command.args(["--header", &format!("Authorization: Bearer {token}")]);
     }
-    command.current_dir(&folder).kill_on_drop(true);
+    command.current_dir(&folder).env("no_proxy", "*").kill_on_drop(true);
     let output = command.output().await.unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(&output.stderr));

@@ -18,9 +18,10 @@ const ELSEWHERE: [(&str, &str, &str); 8] = [
     ("redlock/docs/guide.md", "text", "redlock/tests/cli/documents.rs"),
 ];
 
-/// The service runs beside the next commands. The demo is shortened.
+/// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's settings and proxies.
 const STOCK: &str = r#"
 trap 'kill $(jobs -p) 2>/dev/null' EXIT
+curl() { command curl --disable --noproxy '*' "$@"; }
 stock() {
   case $1 in
     demo) command stock "$@" --seconds 1 ;;
@@ -44,7 +45,7 @@ async fn the_commands_of_all_documents_work() {
     let port = Port::draw().unwrap();
     let programs = Path::new(env!("CARGO_BIN_EXE_stock")).parent().unwrap().display();
     let before = format!(
-        "PATH={programs}:$PATH PORT={0}; export STOCK_BIND=127.0.0.1:{0} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0\n{STOCK}",
+        "PATH='{programs}':$PATH PORT={0}; export STOCK_BIND=127.0.0.1:{0} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0\n{STOCK}",
         port.number()
     );
     let here = [

@@ -140,7 +140,7 @@ async fn it_is_served_over_tls() {
     let service = running.service.as_ref().unwrap();
     assert!(service.url().starts_with("https://"), "{}", service.url());
     let authority = reqwest::Certificate::from_pem(made.cert.pem().as_bytes()).unwrap();
-    let client = reqwest::Client::builder().tls_certs_only([authority]).build().unwrap();
+    let client = reqwest::Client::builder().no_proxy().tls_certs_only([authority]).build().unwrap();
     let url = format!("https://localhost:{}/healthz", service.address().port());
     assert_eq!(client.get(url).send().await.unwrap().status(), 200);
 }

@@ -179,20 +179,15 @@ async fn config_shows_every_value_its_source_and_no_secret() {
 
 #[tokio::test]
 async fn what_cannot_be_served_is_named() {
-    let folder = TempDir::new().unwrap();
+    let (folder, free_port) = (TempDir::new().unwrap(), [("STOCK_BIND", "127.0.0.1:0")]);
     for (args, variables, status, parts) in [
         (&["serve", "--bind", "0.0.0.0:0"][..], &[][..], 2, &["STOCK_BIND", "STOCK_API_TOKEN"][..]),
         (&["serve", "--repository", "hope"], &[], 2, &["STOCK_REPOSITORY", "hope", "row-lock, redlock or resident"]),
         (&["serve"], &[("DATABASE_URL", "mysql://me:hush@h/d")], 2, &["REDLOCK_NODES", "in-process"]),
-        (
-            &["serve", "--no-migrate"],
-            &[("STOCK_BIND", "127.0.0.1:0")],
-            1,
-            &["sqlite:stock.db", "migrate the database first"],
-        ),
+        (&["serve", "--no-migrate"], &[], 1, &["sqlite:stock.db", "migrate the database first"]),
         (&["serve"], &[("RUST_LOG", "a=b=c")], 2, &["RUST_LOG", "a=b=c", "target=level"]),
     ] {
-        let output = run(&folder, args, variables).await;
+        let output = run(&folder, args, &[variables, &free_port].concat()).await;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(status), "{said}");
         assert!(parts.iter().all(|part| said.contains(part)) && !said.contains("hush"), "{said}");

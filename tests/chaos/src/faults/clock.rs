@@ -1,25 +1,18 @@
 //! Faults of a lock node's clock, with libfaketime: ahead, behind, too fast or too slow.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
 use futures_util::future::BoxFuture;
 use tempfile::TempDir;
-use testkit::{RedisBuilder, RedisServer, Reply};
+use testkit::{RedisBuilder, RedisServer, Reply, libfaketime};
 
 use super::Fault;
 use super::node::Node;
 use crate::clock::{Nanos, now, seconds};
-
-/// The paths in Debian. The C library is preloaded too, because the allocator of redis-server does not start without
-/// it.
-const LIBRARIES: [(&str, &str); 2] = [
-    ("/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1", "/lib/x86_64-linux-gnu/libc.so.6"),
-    ("/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1", "/lib/aarch64-linux-gnu/libc.so.6"),
-];
 
 /// The right time. Without an explicit rate, the old rate would remain.
 const RIGHT: &str = "+0 x1";
@@ -43,8 +36,7 @@ impl NodeClock {
 
     /// Makes a server use this clock.
     pub(crate) fn wind(&self, builder: RedisBuilder) -> anyhow::Result<RedisBuilder> {
-        let (faketime, libc) = libraries().context("libfaketime is not installed")?;
-        let builder = builder.env("LD_PRELOAD", format!("{faketime}:{libc}"));
+        let builder = builder.env("LD_PRELOAD", libfaketime()?);
         let builder = builder.env("FAKETIME_TIMESTAMP_FILE", self.file.display().to_string());
         Ok(builder.env("FAKETIME_NO_CACHE", "1"))
     }
@@ -176,13 +168,7 @@ async fn says(server: &RedisServer) -> anyhow::Result<f64> {
 
 /// Whether clocks can be changed on this machine.
 pub(crate) fn available() -> Result<(), String> {
-    libraries()
-        .map(drop)
-        .ok_or_else(|| "libfaketime is not installed (Debian, Ubuntu: apt-get install faketime)".into())
-}
-
-fn libraries() -> Option<(&'static str, &'static str)> {
-    LIBRARIES.into_iter().find(|(faketime, libc)| Path::new(faketime).exists() && Path::new(libc).exists())
+    libfaketime().map(drop).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

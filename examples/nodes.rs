@@ -10,7 +10,7 @@ use testkit::RedisServer;
 #[derive(Debug)]
 pub(crate) struct Nodes {
     urls: Vec<String>,
-    /// The servers that were started for the example, which may stop them. Empty if `REDLOCK_NODES` is set.
+    /// The servers that were started for the example, which may stop them. Empty if `REDLOCK_NODES` is used.
     pub(crate) own: Vec<RedisServer>,
 }
 

@@ -1,5 +1,5 @@
 //! The whole system as `docker compose up` starts it: the project's compose file and Dockerfile, with the program that
-//! the tests are built with, on free ports.
+//! the tests are built with and the libraries of this machine, on free ports.
 
 use std::collections::HashMap;
 use std::os::unix::fs::PermissionsExt;

@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// A library is missing, or both a program and a container engine.
+    /// A library is missing, or a server has neither a program nor a container engine.
     #[error("{what} is not installed: {advice}")]
     NotInstalled {
         /// The kind of server, or the library.

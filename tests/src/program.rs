@@ -15,7 +15,7 @@ fn folders() -> impl Iterator<Item = PathBuf> {
     std::env::split_paths(&path).chain(usual.map(PathBuf::from)).collect::<Vec<_>>().into_iter()
 }
 
-/// The value of `LD_PRELOAD` that changes the clock of a Redis server.
+/// The value of `LD_PRELOAD` that loads libfaketime into a Redis server.
 ///
 /// # Errors
 ///
@@ -25,10 +25,10 @@ pub fn libfaketime() -> Result<String, StartError> {
     Ok(library("faketime/libfaketime.so.1", "faketime")? + ":libc.so.6")
 }
 
-/// The path of a library in the folders of Debian, Fedora or Arch. The error names its `package`.
+/// The path of a library in the usual folders. The error names its `package`.
 pub(crate) fn library(name: &'static str, package: &str) -> Result<String, StartError> {
     let debian = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
-    let paths = [&debian, "/usr/lib64", "/usr/lib"].map(|folder| format!("{folder}/{name}"));
+    let paths = [&debian, "/usr/lib64", "/usr/lib", "/usr/local/lib"].map(|folder| format!("{folder}/{name}"));
     paths.into_iter().find(|path| Path::new(path).exists()).ok_or_else(|| StartError::NotInstalled {
         what: name,
         advice: format!("install it (Debian, Ubuntu: apt-get install {package})"),

@@ -91,6 +91,7 @@ pub(crate) fn packages_to_install(containers: bool) -> anyhow::Result<Vec<&'stat
 ///
 /// If it cannot be installed.
 pub(crate) fn python() -> anyhow::Result<()> {
+    announce("Python");
     install(&packages_for([&PYTHON], false)?)
 }
 
@@ -111,7 +112,7 @@ fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool)
         eprintln!("  containers stand in for what is missing");
         return Ok(Vec::new());
     }
-    bail!("please install what is missing. On Debian and Ubuntu: sudo apt-get install {}", packages.join(" "));
+    bail!("please install what is missing. On Debian and Ubuntu, as root: apt-get install {}", packages.join(" "));
 }
 
 /// Installs the test runner if it is missing.
@@ -162,7 +163,7 @@ fn has_sudo() -> bool {
     Command::new("sudo").args(options).status().is_ok_and(|status| status.success())
 }
 
-/// Whether a program that preloads the library finds it in its own memory.
+/// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that process.
 fn has_nss_wrapper() -> bool {
     let mut grep = Command::new("grep");
     succeeds(

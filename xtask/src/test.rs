@@ -21,8 +21,8 @@ pub(crate) struct Options {
     /// Fail if these tests cannot run, instead of skipping them.
     #[arg(long, value_enum)]
     require: Vec<Requirement>,
-    /// Arguments for the test runner, such as a part of a test's name. With them, doc tests are left out.
-    #[arg(last = true)]
+    /// Arguments for `cargo nextest run`, such as a part of a test's name. With them, doc tests are left out.
+    #[arg(last = true, value_name = "ARGUMENTS")]
     runner: Vec<String>,
 }
 

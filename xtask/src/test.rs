@@ -146,7 +146,7 @@ fn without_containers(python: &Path, options: &Options, reason: &str) -> anyhow:
 /// The names of the tests that need containers.
 fn container_tests() -> anyhow::Result<Vec<String>> {
     let mut command = cargo(&["nextest", "list", "--workspace", "--all-features", "--message-format", "oneline"]);
-    let output = command.args(["-E", "test(/(^|::)container_/)"]).stderr(Stdio::inherit()).output()?;
+    let output = command.args(["-E", "test(container_)"]).stderr(Stdio::inherit()).output()?;
     if !output.status.success() {
         bail!("the tests cannot be listed");
     }

@@ -35,6 +35,12 @@ async fn open(backend: &Backend, redis: &RedisServer, locks: &Redlock) -> Arc<Re
     Arc::new(Resident::open(backend.leased.clone(), locks.clone(), config).await.unwrap())
 }
 
+/// A repository that writes orders only when a caller waits for them.
+async fn open_lagging(backend: &Backend, redis: &RedisServer) -> Resident {
+    let config = ResidentConfig { lag: Duration::MAX, ..ResidentConfig::new(redis.url()) };
+    Resident::open(backend.leased.clone(), sim_locks(), config).await.unwrap()
+}
+
 fn lock(key: StockKey, units: u64) -> Change {
     Change::new(key, Operation::Lock, suite::quantity(units))
 }

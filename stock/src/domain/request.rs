@@ -210,9 +210,28 @@ pub struct Request {
     pub request_id: RequestId,
     /// 1 to [`MAX_CHANGES`] changes, in this order. Several may concern the same record.
     pub changes: Vec<Change>,
-    /// Whether it may change resident records in the database. Only the resident repository may do that, because it keeps
-    /// Redis up to date.
-    pub(crate) for_residents: bool,
+    pub(crate) resident_access: ResidentAccess,
+}
+
+/// Which resident records a request may change in the database. Only the resident repository may change them, because
+/// it also updates Redis.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ResidentAccess {
+    Denied,
+    AnyEpoch,
+    /// Those that are in one of these epochs.
+    InEpochs(Vec<u64>),
+}
+
+impl ResidentAccess {
+    /// Whether the request may change a record in this epoch.
+    pub(crate) fn allows(&self, epoch: u64) -> bool {
+        match self {
+            Self::Denied => false,
+            Self::AnyEpoch => true,
+            Self::InEpochs(epochs) => epochs.contains(&epoch),
+        }
+    }
 }
 
 impl Request {
@@ -225,7 +244,7 @@ impl Request {
     /// Makes a request with several changes and a new id.
     #[must_use]
     pub fn batch(changes: Vec<Change>) -> Self {
-        Self { request_id: RequestId::make(), changes, for_residents: false }
+        Self { request_id: RequestId::make(), changes, resident_access: ResidentAccess::Denied }
     }
 
     /// Sets the id.

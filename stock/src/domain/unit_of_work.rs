@@ -88,7 +88,7 @@ impl UnitOfWork {
         for (position, change) in (0..).zip(&request.changes) {
             let key = change.key;
             let slot = self.rows.get(&key).ok_or(Rejection::NotFound { key })?;
-            if slot.now.resident_epoch.is_some() && !request.for_residents {
+            if slot.now.resident_epoch.is_some_and(|epoch| !request.resident_access.allows(epoch)) {
                 return Err(Rejection::Resident { key });
             }
             let place = change.hold_of().map(|order_id| (slot.now.record.id, order_id.clone()));

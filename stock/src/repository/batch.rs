@@ -15,7 +15,7 @@ use super::lost_commit::find_commit;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRow};
-use crate::domain::request::Request;
+use crate::domain::request::{Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection, UnitOfWork};
 use crate::error::RepositoryError;
 use crate::failpoint;
@@ -51,7 +51,7 @@ impl BatchRequest {
     /// records need none either, so that a killed instance does not delay the others.
     pub(super) fn leased_key(&self) -> Option<StockKey> {
         match self.keys[..] {
-            [key] if !self.request.for_residents => Some(key),
+            [key] if self.request.resident_access == ResidentAccess::Denied => Some(key),
             _ => None,
         }
     }

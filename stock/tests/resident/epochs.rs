@@ -1,14 +1,15 @@
 //! Epochs of a record are kept apart, and a record waits only for its own orders.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;
-use testkit::{RedisServer, Reply};
+use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
+use tokio::sync::Notify;
 
-use super::{SOON, hash, lock, open, suite, sync_kept_out};
+use super::{SOON, hash, lock, open, open_lagging, suite, sync_kept_out};
 use crate::backends::{Backend, locks_on, sim_locks, sim_nodes};
 
 /// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
@@ -35,6 +36,86 @@ async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
     assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
     resident.settle(SOON).await.unwrap();
     assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.levels, after.levels);
+}
+
+/// Two instances get the first orders of a record at the same time. A second load would begin while the first epoch
+/// still takes orders, and their units would be sold again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
+    let (backend, redis, nodes) = (Backend::sqlite().await, RedisServer::start().await.unwrap(), sim_nodes());
+    let proxy = Proxy::start(redis.addr()).await;
+    let config = ResidentConfig::new(format!("redis://{}", proxy.addr()));
+    let slow = Resident::open(backend.leased.clone(), locks_on(&nodes), config).await.unwrap();
+    let fast = open(&backend, &redis, &locks_on(&nodes)).await;
+    let key = suite::make(&slow, 10).await;
+    let epoch = async || backend.store.read(key).await.unwrap().unwrap().resident_epoch.unwrap();
+
+    proxy.set(Mode::BlackHoleReplies);
+    let overtake = async {
+        let commands = async || redis.command(&["INFO", "commandstats"]).await.unwrap();
+        eventually(SOON, async || commands().await.text().unwrap().contains("hmget")).await;
+        fast.change(lock(key, 1)).await.unwrap();
+        let first = epoch().await;
+        proxy.set(Mode::Forward);
+        first
+    };
+    let (after, first) = tokio::join!(slow.change(lock(key, 2)), overtake);
+    assert_eq!(epoch().await, first);
+    after.unwrap();
+}
+
+/// The sync task has read an order, and hangs. Redis loses the order, and sells its units to another buyer. The lost
+/// order must not be written.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let (writer, seller) = (open(&backend, &redis, &sim_locks()).await, open(&backend, &redis, &sim_stopped()).await);
+    let key = suite::make(writer.as_ref(), 10).await;
+    let (hangs, resumes) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
+    let hang = {
+        let (hangs, resumes) = (hangs.clone(), resumes.clone());
+        move || {
+            hangs.notify_one();
+            tokio::task::block_in_place(|| resumes.wait());
+        }
+    };
+    fail::cfg_callback("resident-kept-out", hang).unwrap();
+    seller.change(lock(key, 6)).await.unwrap();
+    tokio::time::timeout(SOON, hangs.notified()).await.unwrap();
+    let restarted = redis.restart(Restart::Empty).await;
+    let sold = seller.change(lock(key, 10)).await;
+    // Before anything can fail, because a runtime cannot end while a thread hangs.
+    resumes.set(()).unwrap();
+    restarted.unwrap();
+
+    writer.settle(SOON).await.unwrap();
+    assert_eq!(writer.refused().await.unwrap(), []);
+    assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.levels, sold.unwrap().levels);
+}
+
+/// A load that was rolled back has replaced the hash, and with it the count of pending units.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_writes_orders_that_redis_does_not_count() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let key = suite::make(&resident, 10).await;
+    resident.change(lock(key, 6)).await.unwrap();
+    redis.command(&["HSET", &hash(key), "epoch", "1", "pending", "0"]).await.unwrap();
+    assert!(resident.release(key).await.unwrap());
+    assert_eq!(backend.store.read(key).await.unwrap().unwrap().record.levels.locked(), 6);
+}
+
+/// A load ends with a conflict, as if another instance had loaded the record first.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_goes_on_after_a_conflict_with_another_load() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let key = suite::make(resident.as_ref(), 10).await;
+    resident.change(lock(key, 6)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    redis.command(&["DEL", &hash(key)]).await.unwrap();
+    fail::cfg("resident-loaded", "1*return").unwrap();
+    assert_eq!(resident.get(key).await.unwrap().levels.locked(), 6);
 }
 
 /// Many orders of one record wait to be written. A new record need not wait for them.

@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 
 use stock::repository::StockRepository;
 use stock::request::{Request, RequestId};
+use tempfile::TempDir;
 use testkit::{RedisServer, Reply, Restart};
 
-use super::{SOON, hash, lock, open, suite, sync_kept_out};
+use super::{SOON, hash, lock, open, open_lagging, suite, sync_kept_out};
 use crate::backends::{Backend, sim_locks};
 
 /// Written orders stay. The others are lost, and their units are sold again. Redis sells only units that the database
@@ -71,18 +72,13 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let kept_out = sync_kept_out(&redis).await;
     let pending = Request::one(lock(key, 2)).id(RequestId::make());
     let first = resident.apply(pending.clone()).await.unwrap();
-    let folder = folder(&redis).await;
-    let copy = tempfile::tempdir().unwrap();
-    copy_all(&folder.join("appendonlydir"), copy.path());
+    let backup = Backup::of(&redis).await;
     drop(kept_out);
     let written = Request::one(lock(key, 3)).id(RequestId::make());
     let second = resident.apply(written.clone()).await.unwrap();
     resident.settle(SOON).await.unwrap();
 
-    redis.kill().await.unwrap();
-    std::fs::remove_dir_all(folder.join("appendonlydir")).unwrap();
-    copy_all(copy.path(), &folder.join("appendonlydir"));
-    redis.restart(Restart::WithData).await.unwrap();
+    backup.restore(&redis).await;
     let version = redis.command(&["HGET", &hash(key), "version"]).await.unwrap();
     assert_eq!(version, Reply::Text(b"1".to_vec()), "it is behind");
 
@@ -101,10 +97,50 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
 }
 
-async fn folder(redis: &RedisServer) -> PathBuf {
-    match redis.command(&["CONFIG", "GET", "dir"]).await.unwrap() {
-        Reply::List(items) => items[1].text().unwrap().into(),
-        other => panic!("{other:?}"),
+/// The server runs empty for a while, and then gets its files back.
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_orders_are_written_first_when_the_old_files_are_restored() {
+    for is_released in [false, true] {
+        let backend = Backend::sqlite().await;
+        let redis = RedisServer::builder().persistent(true).start().await.unwrap();
+        let resident = open_lagging(&backend, &redis).await;
+        let key = suite::make(&resident, 10).await;
+        resident.change(lock(key, 2)).await.unwrap();
+        let backup = Backup::of(&redis).await;
+        redis.restart(Restart::Empty).await.unwrap();
+        resident.change(lock(key, 3)).await.unwrap();
+        resident.settle(SOON).await.unwrap();
+        if is_released {
+            resident.release(key).await.unwrap();
+        }
+
+        backup.restore(&redis).await;
+        assert_eq!(resident.change(lock(key, 1)).await.unwrap().levels.locked(), 6, "released: {is_released}");
+        assert_eq!(resident.refused().await.unwrap(), []);
+    }
+}
+
+/// A copy of the files of a server.
+struct Backup {
+    folder: PathBuf,
+    copy: TempDir,
+}
+
+impl Backup {
+    async fn of(redis: &RedisServer) -> Self {
+        let setting = redis.command(&["CONFIG", "GET", "dir"]).await.unwrap();
+        let Reply::List(setting) = setting else { panic!("{setting:?}") };
+        let (folder, copy) = (Path::new(setting[1].text().unwrap()).join("appendonlydir"), TempDir::new().unwrap());
+        copy_all(&folder, copy.path());
+        Self { folder, copy }
+    }
+
+    /// Restarts the server with these files.
+    async fn restore(self, redis: &RedisServer) {
+        redis.kill().await.unwrap();
+        std::fs::remove_dir_all(&self.folder).unwrap();
+        copy_all(self.copy.path(), &self.folder);
+        redis.restart(Restart::WithData).await.unwrap();
     }
 }
 

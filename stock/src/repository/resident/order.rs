@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fmt;
 
 use crate::domain::operation::{Operation, Quantity, StockKey};
-use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
+use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, ResidentAccess};
 
 /// Where an order is in the stream. Later orders have larger places.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +62,10 @@ impl PlacedOrder {
                 Some(change)
             });
             let (request_id, changes) = (fields.get("request")?.clone(), changes.collect::<Option<_>>()?);
-            Some(Request { request_id: RequestId::stored(request_id), changes, for_residents: true })
+            // `take.lua` adds one field for each record, named `<Redis key> <epoch>`.
+            let epochs = fields.keys().filter_map(|name| name.split_once(' ')?.1.parse().ok());
+            let resident_access = ResidentAccess::InEpochs(epochs.collect());
+            Some(Request { request_id: RequestId::stored(request_id), changes, resident_access })
         };
         Self { place, request: read() }
     }
@@ -87,11 +90,12 @@ mod tests {
         let request = Request::batch(vec![timed, lock(second, 1), lock(first, 3)]);
 
         let id = request.request_id.to_string();
-        let fields = HashMap::from([("request".into(), id), ("order".into(), text(&request))]);
+        let share = ("product_stock:resident:7:0 42".into(), "5".into());
+        let fields = HashMap::from([("request".into(), id), ("order".into(), text(&request)), share]);
         let place = Place::parse("1700000000000-2").unwrap();
         let read = PlacedOrder::parse(place, &fields);
         assert!(read.concerns(&[second]) && !read.concerns(&[StockKey::new(7, 1).unwrap()]));
-        assert_eq!(read.request, Some(Request { for_residents: true, ..request }));
+        assert_eq!(read.request, Some(Request { resident_access: ResidentAccess::InEpochs(vec![42]), ..request }));
         assert_eq!(place.to_string(), "1700000000000-2");
         assert!(PlacedOrder::parse(place, &HashMap::new()).request.is_none());
     }

@@ -109,7 +109,7 @@ pub(super) struct Share {
     pub(super) units: u64,
 }
 
-/// An order that can leave the stream, and why the database has refused it; `None` if it has the order.
+/// An order that can leave the stream, with the reason if the database has refused it.
 pub(super) type Settled = (Place, Option<String>);
 
 /// An order that was answered, and that the database has refused later.
@@ -238,6 +238,12 @@ impl ResidentRedis {
         let entries: Vec<Entry> = self.ask(&command).await?;
         let order = |(place, fields): &Entry| Some(PlacedOrder::parse(Place::parse(place)?, fields));
         Ok(entries.iter().filter_map(order).collect())
+    }
+
+    /// Whether the stream has an order at this place.
+    pub(super) async fn has_order(&self, place: Place) -> Result<bool, RepositoryError> {
+        let place = place.to_string();
+        Ok(!self.ask::<Vec<Entry>>(redis::cmd("XRANGE").arg(ORDERS).arg(&place).arg(&place)).await?.is_empty())
     }
 
     /// The orders that the database has refused.

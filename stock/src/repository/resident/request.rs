@@ -7,7 +7,7 @@ use super::Resident;
 use super::redis::{CachedRow, Share, Taken};
 use crate::domain::operation::{Operation, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, Request};
+use crate::domain::request::{Change, Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::error::RepositoryError;
 use crate::repository::StockRepository as _;
@@ -134,7 +134,8 @@ impl Resident {
     /// Changes records in the database, and tells Redis.
     async fn change(&self, request: &Request) -> Result<Answer, RepositoryError> {
         self.sync.written(&request.keys(), self.patience).await?;
-        let answer = self.writer.apply(Request { for_residents: true, ..request.clone() }).await?;
+        let answer =
+            self.writer.apply(Request { resident_access: ResidentAccess::AnyEpoch, ..request.clone() }).await?;
         if let Err(error) = self.redis.sync(&answer.records, &[]).await {
             // Redis reads the row again when it has too few units.
             tracing::warn!(error = &error as &dyn std::error::Error, "Redis does not have the newest rows");

@@ -62,7 +62,12 @@ impl Resident {
                     return Ok(row.record);
                 }
             }
-            let (epoch, seen) = (self.epoch(key).await?, self.redis.read(key).await?);
+            let epoch = match self.epoch(key).await {
+                // Another instance has loaded or released the record meanwhile.
+                Err(RepositoryError::Store(StoreError::Conflict(_))) => continue,
+                epoch => epoch?,
+            };
+            let seen = self.redis.read(key).await?;
             let is_usable = seen.epoch == Some(epoch) && (seen.is_open || seen.is_leaving);
             if let Some(record) = seen.promised().filter(|_| is_usable) {
                 return Ok(record);
@@ -87,12 +92,14 @@ impl Resident {
             if let Some(epoch) = self.residences.epochs.get(&key) {
                 return Ok(epoch);
             }
+            // NOTE: the row must be read first, because a load writes Redis before it commits the row. Otherwise a new
+            // epoch could seem lost, and be replaced while it takes orders.
+            let row = self.row(key).await?;
             let seen = self.redis.read(key).await?;
             if seen.is_leaving {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
             }
-            let row = self.row(key).await?;
             let epoch = match row.resident_epoch.filter(|epoch| seen.is_open && seen.epoch == Some(*epoch)) {
                 Some(epoch) => epoch,
                 None => self.load(&row).await?,
@@ -109,6 +116,9 @@ impl Resident {
             tracing::warn!(%key, "Redis does not have the present levels of a resident record; it is loaded from the database");
             // Of all records, because Redis may have lost the count of this one.
             self.sync.written(&[], PATIENCE).await?;
+        } else {
+            // A Redis that was restored from a backup may have unwritten orders of this record.
+            self.sync.written(&[key], PATIENCE).await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
         self.change_row(row, Some(epoch)).await?;
@@ -164,14 +174,14 @@ impl Resident {
         if row.resident_epoch.is_none() {
             return Ok(false);
         }
-        let is_lost = self.redis.read(key).await?.epoch.is_none();
-        if is_lost {
-            tracing::warn!(%key, "Redis has lost a resident record; orders that were not written are lost");
-        }
         self.redis.close(key).await?;
         self.residences.epochs.invalidate(&key);
-        let orders_of = if is_lost { Vec::new() } else { vec![key] };
-        self.sync.written(&orders_of, PATIENCE).await?;
+        self.sync.written(&[key], PATIENCE).await?;
+        // `written` trusts the count of pending units, which is right only in the epoch of the row.
+        if self.redis.read(key).await?.epoch != row.resident_epoch {
+            tracing::warn!(%key, "Redis has lost the epoch of a resident record; its release waits for all orders");
+            self.sync.written(&[], PATIENCE).await?;
+        }
         self.change_row(&row, None).await?;
         Ok(true)
     }
@@ -203,7 +213,7 @@ impl Resident {
         }
         let after = StockRow { fence: row.fence + 1, resident_epoch, ..row };
         if let Some(epoch) = resident_epoch {
-            // The row is locked, so only a load that has ended can replace this epoch.
+            // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its epoch takes no orders.
             let seen = self.redis.read(key).await?.epoch;
             if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
                 return Err(StoreError::Conflict(None).into());

@@ -17,6 +17,8 @@ use super::redis::{ResidentRedis, Settled};
 use super::request::is_decision;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
+use crate::domain::request::{Request, ResidentAccess};
+use crate::domain::unit_of_work::Rejection;
 use crate::error::RepositoryError;
 use crate::failpoint::planted;
 use crate::metrics::Meters;
@@ -213,8 +215,8 @@ impl SyncTask {
         let reason = match order.request {
             _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (place, None))),
             None => "the entry cannot be read".to_owned(),
-            Some(request) => match self.writer.apply(request).await {
-                Ok(answer) => return Ok((answer.records, (place, None))),
+            Some(request) => match self.apply(place, request).await {
+                Ok(records) => return Ok((records, (place, None))),
                 Err(error) if is_decision(&error) => error.to_string(),
                 Err(error) => return Err(error),
             },
@@ -222,6 +224,24 @@ impl SyncTask {
         tracing::error!(%place, reason, "the database refuses an accepted order; see `stock reconcile`");
         self.meters.diverged.increment(1);
         Ok((Vec::new(), (place, Some(reason))))
+    }
+
+    /// Applies an order, and returns its records. Drops the order if the stream no longer has it and one of its records
+    /// has a new epoch, because Redis may have sold its units again.
+    async fn apply(&self, place: Place, request: Request) -> Result<Vec<StockRecord>, RepositoryError> {
+        match self.writer.apply(request.clone()).await {
+            Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
+            outcome => return Ok(outcome?.records),
+        }
+        // A record has a new epoch. The stream still has the order if Redis was restored from a backup.
+        // NOTE: the rows must be read before the stream, or an epoch that begins after another loss would be accepted.
+        let rows = self.writer.store().read_many(&request.keys()).await?;
+        if self.redis.has_order(place).await? {
+            let resident_access = ResidentAccess::InEpochs(rows.iter().filter_map(|row| row.resident_epoch).collect());
+            return Ok(self.writer.apply(Request { resident_access, ..request }).await?.records);
+        }
+        tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order; it is not written");
+        Ok(Vec::new())
     }
 }
 

@@ -207,6 +207,33 @@ async fn a_locked_row_does_not_hide_the_outcome() {
     }
 }
 
+/// A transaction is rolled back at COMMIT. Before its instance looks for the outcome, another instance carries out one
+/// of its requests, and writes the same log entries. With a single thread, both requests share the transaction.
+#[tokio::test]
+async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_others() {
+    let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
+    let mut keys = Vec::new();
+    for _ in 0..4 {
+        keys.push(suite::make(apart.repository.as_ref(), 10).await);
+    }
+    keys.sort_unstable();
+    let lock = |key: &StockKey| Change::new(*key, Operation::Lock, suite::quantity(1));
+    let [repeated, other] = [&keys[..2], &keys[2..]].map(|keys| Request::batch(keys.iter().map(lock).collect()));
+    let come = apart.at_commit(Mode::BlackHole);
+    let repeat = async {
+        eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+        apart.proxy.reset_connections();
+        apart.backend.row_lock().apply(repeated.clone()).await.unwrap();
+        apart.cut();
+    };
+    let (first, second, ()) =
+        tokio::join!(apart.repository.apply(repeated.clone()), apart.repository.apply(other), repeat);
+    first.and(second).unwrap();
+    for key in keys {
+        assert_eq!(apart.entries(key).await, 1, "{key}");
+    }
+}
+
 /// InnoDB shows a commit to other sessions a moment before it is on disk. So the answer to a repeated request waits for
 /// another commit, which reaches the disk later.
 #[tokio::test(flavor = "multi_thread")]

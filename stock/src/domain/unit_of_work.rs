@@ -199,7 +199,7 @@ pub struct Changed {
 pub struct Writes {
     /// Rows that changed.
     pub rows: Vec<RowWrite>,
-    /// One entry for each change.
+    /// One entry for each change, sorted by record and version.
     pub entries: Vec<LogEntry>,
     /// Changed and new holds.
     pub holds: Vec<Hold>,

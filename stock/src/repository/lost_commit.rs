@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::batch::pause;
 use crate::domain::log::LogEntry;
+use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
 use crate::store::{Store, StoreError};
 
@@ -13,13 +14,13 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database does not answer in
 /// time.
 ///
-/// All entries were written together, so one of them is enough. The next one is tried if another writer has its row.
+/// The entries are sorted by record and version. One row is locked, and the next one is tried if another writer has it.
 pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<bool> {
     tracing::warn!(entries = entries.len(), "the answer to a commit was lost; checking the change log");
     let found = async {
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
-            match is_logged(store, entry).await {
-                Ok(is_logged) => return Some(is_logged),
+            match are_logged(store, entries, entry.key).await {
+                Ok(are_logged) => return Some(are_logged),
                 Err(error) => tracing::debug!(%error, attempt, "the outcome is not known yet"),
             }
             pause(attempt).await;
@@ -29,19 +30,23 @@ pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<b
     tokio::time::timeout(PATIENCE, found).await.ok().flatten()
 }
 
-/// Returns whether this entry is in the log.
+/// Returns whether all entries are in the log. One is not enough: after a rollback, another instance may have carried out
+/// its request, and written the same entry.
 ///
 /// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep these rows locked until
 /// the transaction has ended, and release them only after others can see what was committed. A killed server locks them
 /// again until it has decided. So a transaction that has locked one of the rows sees the outcome. SQLite has a single
 /// lock for the whole file.
-async fn is_logged(store: &Store, entry: &LogEntry) -> Result<bool, StoreError> {
+async fn are_logged(store: &Store, entries: &[LogEntry], key: StockKey) -> Result<bool, StoreError> {
     let mut transaction = store.begin().await?;
-    let rows = transaction.lock_rows(&[entry.key]).await?;
-    let found = transaction.find_requests(std::slice::from_ref(&entry.request_id)).await?;
+    let rows = transaction.lock_rows(&[key]).await?;
+    let firsts = entries.iter().filter(|entry| entry.position == 0);
+    let ids: Vec<_> = firsts.map(|entry| entry.request_id.clone()).collect();
+    let mut found = transaction.find_requests(&ids).await?;
+    found.sort_unstable_by_key(|entry| (entry.key, entry.version));
     // The lost commit may be visible a moment before it is on disk. A commit of our own reaches the disk later.
     let touched: Vec<_> = rows.iter().map(|row| RowWrite::new(row, *row)).collect();
     transaction.write(&touched).await?;
     transaction.commit().await?;
-    Ok(found.contains(entry))
+    Ok(found == entries)
 }

@@ -33,6 +33,15 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 pub(super) struct Feed(Mutex<Option<(Instant, Arc<Changes>)>>);
 
 impl Feed {
+    /// Returns a cursor after the changes that the log has now. The log is read up to there, to find its gaps.
+    async fn newest(&self, app: &Shared) -> Result<ChangeCursor, Problem> {
+        let store = app.repository().store();
+        let both = async { Ok((store.recent_cursor().await?, store.newest_change().await?)) };
+        let (mut cursor, newest) = app.read(both).await?;
+        while !cursor.contains(newest) && !self.next(app, &mut cursor, Duration::ZERO).await?.items.is_empty() {}
+        Ok(cursor)
+    }
+
     /// Returns the changes after a cursor, and moves the cursor. Waits for a change until `wait` is over or the service
     /// ends.
     async fn next(&self, app: &Shared, cursor: &mut ChangeCursor, wait: Duration) -> Result<ChangeList, Problem> {
@@ -96,16 +105,14 @@ pub(super) async fn read_changes(
     InQuery(query): InQuery<ChangesQuery>,
 ) -> Result<Response, Problem> {
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let after = header("last-event-id").or(query.after.as_deref());
-    let wait = Duration::from_secs(query.wait.filter(|_| after.is_some()).map_or(0, Id::get)).min(LONGEST_WAIT);
-    let mut cursor = match after {
-        Some(after) => ChangeCursor::parse(after).ok_or_else(|| Problem::invalid("after: this is not a cursor"))?,
-        None => app.read(async { Ok(app.repository().store().recent_cursor().await?) }).await?,
+    let (changes, cursor) = if let Some(after) = header("last-event-id").or(query.after.as_deref()) {
+        let mut cursor = ChangeCursor::parse(after).ok_or_else(|| Problem::invalid("after: this is not a cursor"))?;
+        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(LONGEST_WAIT);
+        (app.feed.next(&app, &mut cursor, wait).await?, cursor)
+    } else {
+        let cursor = app.feed.newest(&app).await?;
+        (ChangeList { items: Vec::new(), next_cursor: cursor.to_string() }, cursor)
     };
-    let mut changes = app.feed.next(&app, &mut cursor, wait).await?;
-    while after.is_none() && !changes.items.is_empty() {
-        changes = app.feed.next(&app, &mut cursor, wait).await?;
-    }
     if !header("accept").is_some_and(|accepted| accepted.contains("text/event-stream")) {
         return Ok(Json(changes).into_response());
     }

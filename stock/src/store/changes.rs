@@ -75,6 +75,11 @@ impl Store {
         Ok(ChangeCursor { newest: settled.unwrap_or_default(), gaps: Vec::new() })
     }
 
+    /// The number of the newest log entry, or 0.
+    pub(crate) async fn newest_change(&self) -> Result<u64, StoreError> {
+        Ok(self.find(Statement::new(&statements::NEWEST_LOG, []), rows::id).await?.pop().unwrap_or_default())
+    }
+
     /// The entries after a cursor. All of them are on the disk. `None` if the newest entry of the cursor was pruned: later
     /// ones may be missing too.
     pub(crate) async fn changes(&self, after: &ChangeCursor) -> Result<Option<Changes>, StoreError> {

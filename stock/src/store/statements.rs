@@ -291,8 +291,11 @@ pub(super) const SETTLED: Sql = Sql {
     mysql: "SELECT COALESCE((SELECT id FROM product_stock_logs \
             WHERE created_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE ORDER BY id DESC LIMIT 1), \
             (SELECT MIN(id) - 1 FROM product_stock_logs), 0) AS id",
-    sqlite: "SELECT COALESCE(MAX(id), 0) AS id FROM product_stock_logs",
+    sqlite: NEWEST_LOG.sqlite,
 };
+
+/// The number of the newest log entry.
+pub(super) const NEWEST_LOG: Sql = Sql::same("SELECT COALESCE(MAX(id), 0) AS id FROM product_stock_logs");
 
 /// The oldest log entries, each with the last one of its request.
 pub(super) const OLDEST_LOGS: Sql = with_times!(

@@ -4,11 +4,13 @@ use std::time::{Duration, Instant};
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use stock::operation::StockKey;
+use stock::operation::{Operation, Quantity, StockKey};
+use stock::request::Change;
 use stock::settings::RepositoryKind;
 use stock::store::PageSize;
-use testkit::SqlServer;
+use testkit::{Mode, Proxy, SqlServer};
 
+use crate::backends::Backend;
 use crate::support::{Client, Running};
 
 /// The changes in an answer: variant and version of each.
@@ -94,6 +96,33 @@ async fn a_consumer_can_wait_for_the_next_change() {
     add(&running.client, 1).await;
     let list = tokio::time::timeout(Duration::from_secs(20), waiting).await.expect("a change ends the wait").unwrap();
     assert_eq!(changes(&list), [(1, 1)]);
+}
+
+/// The database is far away, so each read of the log finds new changes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_consumer_gets_its_cursor_during_a_sale() {
+    let backend = Backend::mariadb().await;
+    let proxy = Proxy::start(backend.server().addr()).await;
+    let url = backend.url.replace(&backend.server().addr().to_string(), &proxy.addr().to_string());
+    let running = Running::with(|settings| {
+        settings.database_url = Some(url.into());
+        settings.repository = RepositoryKind::RowLock;
+    });
+    let running = running.await;
+    running.client.make(1, 5).await;
+    proxy.set(Mode::Delay(Duration::from_millis(50)));
+    let sale = async {
+        let change = Change::new(StockKey::new(1, 0).unwrap(), Operation::Add, Quantity::new(1).unwrap());
+        loop {
+            backend.row_lock().change(change.clone()).await.unwrap();
+        }
+    };
+    tokio::select! {
+        () = sale => {}
+        answer = tokio::time::timeout(Duration::from_secs(20), running.client.get("/v1/changes")) => {
+            assert_eq!(changes(&answer.expect("the answer does not wait for the end of the sale").ok()), []);
+        }
+    }
 }
 
 /// Reads server-sent events until there are `count` changes. Returns them, and the id of the last event.

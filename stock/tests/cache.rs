@@ -20,7 +20,7 @@ use stock::request::{Change, Request, RequestId};
 use stock::store::Store;
 use stock::unit_of_work::{Answer, Rejection};
 use suite::{fresh_key, make, quantity};
-use testkit::{RedisServer, Reply, Restart, eventually};
+use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
 use tokio::sync::Semaphore;
 
 /// Time limit for messages on a busy machine.
@@ -104,6 +104,15 @@ impl Instance {
         let instance = Self::new(backend, &settings(redis));
         instance.hears().await;
         instance
+    }
+
+    /// An instance that cannot reach Redis until the proxy forwards.
+    async fn cut_off(backend: &Backend, redis: &RedisServer, ttl: Duration) -> (Self, Proxy) {
+        let proxy = Proxy::start(redis.addr()).await;
+        proxy.set(Mode::BlackHole);
+        let address =
+            RedisAddress { host: "127.0.0.1".into(), port: proxy.addr().port(), password: None, db: 0, tls: false };
+        (Self::new(backend, &Settings { redis: Some(address), ttl, ..settings(redis) }), proxy)
     }
 
     /// Waits until records are kept for longer than half a second. Without messages from other instances, they are not.
@@ -425,6 +434,36 @@ async fn after_a_restore_clearing_forgets_newer_versions() {
     let name = format!("product_stock:g1:{}:0", key.variant_id);
     eventually(SOON, || async { version_in(&redis, &name).await == Some(1) }).await;
     assert_eq!(redis.keys("product_stock:[0-9]*:0").await, Vec::<String>::new());
+}
+
+/// The instance learns of the new generation only after its commit.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_just_after_a_clearing_reaches_other_instances() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    cache::clear(&settings(&redis).redis.unwrap()).await.unwrap();
+    let reader = Instance::connected(&backend, &redis).await;
+    let key = make(&reader.cached, 10).await;
+    assert!(reader.cached.flush(SOON).await);
+    let (writer, proxy) = Instance::cut_off(&backend, &redis, Settings::default().ttl).await;
+    writer.lock(key).await;
+    proxy.set(Mode::Forward);
+    eventually(SOON, || async { reader.read(key).await.record.version == 1 }).await;
+}
+
+/// An instance is cut off until the newer version of another instance has expired in Redis.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_waited_too_long_does_not_bring_back_an_old_version() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let ttl = Duration::from_secs(2);
+    let (late, proxy) = Instance::cut_off(&backend, &redis, ttl).await;
+    let key = make(&late.cached, 10).await;
+    let other = Instance::new(&backend, &Settings { ttl, ..settings(&redis) });
+    other.lock(key).await;
+    assert!(other.cached.flush(SOON).await);
+    eventually(SOON, || async { version_in(&redis, &name(key)).await.is_none() }).await;
+    proxy.set(Mode::Forward);
+    assert!(late.cached.flush(SOON).await);
+    assert_eq!(other.read(key).await.record.version, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -319,7 +319,8 @@ impl Shared {
     fn start_over(&self) {
         tracing::info!("the cache was cleared");
         self.local.start_over();
-        self.pending.clear();
+        // The records may be from before a restore. But other instances must learn that they have changed.
+        self.pending.turn_into_removals();
     }
 }
 

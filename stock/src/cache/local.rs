@@ -57,9 +57,9 @@ impl Local {
 
     /// Returns a stamp for a read or a change that begins now.
     pub(super) fn stamp(&self) -> ReadStamp {
-        // The epoch is read last. If it is still the same when the record is used, the other values are too.
-        let (era, hears) = (self.era.load(Ordering::SeqCst), self.hears());
-        ReadStamp { era, hears, epoch: self.epoch.load(Ordering::SeqCst) }
+        // NOTE: the epoch must be read first, because it is raised last. A new epoch then never gets old values.
+        let epoch = self.epoch.load(Ordering::SeqCst);
+        ReadStamp { epoch, era: self.era.load(Ordering::SeqCst), hears: self.hears() }
     }
 
     /// Returns the record, if it is here and may be used.

@@ -64,7 +64,7 @@ async fn session(shared: &Arc<Shared>, info: &ConnectionInfo, settings: &Setting
     tokio::select! {
         () = connection.end.cancelled() => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
         end = heartbeat(shared, settings.heartbeat, connection.commands.clone()) => end,
-        end = write(shared, connection.commands.clone()) => end,
+        end = write(shared, settings.ttl, connection.commands.clone()) => end,
     }
 }
 
@@ -78,12 +78,13 @@ async fn heartbeat(shared: &Shared, interval: Duration, mut link: MultiplexedCon
     }
 }
 
-/// Writes committed records.
-async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
+/// Writes committed records. One that has waited for half of `ttl` is removed instead, because a newer version may expire
+/// in Redis before it arrives.
+async fn write(shared: &Shared, ttl: Duration, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
     let outcomes = |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
-        let writes = shared.pending.some(BATCH).await;
+        let writes = shared.pending.some(BATCH, ttl / 2).await;
         let answers = shared.redis.write(&mut link, &writes).await?;
         if answers.contains(&OTHER_GENERATION) {
             shared.adopt(shared.redis.heartbeat(&mut link).await?);
@@ -99,34 +100,40 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
 /// How many writes may wait. Further records are not written to Redis.
 const BOUND: usize = 100_000;
 
-/// The records to write. `None` removes a record, because the outcome of its last change is unknown.
+/// The records to write, and since when they wait. `None` removes a record, because its newest version is unknown.
 #[derive(Debug, Default)]
 pub(super) struct PendingWrites {
-    records: Mutex<HashMap<StockKey, Option<StockRecord>>>,
+    records: Mutex<Waiting>,
     arrived: Notify,
 }
+
+type Waiting = HashMap<StockKey, (Option<StockRecord>, Instant)>;
 
 impl PendingWrites {
     /// Adds a write, unless a newer one waits. False if too many wait.
     pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
         let mut records = self.records();
-        match (records.get(&key), &record) {
+        match (records.get(&key).map(|(before, _)| before), &record) {
             (None, _) if records.len() >= BOUND => return false,
             (Some(Some(before)), Some(now)) if before.version >= now.version => return true,
             // The record may have been read before the change with the unknown outcome.
             (Some(None), Some(_)) => return true,
             _ => {}
         }
-        records.insert(key, record);
+        records.insert(key, (record, Instant::now()));
         drop(records);
         self.arrived.notify_one();
         true
     }
 
-    /// Waits for writes. Returns `most` of them at most.
-    pub(super) async fn some(&self, most: usize) -> Vec<(StockKey, Option<StockRecord>)> {
+    /// Waits for writes. Returns `most` of them at most. Those older than `max_age` become removals.
+    pub(super) async fn some(&self, most: usize, max_age: Duration) -> Vec<(StockKey, Option<StockRecord>)> {
+        let write = |(key, (record, since)): (&StockKey, &mut (Option<StockRecord>, Instant))| {
+            *record = record.filter(|_| since.elapsed() < max_age);
+            (*key, *record)
+        };
         loop {
-            let some: Vec<_> = self.records().iter().take(most).map(|(key, record)| (*key, *record)).collect();
+            let some: Vec<_> = self.records().iter_mut().take(most).map(write).collect();
             if !some.is_empty() {
                 return some;
             }
@@ -138,7 +145,7 @@ impl PendingWrites {
     pub(super) fn done(&self, done: &[(StockKey, Option<StockRecord>)]) {
         let mut records = self.records();
         for (key, record) in done {
-            if records.get(key) == Some(record) {
+            if records.get(key).is_some_and(|(waiting, _)| waiting == record) {
                 records.remove(key);
             }
         }
@@ -148,11 +155,11 @@ impl PendingWrites {
         self.records().is_empty()
     }
 
-    pub(super) fn clear(&self) {
-        self.records().clear();
+    pub(super) fn turn_into_removals(&self) {
+        self.records().values_mut().for_each(|(record, _)| *record = None);
     }
 
-    fn records(&self) -> MutexGuard<'_, HashMap<StockKey, Option<StockRecord>>> {
+    fn records(&self) -> MutexGuard<'_, Waiting> {
         self.records.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

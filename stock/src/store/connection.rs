@@ -25,7 +25,7 @@ use crate::domain::log::LogEntry;
 pub(super) const BEGIN_SQLITE: &str = "BEGIN IMMEDIATE";
 
 /// How long an answer is awaited. The server waits for locks for a shorter time, and says so when it gives up.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// How long a rollback is awaited. Then the connection is closed, which has the same effect.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);

@@ -13,7 +13,7 @@ use futures_util::stream::FuturesUnordered;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use sqlx::{AssertSqlSafe, Connection, Executor as _, Row as _};
 
-use super::connection::{Pool, within};
+use super::connection::{ANSWER_TIMEOUT, Pool, within};
 use super::url::MySqlUrl;
 use super::{Access, DatabaseLock, StoreError, Writers, migrations};
 
@@ -69,7 +69,8 @@ pub(super) async fn expiry_lock(url: &MySqlUrl, pools: [&Pool; 2]) -> Result<Opt
             pool.set_connect_options(options.clone());
         }
     }
-    let granted: Option<i64> = sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection).await?;
+    let granted: Option<i64> =
+        within(ANSWER_TIMEOUT, sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection)).await?;
     let lock = DatabaseLock(Some(connection));
     if granted == Some(1) {
         return Ok(Some(lock));

@@ -120,6 +120,11 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
     let reconciled = run(&folder, &["reconcile"], &variables).await;
     assert_eq!(reconciled.status.code(), Some(1), "{reconciled:?}");
     redis.command(&["HSET", "product_stock:resident:1:0", "available_stock", "30"]).await.unwrap();
+    redis.command(&["RENAME", "product_stock:resident:1:0", "elsewhere"]).await.unwrap();
+    let reconciled = run(&folder, &["reconcile"], &variables).await;
+    let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();
+    assert!(reconciled.status.code() == Some(1) && said.contains("Redis does not have this record"), "{reconciled:?}");
+    redis.command(&["RENAME", "elsewhere", "product_stock:resident:1:0"]).await.unwrap();
 
     let refused = ["XADD", "product_stock:resident:refused", "*", "request", "r-1", "order", "[]", "reason", "planted"];
     redis.command(&refused).await.unwrap();

@@ -6,8 +6,10 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use stock::instance::{Instance, Mode};
+use stock::levels::StockLevels;
 use stock::operation::StockKey;
 use stock::repository::Resident;
+use stock::repository::resident::Reconciliation;
 use stock::settings::{RepositoryKind, Settings};
 use stock::store::PageSize;
 
@@ -21,8 +23,8 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
-/// Also lists orders that were accepted, but that the database refused later. Can run while instances sell. The exit status is
-/// 1 if a record disagrees or an order was refused.
+/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database refused later. Can
+/// run while instances sell. The exit status is 1 if a record disagrees or an order was refused.
 #[derive(Debug, Args)]
 pub(crate) struct Reconcile {
     #[command(flatten)]
@@ -102,10 +104,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
                 continue;
             }
             outcome.disagree += 1;
-            println!(
-                "{}: the database has {:?}, Redis {:?}; {} units are pending, the orders have {}",
-                both.key, both.database, both.redis, both.pending, both.ordered
-            );
+            println!("{}: {}", both.key, difference(&both));
         }
         after = page.next;
         if after.is_none() {
@@ -118,6 +117,25 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
     }
     outcome.refused = refused.len();
     Ok(outcome)
+}
+
+/// What is wrong with a record.
+fn difference(both: &Reconciliation) -> String {
+    let units = |levels: StockLevels| {
+        format!("{} available, {} locked and {} reserved", levels.available(), levels.locked(), levels.reserved())
+    };
+    match (both.redis, both.database) {
+        (None, _) => "Redis does not have this record. Check REDIS_HOST and REDIS_DB. If Redis has lost its data, the \
+                      next read or order loads the record again"
+            .to_owned(),
+        (Some((version, _)), None) => {
+            format!("Redis has version {version}, which the newest log entries do not explain")
+        }
+        (Some((version, redis)), Some(database)) if redis != database => {
+            format!("at version {version}, Redis has {}, but the database has {}", units(redis), units(database))
+        }
+        _ => format!("Redis counts {} pending units, but its unwritten orders have {}", both.pending, both.ordered),
+    }
 }
 
 async fn release(instance: &Instance, records: &[StockKey]) -> anyhow::Result<u64> {

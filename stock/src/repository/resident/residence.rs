@@ -11,6 +11,7 @@ use moka::sync::Cache;
 use tokio::sync::Mutex;
 
 use super::Resident;
+use super::redis::CachedRow;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::unit_of_work::Rejection;
@@ -100,6 +101,7 @@ impl Resident {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
             }
+            warn_if_lost(&row, &seen);
             let epoch = match row.resident_epoch.filter(|epoch| seen.is_open && seen.epoch == Some(*epoch)) {
                 Some(epoch) => epoch,
                 None => self.load(&row).await?,
@@ -113,7 +115,7 @@ impl Resident {
     async fn load(&self, row: &StockRow) -> Result<u64, RepositoryError> {
         let key = row.record.key;
         if row.resident_epoch.is_some() {
-            tracing::warn!(%key, "Redis does not have the present levels of a resident record; it is loaded from the database");
+            tracing::info!(%key, "a resident record is loaded from the database again");
             // Of all records, because Redis may have lost the count of this one.
             self.sync.written(&[], PATIENCE).await?;
         } else {
@@ -178,8 +180,9 @@ impl Resident {
         self.residences.epochs.invalidate(&key);
         self.sync.written(&[key], PATIENCE).await?;
         // `written` trusts the count of pending units, which is right only in the epoch of the row.
-        if self.redis.read(key).await?.epoch != row.resident_epoch {
-            tracing::warn!(%key, "Redis has lost the epoch of a resident record; its release waits for all orders");
+        let seen = self.redis.read(key).await?;
+        if seen.epoch != row.resident_epoch {
+            warn_if_lost(&row, &seen);
             self.sync.written(&[], PATIENCE).await?;
         }
         self.change_row(&row, None).await?;
@@ -220,5 +223,16 @@ impl Resident {
             }
         }
         Ok(transaction.write(&[RowWrite::new(&row, after)]).await?)
+    }
+}
+
+/// Warns if the row is resident, and Redis does not have the record.
+fn warn_if_lost(row: &StockRow, seen: &CachedRow) {
+    if row.resident_epoch.is_some() && seen.epoch.is_none() {
+        tracing::warn!(
+            key = %row.record.key,
+            "Redis does not have a resident record, so accepted orders may be lost; \
+             if Redis has not lost data, check REDIS_HOST and REDIS_DB"
+        );
     }
 }

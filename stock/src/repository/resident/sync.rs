@@ -130,7 +130,10 @@ impl SyncTask {
             let outcome = self.round(&mut state).await;
             if let Err(error) = &outcome {
                 if !has_failed {
-                    tracing::warn!(error = error as &dyn Error, "cannot write resident orders to the database");
+                    tracing::warn!(
+                        error = error as &dyn Error,
+                        "cannot move resident orders from Redis to the database"
+                    );
                 }
                 // Another instance may reach the database.
                 state.release().await;

@@ -466,6 +466,20 @@ async fn a_write_that_waited_too_long_does_not_bring_back_an_old_version() {
     assert_eq!(other.read(key).await.record.version, 1);
 }
 
+/// The newer version keeps older writes of other instances out, so it must stay.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_waited_too_long_leaves_a_newer_version_alone() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let (late, proxy) = Instance::cut_off(&backend, &redis, Duration::from_millis(1)).await;
+    let key = make(&late.cached, 10).await;
+    let other = Instance::new(&backend, &settings(&redis));
+    other.lock(key).await;
+    assert!(other.cached.flush(SOON).await);
+    proxy.set(Mode::Forward);
+    assert!(late.cached.flush(SOON).await);
+    assert_eq!(version_in(&redis, &name(key)).await, Some(1));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_redis_there_is_this_process_for_a_moment() {
     let backend = Backend::sqlite().await;

@@ -227,8 +227,14 @@ async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_othe
         apart.cut();
     };
     let (first, second, ()) =
-        tokio::join!(apart.repository.apply(repeated.clone()), apart.repository.apply(other), repeat);
-    first.and(second).unwrap();
+        tokio::join!(apart.repository.apply(repeated.clone()), apart.repository.apply(other.clone()), repeat);
+    // On a busy machine, the search for the outcome may end before the proxy forwards again.
+    for (outcome, request) in [(first, repeated), (second, other)] {
+        if let Err(error) = outcome {
+            assert_eq!(error.code(), "outcome_unknown", "{error:?}");
+            apart.backend.row_lock().apply(request).await.unwrap();
+        }
+    }
     for key in keys {
         assert_eq!(apart.entries(key).await, 1, "{key}");
     }

@@ -276,7 +276,7 @@ impl Shared {
             local: Local::new(settings),
             redis: RedisLevel::new(settings),
             has_redis: settings.redis.is_some(),
-            pending: PendingWrites::default(),
+            pending: PendingWrites::new(settings.ttl),
             single_flight: SingleFlight::default(),
             reads: Level::ALL.map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
         }
@@ -320,7 +320,7 @@ impl Shared {
         tracing::info!("the cache was cleared");
         self.local.start_over();
         // The records may be from before a restore. But other instances must learn that they have changed.
-        self.pending.turn_into_removals();
+        self.pending.expire();
     }
 }
 

@@ -57,7 +57,8 @@ impl Local {
 
     /// Returns a stamp for a read or a change that begins now.
     pub(super) fn stamp(&self) -> ReadStamp {
-        // NOTE: the epoch must be read first, because it is raised last. A new epoch then never gets old values.
+        // NOTE: the epoch must be read first, because it is raised last. A stamp with a new epoch then has the new
+        // `era` and `hears` too.
         let epoch = self.epoch.load(Ordering::SeqCst);
         ReadStamp { epoch, era: self.era.load(Ordering::SeqCst), hears: self.hears() }
     }

@@ -2,6 +2,7 @@
 --
 -- KEYS: the record, the generation
 -- ARGV: the generation that the instance knows, channel, message, time to live in ms, version or '', fields and values
+-- With a time to live of 0 the record is removed at once.
 -- Returns 1 (done), 0 (Redis has a newer one) or -1 (there is another generation).
 
 if (tonumber(redis.call('GET', KEYS[2])) or 0) ~= tonumber(ARGV[1]) then return -1 end

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, PoisonError, RwLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use redis::aio::MultiplexedConnection;
 use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
@@ -35,6 +35,16 @@ const STEP: u32 = 1_000;
 /// How long the server may take for a step.
 const ANSWER: Duration = Duration::from_secs(10);
 
+/// A record for Redis.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Write {
+    pub(super) key: StockKey,
+    /// `None` removes the record, because the outcome of its last change is unknown.
+    pub(super) record: Option<StockRecord>,
+    /// Counted from when the write began to wait. So a late write cannot outlive a newer version.
+    pub(super) expires: Instant,
+}
+
 /// The Redis that all instances share.
 #[derive(Debug)]
 pub(super) struct RedisLevel {
@@ -43,7 +53,6 @@ pub(super) struct RedisLevel {
     /// The largest generation that this instance knows.
     generation: AtomicU64,
     patience: Duration,
-    ttl: Duration,
     /// The channel for messages between instances.
     pub(super) channel: String,
 }
@@ -54,7 +63,6 @@ impl RedisLevel {
             link: RwLock::new(None),
             generation: AtomicU64::new(0),
             patience: settings.patience,
-            ttl: settings.ttl,
             channel: channel(settings.redis.as_ref().map_or(0, |address| address.db.into())),
         }
     }
@@ -94,20 +102,17 @@ impl RedisLevel {
     }
 
     /// Writes records, or removes those whose version is unknown. Returns what `put.lua` says of each.
-    pub(super) async fn write(
-        &self,
-        link: &mut MultiplexedConnection,
-        writes: &[(StockKey, Option<StockRecord>)],
-    ) -> RedisResult<Vec<i64>> {
-        let (generation, ttl) = (self.generation.load(Ordering::SeqCst), self.ttl.as_millis().to_string());
+    pub(super) async fn write(&self, link: &mut MultiplexedConnection, writes: &[Write]) -> RedisResult<Vec<i64>> {
+        let (generation, now) = (self.generation.load(Ordering::SeqCst), Instant::now());
         let mut pipeline = redis::pipe();
         // The script is loaded each time, because a restarted server has lost it.
         pipeline.cmd("SCRIPT").arg("LOAD").arg(PUT_CODE).ignore();
-        for (key, record) in writes {
+        for Write { key, record, expires } in writes {
+            let ttl = expires.saturating_duration_since(now).as_millis().to_string();
             let hint = record.map_or(Hint::Doubtful(*key), |record| Hint::Changed(*key, record.version));
             let version = record.map(|record| record.version.to_string()).unwrap_or_default();
             pipeline.cmd("EVALSHA").arg(PUT.get_hash()).arg(2).arg(name(generation, *key)).arg(GENERATION);
-            pipeline.arg(generation).arg(&self.channel).arg(hint.to_string()).arg(&ttl).arg(version);
+            pipeline.arg(generation).arg(&self.channel).arg(hint.to_string()).arg(ttl).arg(version);
             pipeline.arg(record.iter().flat_map(redis_record::fields).collect::<Vec<_>>());
         }
         pipeline.query_async(link).await

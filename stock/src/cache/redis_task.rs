@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 
 use super::Settings;
 use super::cached::Shared;
-use super::redis::{NEWER_RECORD, OTHER_GENERATION};
+use super::redis::{NEWER_RECORD, OTHER_GENERATION, Write};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::redis_address::RedisAddress;
@@ -64,7 +64,7 @@ async fn session(shared: &Arc<Shared>, info: &ConnectionInfo, settings: &Setting
     tokio::select! {
         () = connection.end.cancelled() => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
         end = heartbeat(shared, settings.heartbeat, connection.commands.clone()) => end,
-        end = write(shared, settings.ttl, connection.commands.clone()) => end,
+        end = write(shared, connection.commands.clone()) => end,
     }
 }
 
@@ -78,13 +78,12 @@ async fn heartbeat(shared: &Shared, interval: Duration, mut link: MultiplexedCon
     }
 }
 
-/// Writes committed records. One that has waited for half of `ttl` is removed instead, because a newer version may expire
-/// in Redis before it arrives.
-async fn write(shared: &Shared, ttl: Duration, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
+/// Writes committed records.
+async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
     let outcomes = |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
-        let writes = shared.pending.some(BATCH, ttl / 2).await;
+        let writes = shared.pending.some(BATCH).await;
         let answers = shared.redis.write(&mut link, &writes).await?;
         if answers.contains(&OTHER_GENERATION) {
             shared.adopt(shared.redis.heartbeat(&mut link).await?);
@@ -100,40 +99,39 @@ async fn write(shared: &Shared, ttl: Duration, mut link: MultiplexedConnection) 
 /// How many writes may wait. Further records are not written to Redis.
 const BOUND: usize = 100_000;
 
-/// The records to write, and since when they wait. `None` removes a record, because its newest version is unknown.
-#[derive(Debug, Default)]
+/// The writes that wait for Redis, one for each record.
+#[derive(Debug)]
 pub(super) struct PendingWrites {
-    records: Mutex<Waiting>,
+    writes: Mutex<HashMap<StockKey, Write>>,
     arrived: Notify,
+    ttl: Duration,
 }
 
-type Waiting = HashMap<StockKey, (Option<StockRecord>, Instant)>;
-
 impl PendingWrites {
+    pub(super) fn new(ttl: Duration) -> Self {
+        Self { writes: Mutex::default(), arrived: Notify::new(), ttl }
+    }
+
     /// Adds a write, unless a newer one waits. False if too many wait.
     pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
-        let mut records = self.records();
-        match (records.get(&key).map(|(before, _)| before), &record) {
-            (None, _) if records.len() >= BOUND => return false,
+        let mut writes = self.writes();
+        match (writes.get(&key).map(|before| before.record), record) {
+            (None, _) if writes.len() >= BOUND => return false,
             (Some(Some(before)), Some(now)) if before.version >= now.version => return true,
             // The record may have been read before the change with the unknown outcome.
             (Some(None), Some(_)) => return true,
             _ => {}
         }
-        records.insert(key, (record, Instant::now()));
-        drop(records);
+        writes.insert(key, Write { key, record, expires: Instant::now() + self.ttl });
+        drop(writes);
         self.arrived.notify_one();
         true
     }
 
-    /// Waits for writes. Returns `most` of them at most. Those older than `max_age` become removals.
-    pub(super) async fn some(&self, most: usize, max_age: Duration) -> Vec<(StockKey, Option<StockRecord>)> {
-        let write = |(key, (record, since)): (&StockKey, &mut (Option<StockRecord>, Instant))| {
-            *record = record.filter(|_| since.elapsed() < max_age);
-            (*key, *record)
-        };
+    /// Waits for writes. Returns `most` of them at most.
+    pub(super) async fn some(&self, most: usize) -> Vec<Write> {
         loop {
-            let some: Vec<_> = self.records().iter_mut().take(most).map(write).collect();
+            let some: Vec<_> = self.writes().values().take(most).copied().collect();
             if !some.is_empty() {
                 return some;
             }
@@ -141,25 +139,27 @@ impl PendingWrites {
         }
     }
 
-    /// Removes writes that are done. A record that has changed since stays.
-    pub(super) fn done(&self, done: &[(StockKey, Option<StockRecord>)]) {
-        let mut records = self.records();
-        for (key, record) in done {
-            if records.get(key).is_some_and(|(waiting, _)| waiting == record) {
-                records.remove(key);
+    /// Removes writes that are done. One that was replaced since stays.
+    pub(super) fn done(&self, done: &[Write]) {
+        let mut writes = self.writes();
+        for write in done {
+            if writes.get(&write.key) == Some(write) {
+                writes.remove(&write.key);
             }
         }
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.records().is_empty()
+        self.writes().is_empty()
     }
 
-    pub(super) fn turn_into_removals(&self) {
-        self.records().values_mut().for_each(|(record, _)| *record = None);
+    /// Lets all records expire now. Their writes then only remove older versions, and tell the other instances.
+    pub(super) fn expire(&self) {
+        let now = Instant::now();
+        self.writes().values_mut().for_each(|write| write.expires = now);
     }
 
-    fn records(&self) -> MutexGuard<'_, Waiting> {
-        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+    fn writes(&self) -> MutexGuard<'_, HashMap<StockKey, Write>> {
+        self.writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -14,7 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database does not answer in
 /// time.
 ///
-/// The entries are sorted by record and version. One row is locked, and the next one is tried if another writer has it.
+/// `entries` must be sorted by record and version. One row is locked, and the next one is tried if another writer has it.
 pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<bool> {
     tracing::warn!(entries = entries.len(), "the answer to a commit was lost; checking the change log");
     let found = async {

@@ -125,7 +125,7 @@ fn difference(both: &Reconciliation) -> String {
         format!("{} available, {} locked and {} reserved", levels.available(), levels.locked(), levels.reserved())
     };
     match (both.redis, both.database) {
-        (None, _) => "Redis does not have this record. Check REDIS_HOST and REDIS_DB. If Redis has lost its data, the \
+        (None, _) => "Redis does not have this record, or has an outdated copy. Check REDIS_HOST and REDIS_DB. The \
                       next read or order loads the record again"
             .to_owned(),
         (Some((version, _)), None) => {

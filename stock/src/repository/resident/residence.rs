@@ -101,10 +101,9 @@ impl Resident {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
             }
-            warn_if_lost(&row, &seen);
             let epoch = match row.resident_epoch.filter(|epoch| seen.is_open && seen.epoch == Some(*epoch)) {
                 Some(epoch) => epoch,
-                None => self.load(&row).await?,
+                None => self.load(&row).await.inspect(|_| warn_if_lost(&row, &seen))?,
             };
             self.residences.epochs.insert(key, epoch);
         }
@@ -176,16 +175,16 @@ impl Resident {
         if row.resident_epoch.is_none() {
             return Ok(false);
         }
+        let seen = self.redis.read(key).await?;
         self.redis.close(key).await?;
         self.residences.epochs.invalidate(&key);
         self.sync.written(&[key], PATIENCE).await?;
         // `written` trusts the count of pending units, which is right only in the epoch of the row.
-        let seen = self.redis.read(key).await?;
-        if seen.epoch != row.resident_epoch {
-            warn_if_lost(&row, &seen);
+        if self.redis.read(key).await?.epoch != row.resident_epoch {
             self.sync.written(&[], PATIENCE).await?;
         }
         self.change_row(&row, None).await?;
+        warn_if_lost(&row, &seen);
         Ok(true)
     }
 
@@ -226,7 +225,8 @@ impl Resident {
     }
 }
 
-/// Warns if the row is resident, and Redis does not have the record.
+/// Warns if the row was resident, and Redis did not have the record. Call it only after the row has been changed: until
+/// then, another instance may just have released the record.
 fn warn_if_lost(row: &StockRow, seen: &CachedRow) {
     if row.resident_epoch.is_some() && seen.epoch.is_none() {
         tracing::warn!(

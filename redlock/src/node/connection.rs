@@ -5,6 +5,8 @@
 mod exchange;
 mod pending;
 mod subscriptions;
+#[cfg(test)]
+mod tests;
 mod transport;
 mod worker;
 

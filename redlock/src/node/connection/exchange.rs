@@ -201,6 +201,11 @@ impl<'a, S: Session> Exchange<'a, S> {
                 return Err(error);
             }
         };
+        if self.must_load && pending.is_repeated && matches!(pending.request, Request::Acquire { .. }) {
+            // The release before it is sent again, and would delete the key. So the acquire must follow it again.
+            self.inbox.first.push_back(pending);
+            return Ok(());
+        }
         match &mut reply {
             // The release that was sent first may have deleted the key.
             reply @ Reply::NotHeld if is_release && pending.is_repeated => *reply = Reply::Released { listeners: 0 },

@@ -1,0 +1,89 @@
+//! A connection to a server whose failures are planned.
+
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+use std::time::Duration;
+
+use super::transport::CallLimits;
+use super::*;
+use crate::clock::Clock;
+use crate::node::{Answered, Reply};
+use crate::protocol::fencing::FencingToken;
+use crate::protocol::resource::Claim;
+use crate::rng::Rng;
+
+/// A server with one key.
+#[derive(Default)]
+struct Server {
+    is_locked: bool,
+    /// The errors of the next calls, the last one first.
+    errors: Vec<CallError>,
+}
+
+impl Server {
+    fn reply(&mut self, pending: &Pending) -> Answered {
+        self.is_locked = matches!(pending.request, Request::Acquire { .. });
+        Ok(if self.is_locked { Reply::Granted { token: FencingToken::ZERO } } else { Reply::Released { listeners: 0 } })
+    }
+}
+
+impl Session for Arc<Mutex<Server>> {
+    type Answer = Vec<Answered>;
+
+    async fn introduce(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+        Ok(None)
+    }
+
+    fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer> {
+        let mut server = self.lock();
+        let answer = match server.errors.pop() {
+            Some(error) => Err(error),
+            None => Ok(requests.iter().map(|pending| server.reply(pending)).collect()),
+        };
+        Box::pin(async {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            answer
+        })
+    }
+
+    fn replies(_: &[Pending], answer: Self::Answer) -> Vec<Answered> {
+        answer
+    }
+
+    fn subscribe(&mut self, _: &[String], _: bool) -> Call<Self::Answer> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    async fn notice(&mut self) -> Result<Notice, NodeError> {
+        std::future::pending().await
+    }
+
+    fn limits(&self) -> CallLimits {
+        CallLimits { calls: 2, keys: 1 }
+    }
+}
+
+/// The connection is closed, so the acquire is sent again, after a release. The release finds no script. The acquire
+/// finds one, because another client has loaded it.
+#[tokio::test(start_paused = true)]
+async fn a_release_that_is_sent_again_does_not_delete_the_repeated_acquire() {
+    let errors = vec![CallError::UnknownScript, CallError::Broken(NodeError::new(Cause::Refused, "closed"))];
+    let server = Arc::new(Mutex::new(Server { errors, ..Server::default() }));
+    let session = Arc::clone(&server);
+    let transport = Transport {
+        connect: Box::new(move || Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
+        clock: Clock::Tokio { epoch: Duration::ZERO },
+        rng: Arc::new(Rng::System),
+        is_cluster: false,
+    };
+    let connection = Connection::new("node".into(), transport);
+    let (claim, ttl) = (Arc::new(Claim::new(["order:42".to_owned()].into(), "value")), Duration::from_secs(10));
+    let (deliver, answer) = tokio::sync::oneshot::channel();
+    let responder = Responder::new(|answer| drop(deliver.send(answer)));
+    connection.send(Request::Acquire { claim, ttl, proposal: FencingToken::ZERO, span: 1 }, responder);
+
+    assert!(matches!(answer.await.unwrap(), Ok(Reply::Granted { .. })));
+    // Time is paused, so the worker has done everything by then.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert!(server.lock().is_locked);
+}

@@ -171,6 +171,18 @@ async fn a_lock_held_for_too_long_is_lost() {
     eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
 }
 
+/// The command fills the pipe of standard error, and the test does not read it.
+#[tokio::test]
+async fn a_full_pipe_does_not_keep_the_command_alive_after_a_loss() {
+    let (servers, notes) = (RedisServer::fleet(1).await.unwrap(), Notes::new());
+    let work = format!("head -c 2000000 /dev/zero >&2 & echo $$ > {}; {}", notes.quoted("pid"), notes.until_end());
+    let child = script(&servers, &[], &work).spawn().unwrap();
+    let pid = notes.lines("pid", 1).await.remove(0);
+    servers[0].command(&["DEL", "job"]).await.unwrap();
+    eventually(30 * SECOND, || async { state(&pid).is_none() }).await;
+    assert_eq!(ended(child).await.status.code(), Some(76));
+}
+
 #[tokio::test]
 async fn a_command_that_ends_after_its_lock_was_taken_is_76() {
     let servers = RedisServer::fleet(1).await.unwrap();

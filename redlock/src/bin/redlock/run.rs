@@ -75,12 +75,10 @@ fn environment(options: &Run, guard: &Guard) -> [(&'static str, String); 2] {
 /// Ends the command and its descendants, because the lock was lost.
 async fn lost(options: &Run, reason: LossReason, child: &mut Child, output: Output) -> Failure {
     let message = format!("the lock was lost ({reason}); ending the command");
-    output.warn(&message);
-    let what = if child.end(options.grace).await {
-        "the command was ended"
-    } else {
-        "the command was killed and is not gone yet"
-    };
+    // On another thread, because standard error may be a full pipe. The signals must not wait for it.
+    let warning = tokio::task::spawn_blocking(move || output.warn(&message));
+    let (has_ended, _) = tokio::join!(child.end(options.grace), warning);
+    let what = if has_ended { "the command was ended" } else { "the command was killed and is not gone yet" };
     Failure::lost(&options.resources().join(", "), reason, what)
 }
 

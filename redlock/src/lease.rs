@@ -53,7 +53,7 @@ struct Inner {
     /// How long the keys stay on the nodes, also if the lease is released sooner.
     at_least: Duration,
     state: Mutex<State>,
-    /// Held while a heal is sent and while the lease ends, so that on every connection the release follows the heal.
+    /// Held while an extension or a heal is sent and while the lease ends, so that on every connection the release is last.
     /// Separate from the lock of `state`, because sending may run callbacks.
     sending: Mutex<()>,
     over: Notify,
@@ -67,6 +67,9 @@ struct State {
     ttl: Duration,
     /// When to renew next. `None` without renewal.
     renew_at: Option<Moment>,
+    /// Whether it was handed over to a task that has not taken it yet. Its future may never be polled again, so the lease
+    /// is not renewed.
+    is_untaken: bool,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,
     /// The time under which the lease is in the schedule of renewals.
@@ -88,6 +91,7 @@ impl Lease {
             hold_until: options.max_hold.map(|hold| grant.start.after(hold)),
             ttl: options.ttl,
             renew_at: options.renew.then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
+            is_untaken: false,
             loss: None,
             scheduled_at: None,
         };
@@ -194,7 +198,7 @@ impl Lease {
         state.loss
     }
 
-    /// Ends the lease for its guard. The error is why it was over before. After this returns, no heal is sent.
+    /// Ends the lease for its guard. The error is why it was over before. After this returns, no extension or heal is sent.
     pub(crate) fn release(&self) -> Result<(), LossReason> {
         // The first call after the deadline ends the lease.
         self.loss();
@@ -248,7 +252,14 @@ impl Lease {
             readers: grant.readers.clone(),
         };
         drop(state);
-        Some(Self::new(nodes, renewals, next, options))
+        let next = Self::new(nodes, renewals, next, options);
+        next.inner.state.lock().is_untaken = true;
+        Some(next)
+    }
+
+    /// Notes that a task has taken this lease after a hand-over. Only then is it renewed.
+    pub(crate) fn taken(&self) {
+        self.inner.state.lock().is_untaken = false;
     }
 
     /// Ends the lease once. Returns the reason that came first.

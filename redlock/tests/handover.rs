@@ -492,3 +492,20 @@ async fn a_first_waiter_that_is_not_polled_blocks_no_other() {
     drop(last.await.unwrap().unwrap());
     drop(first.await.unwrap());
 }
+
+/// The waiter was polled a moment ago, so it gets the lease.
+#[tokio::test(start_paused = true)]
+async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
+    let (nodes, ttl) = ([SimNode::new("node")], 10 * SECOND);
+    let (redlock, other) = (simulated(&nodes, ttl), simulated(&nodes, ttl));
+    let guard = with_tokens(&redlock, "order:42").await;
+    let mut waiter = Box::pin(redlock.lock("order:42").wait(None).into_future());
+    assert!((&mut waiter).now_or_never().is_none());
+    guard.release().await.unwrap();
+    assert!(other.try_lock("order:42").await.is_err(), "the lease was handed over");
+
+    let between = other.lock("order:42").wait(2 * ttl).await.unwrap();
+    let token = between.fence();
+    between.release().await.unwrap();
+    assert!(waiter.await.unwrap().fence() > token);
+}

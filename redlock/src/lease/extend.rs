@@ -17,12 +17,16 @@ impl Lease {
     /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value, within the old validity.
     pub(super) async fn extend_by(&self, ttl: Duration, limit: Duration) -> Result<Arc<Round>, ExtendError> {
         let nodes = &self.inner.nodes;
-        if let Some(reason) = self.loss() {
-            return Err(ExtendError::Lost(reason));
-        }
         let start = nodes.clock.now();
         let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
-        let round = nodes.ask(|_| Some(Request::Extend { claim: Arc::clone(claim), ttl, token }));
+        let round = {
+            // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
+            let _sending = self.inner.sending.lock();
+            if let Some(reason) = self.loss() {
+                return Err(ExtendError::Lost(reason));
+            }
+            nodes.ask(|_| Some(Request::Extend { claim: Arc::clone(claim), ttl, token }))
+        };
         let verdict = nodes.wait(&round, Until::Decided, limit, self.validity()).await;
         if planted("heal-before-quorum") {
             self.heal(&round).await;
@@ -86,7 +90,7 @@ impl Lease {
         let limit = left.min((left / 3).max(self.inner.nodes.limits.node_timeout));
         let due = state.renew_at.as_mut().filter(|at| **at <= now)?;
         *due = now.after(limit);
-        Some(limit)
+        (!state.is_untaken).then_some(limit)
     }
 
     /// Renews the lease once, in at most `limit`. Returns the round, for [`heal`](Self::heal).

@@ -76,6 +76,7 @@ impl Waiting<'_> {
                     if guard.validity() <= options.ttl / 2 && guard.extend(options.ttl).await.is_err() {
                         continue;
                     }
+                    guard.taken();
                     tracing::debug!(token = %guard.fence(), "handed over");
                     self.ticket.won(&guard);
                     return Ok(guard);

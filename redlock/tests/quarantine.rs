@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redlock::{Cause, LockError, Redlock, RestartGuard, SimNode, TtlProblem};
-use testkit::{RedisServer, Restart};
+use testkit::{Proxy, RedisServer, Restart};
 
 use crate::support::{SECOND, command, connected, millis, over, status, warm_up, with_clock};
 
@@ -122,6 +122,23 @@ async fn a_replica_does_not_vote() {
     let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
     assert_eq!(nodes[0].cause, Cause::Replica, "{error}");
     assert!(redlock.preflight().await.to_string().contains("replica"));
+}
+
+/// After a failover the address leads to the new primary. The old one keeps its connections.
+#[tokio::test]
+async fn a_node_that_is_connected_to_a_replica_looks_for_its_server_again() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    command(&servers[1], &["REPLICAOF", "127.0.0.1", &servers[0].port().to_string()]).await;
+    let address = Proxy::start(servers[1].addr()).await;
+    let builder = Redlock::builder().nodes([format!("redis://{}", address.addr())]).restart_guard(RestartGuard::Off);
+    let redlock = builder.build().unwrap();
+    let is_replica = async || {
+        let outcome = redlock.try_lock("job").await;
+        matches!(outcome, Err(LockError::Unavailable { nodes, .. }) if nodes[0].cause == Cause::Replica)
+    };
+    testkit::eventually(30 * SECOND, is_replica).await;
+    address.lead_to(servers[0].addr());
+    testkit::eventually(30 * SECOND, || async { redlock.try_lock("job").await.is_ok() }).await;
 }
 
 #[tokio::test]

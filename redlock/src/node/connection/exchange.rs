@@ -12,7 +12,7 @@ use super::worker::{CONNECT, Inbox};
 use super::{Call, CallError, Notice, Pending, Session, State};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
-use crate::node::{Answered, Reply, Request};
+use crate::node::{Answered, Reply, Request, Role};
 
 /// How often `INFO` is sent. After this time without an answer, a connection with open calls is given up.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -35,6 +35,8 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     /// Whether the script must be loaded before the next call.
     must_load: bool,
+    /// The requests to send again after that, oldest first. They are older than all open and all unsent ones.
+    again: Vec<Pending>,
     /// How often in a row the server has forgotten the script.
     reloads: u32,
 }
@@ -43,7 +45,8 @@ impl<'a, S: Session> Exchange<'a, S> {
     pub(super) fn new(session: S, state: &'a State, inbox: &'a mut Inbox) -> Self {
         let (open, answers, now) = (VecDeque::new(), FuturesOrdered::new(), Instant::now());
         let next_info = now + until_info(state);
-        Self { session, state, inbox, open, answers, last_answer: now, next_info, must_load: false, reloads: 0 }
+        let (must_load, again) = (false, Vec::new());
+        Self { session, state, inbox, open, answers, last_answer: now, next_info, must_load, again, reloads: 0 }
     }
 
     /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to do.
@@ -74,7 +77,7 @@ impl<'a, S: Session> Exchange<'a, S> {
 
     /// Closes the connection. Returns the requests that will get no answer, oldest first.
     pub(super) fn into_requests(self) -> Vec<Pending> {
-        self.open.into_iter().flat_map(|(requests, _)| requests).collect()
+        self.again.into_iter().chain(self.open.into_iter().flat_map(|(requests, _)| requests)).collect()
     }
 
     /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
@@ -156,6 +159,7 @@ impl<'a, S: Session> Exchange<'a, S> {
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
         timeout(CONNECT, self.state.introduce(&mut self.session)).await.map_err(silent)??;
         self.must_load = false;
+        self.again.drain(..).rev().for_each(|pending| self.inbox.first.push_front(pending));
         Ok(())
     }
 
@@ -170,7 +174,7 @@ impl<'a, S: Session> Exchange<'a, S> {
                 // Open calls may still run, if another client loads the script. So the next call waits for them.
                 self.must_load = true;
                 self.state.known.lock().handshake_at = Some(self.last_answer);
-                self.inbox.first.extend(requests);
+                self.again.extend(requests);
                 return Ok(());
             }
             Err(CallError::Broken(error)) => {
@@ -202,10 +206,11 @@ impl<'a, S: Session> Exchange<'a, S> {
             }
         };
         if self.must_load && pending.is_repeated && matches!(pending.request, Request::Acquire { .. }) {
-            // The release before it is sent again, and would delete the key. So the acquire must follow it again.
-            self.inbox.first.push_back(pending);
+            // The release that precedes this acquire is sent again, and would delete the key. So the acquire follows it.
+            self.again.push(pending);
             return Ok(());
         }
+        let mut outcome = Ok(());
         match &mut reply {
             // The release that was sent first may have deleted the key.
             reply @ Reply::NotHeld if is_release && pending.is_repeated => *reply = Reply::Released { listeners: 0 },
@@ -213,15 +218,21 @@ impl<'a, S: Session> Exchange<'a, S> {
                 let keys = pending.request.lock_keys();
                 *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
             }
-            Reply::Info(info) => self.state.informed(info.as_deref()),
+            Reply::Info(info) => {
+                self.state.informed(info.as_deref());
+                // After a failover, a new connection may lead to the new primary. Open calls are not given up for that.
+                if self.open.is_empty() && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
+                    outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
+                }
+            }
             _ => {}
         }
         pending.answer(Ok(reply));
         if self.must_load && is_release {
             // The acquire may be among the requests that are sent again, so the release must follow it again.
-            self.inbox.first.push_back(pending);
+            self.again.push(pending);
         }
-        Ok(())
+        outcome
     }
 
     fn notified(&self, notice: &Notice) {

@@ -13,9 +13,10 @@ use crate::protocol::resource::Claim;
 use crate::rng::Rng;
 
 /// A server with one key.
-#[derive(Default)]
 struct Server {
     is_locked: bool,
+    /// Most calls without an answer.
+    calls: usize,
     /// The errors of the next calls, the last one first.
     errors: Vec<CallError>,
 }
@@ -59,16 +60,22 @@ impl Session for Arc<Mutex<Server>> {
     }
 
     fn limits(&self) -> CallLimits {
-        CallLimits { calls: 2, keys: 1 }
+        CallLimits { calls: self.lock().calls, keys: 1 }
     }
 }
 
 /// The connection is closed, so the acquire is sent again, after a release. The release finds no script. The acquire
-/// finds one, because another client has loaded it.
+/// has not been sent yet, or it finds a script that another client has loaded.
 #[tokio::test(start_paused = true)]
 async fn a_release_that_is_sent_again_does_not_delete_the_repeated_acquire() {
+    for calls in [1, 2] {
+        assert!(keeps_its_grant(calls).await, "with {calls} calls at a time");
+    }
+}
+
+async fn keeps_its_grant(calls: usize) -> bool {
     let errors = vec![CallError::UnknownScript, CallError::Broken(NodeError::new(Cause::Refused, "closed"))];
-    let server = Arc::new(Mutex::new(Server { errors, ..Server::default() }));
+    let server = Arc::new(Mutex::new(Server { is_locked: false, calls, errors }));
     let session = Arc::clone(&server);
     let transport = Transport {
         connect: Box::new(move || Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
@@ -85,5 +92,5 @@ async fn a_release_that_is_sent_again_does_not_delete_the_repeated_acquire() {
     assert!(matches!(answer.await.unwrap(), Ok(Reply::Granted { .. })));
     // Time is paused, so the worker has done everything by then.
     tokio::time::sleep(Duration::from_secs(1)).await;
-    assert!(server.lock().is_locked);
+    server.lock().is_locked
 }

@@ -67,8 +67,8 @@ struct State {
     ttl: Duration,
     /// When to renew next. `None` without renewal.
     renew_at: Option<Moment>,
-    /// Whether it was handed over to a task that has not taken it yet. Its future may never be polled again, so the lease
-    /// is not renewed.
+    /// Whether the lease waits for the task that it was handed to. That task may never be polled again, so the lease is
+    /// not renewed meanwhile.
     is_untaken: bool,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,

@@ -509,3 +509,18 @@ async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
     between.release().await.unwrap();
     assert!(waiter.await.unwrap().fence() > token);
 }
+
+/// The task takes the lease after the time of its first renewal. A renewal may take longer than the lease lasts.
+#[tokio::test(start_paused = true)]
+async fn a_lease_that_is_taken_late_is_renewed() {
+    let builder = Redlock::builder().node(SimNode::new("node")).restart_guard(RestartGuard::Off);
+    let redlock = builder.ttl(SECOND).node_timeout(2 * SECOND).build().unwrap();
+    let guard = with_tokens(&redlock, "order:42").await;
+    let mut waiter = Box::pin(redlock.lock("order:42").into_future());
+    assert!((&mut waiter).now_or_never().is_none());
+    guard.release().await.unwrap();
+    tokio::time::sleep(millis(400)).await;
+    let guard = waiter.await.unwrap();
+    tokio::time::sleep(3 * SECOND).await;
+    assert!(guard.is_valid());
+}

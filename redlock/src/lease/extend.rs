@@ -22,11 +22,10 @@ impl Lease {
         let round = {
             // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
             let _sending = self.inner.sending.lock();
-            if let Some(reason) = self.loss() {
-                return Err(ExtendError::Lost(reason));
-            }
-            nodes.ask(|_| Some(Request::Extend { claim: Arc::clone(claim), ttl, token }))
+            self.is_valid().then(|| nodes.ask(|_| Some(Request::Extend { claim: Arc::clone(claim), ttl, token })))
         };
+        // Not under the lock, because a loss is logged.
+        let round = round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
         let verdict = nodes.wait(&round, Until::Decided, limit, self.validity()).await;
         if planted("heal-before-quorum") {
             self.heal(&round).await;
@@ -80,7 +79,8 @@ impl Lease {
         nodes.ask(|node| is_lost(node).then(|| Request::Heal { claim: Arc::clone(claim), ttl, token }));
     }
 
-    /// Returns how long a renewal that begins now may take. `None` if none is due. Plans a retry for the end of this time.
+    /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has taken the lease.
+    /// Plans the next try.
     pub(super) fn begin_renewal(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();
@@ -88,8 +88,10 @@ impl Lease {
         // Longer than the node timeout: a late quorum counts, and a retry would only add load to a slow node. Shorter
         // than the validity: a retry may reach nodes that have come back.
         let limit = left.min((left / 3).max(self.inner.nodes.limits.node_timeout));
+        // A task takes a lease with half of its ttl or more, so it is still renewed in time.
+        let pause = if state.is_untaken { state.ttl / 8 } else { limit };
         let due = state.renew_at.as_mut().filter(|at| **at <= now)?;
-        *due = now.after(limit);
+        *due = now.after(pause);
         (!state.is_untaken).then_some(limit)
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testkit::RedisServer;
+use testkit::{RedisServer, eventually};
 
 use crate::support::{Notes, SECOND, assert_status, ended, manager, output, script, stderr};
 
@@ -41,6 +41,18 @@ async fn a_short_job_runs_once_on_three_hosts_that_start_at_the_same_moment() {
             testkit::cli(server.addr(), &["DEL", "job"]).await;
         }
     }
+}
+
+/// Two hosts get one node each, and wait for the silent third one until `--wait` is over. Then the other host gives up.
+#[tokio::test]
+async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    servers[0].command(&["SET", "job", "another host"]).await.unwrap();
+    servers[2].pause().await.unwrap();
+    let host = script(&servers, &["--if-held", "skip", "--wait", "1s"], "exit 3").spawn().unwrap();
+    eventually(30 * SECOND, async || !servers[1].keys("job").await.is_empty()).await;
+    servers[0].command(&["DEL", "job"]).await.unwrap();
+    assert_status(&ended(host).await, 3);
 }
 
 #[tokio::test]

@@ -17,8 +17,11 @@ async fn a_loss_reaches_everything_a_script_has_started() {
          (setsid sh -c 'echo $$ >> {0}; exec sleep 300' &); (trap '' TERM; sh -c 'echo $$ >> {0}; sleep 300') & wait",
         notes.path("pids").display()
     );
+    // The kernel cuts names at 15 bytes, so this one ends inside a character.
+    let cut = format!("printf резервная > /proc/$$/comm; echo $$ >> \"$0\"; {}", notes.until_end().replace('\'', "\""));
+    let work = format!("setsid sh -c '{cut}' {pids} > /dev/null 2>&1 & {work}");
     let child = script(&servers, &["--ttl", "3s", "--grace", "200ms"], &work).spawn().unwrap();
-    let pids = notes.lines("pids", 5).await;
+    let pids = notes.lines("pids", 6).await;
     assert!(pids.iter().all(|pid| state(pid).is_some()), "{pids:?}");
     servers[0].pause().await.unwrap();
     assert_status(&ended(child).await, 76);

@@ -114,7 +114,8 @@ impl Notes {
 
 /// The state letter of a process in `/proc`. `None` if it has ended or is a zombie.
 pub(crate) fn state(pid: &str) -> Option<char> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let stat = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
     let state = stat.rsplit_once(')')?.1.trim_start().chars().next()?;
     (state != 'Z').then_some(state)
 }

@@ -57,22 +57,23 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
         Some(Patience::For(wait)) => wait.max(Duration::from_secs(1)),
         Some(Patience::Forever) => Duration::MAX,
     };
-    let started = Instant::now();
+    let (started, mut contended_since) = (Instant::now(), None);
     loop {
         let error = match with_limits(redlock.try_lock(options.resources()), options).await {
             Ok(guard) => return Ok(Some(guard)),
             Err(error) => error,
         };
-        let is_over = started.elapsed() >= limit;
         match &error {
             LockError::Contended { holder, .. } => {
+                // Counted from the first refusal. If slow nodes used up the time before, all hosts could skip.
+                let is_over = contended_since.get_or_insert_with(Instant::now).elapsed() >= limit;
                 // With an even number of nodes a failed attempt does not tell.
                 if is_over || holder.is_some() || redlock.inspect(options.resources()).await.holder().is_some() {
                     return Ok(None);
                 }
             }
             // Nodes that have just started vote soon.
-            LockError::Unavailable { .. } if !is_over => {}
+            LockError::Unavailable { .. } if started.elapsed() < limit => {}
             LockError::Unavailable { .. } if options.wait.is_none() && error.retry_after().is_some() => {}
             _ => return Err(error),
         }

@@ -64,8 +64,9 @@ mod linux {
     }
 
     fn process(pid: i32) -> Option<Process> {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        parse(&stat)
+        // The name may be cut inside a character.
+        let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+        parse(&String::from_utf8_lossy(&stat))
     }
 
     /// `pid (name) state parent …`, where the name may have spaces and parentheses.

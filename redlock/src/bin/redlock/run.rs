@@ -1,5 +1,6 @@
 //! `redlock run`: runs a command for as long as a lock is held, and no longer.
 
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use redlock::{Guard, LossReason, Redlock, ReleaseError};
@@ -76,8 +77,10 @@ fn environment(options: &Run, guard: &Guard) -> [(&'static str, String); 2] {
 async fn lost(options: &Run, reason: LossReason, child: &mut Child, output: Output) -> Failure {
     let message = format!("the lock was lost ({reason}); ending the command");
     // On another thread, because standard error may be a full pipe. The signals must not wait for it.
-    let warning = tokio::task::spawn_blocking(move || output.warn(&message));
-    let (has_ended, _) = tokio::join!(child.end(options.grace), warning);
+    let warning = std::thread::Builder::new().spawn(move || output.warn(&message));
+    let has_ended = child.end(options.grace).await;
+    // If no thread could be started, only the warning is missing.
+    let _ = warning.map(JoinHandle::join);
     let what = if has_ended { "the command was ended" } else { "the command was killed and is not gone yet" };
     Failure::lost(&options.resources().join(", "), reason, what)
 }

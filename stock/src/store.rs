@@ -138,8 +138,11 @@ impl Store {
 
     /// Creates or updates the tables. Several processes may do so at once.
     pub async fn migrate(&self) -> Result<(), StoreError> {
-        if let Err(error @ StoreError::NewerSchema { .. }) = self.check_migrations().await {
-            return Err(error);
+        match self.check_migrations().await {
+            // A newer version has migrated. The migrator would refuse to run if one of its migrations is unfinished.
+            Ok(true) => return Ok(()),
+            Err(error @ StoreError::NewerSchema { .. }) => return Err(error),
+            _ => {}
         }
         match &self.writers {
             Pool::MySql(pool, _) => mysql::migrate(pool).await,
@@ -154,26 +157,31 @@ impl Store {
         let is_newer = self.check_migrations().await?;
         // SQLite would wait for its turn to write.
         if let Pool::MySql(..) = &self.writers {
-            self.execute(Statement::new(&statements::TRY_TO_WRITE, [])).await?;
+            // The connections for writes may all wait for rows.
+            let mut session = self.readers.session().await?;
+            session.execute(Statement::new(&statements::TRY_TO_WRITE, [])).await?;
+            session.back();
         }
         Ok(is_newer)
     }
 
     async fn check_migrations(&self) -> Result<bool, StoreError> {
-        let migration = |row: &Row| Ok((row.unsigned("version")?, row.string("description")?));
+        let migration =
+            |row: &Row| Ok((row.unsigned("version")?, row.string("description")?, row.unsigned("done")? != 0));
         let found = self.find(Statement::new(&statements::MIGRATIONS, []), migration).await?;
         let migrator: &Migrator = match &self.writers {
             Pool::MySql(..) => &migrations::MYSQL,
             Pool::Sqlite(_) => &migrations::SQLITE,
         };
         let known: Vec<_> = migrator.iter().map(|migration| migration.version.cast_unsigned()).collect();
-        let breaks = |(version, name): &(u64, String)| !known.contains(version) && name.starts_with("breaking");
-        if let Some((version, name)) = found.iter().find(|migration| breaks(migration)) {
+        let breaks =
+            |(version, name, _): &(u64, String, bool)| !known.contains(version) && name.starts_with("breaking");
+        if let Some((version, name, _)) = found.iter().find(|migration| breaks(migration)) {
             return Err(StoreError::NewerSchema { migration: format!("{version} {name}") });
         }
-        let is_newer = found.iter().any(|(version, _)| !known.contains(version));
+        let is_newer = found.iter().any(|(version, ..)| !known.contains(version));
         gauge!("stock_schema_is_newer").set(f64::from(is_newer));
-        match known.iter().find(|version| !found.iter().any(|(found, _)| found == *version)) {
+        match known.iter().find(|version| !found.iter().any(|(found, _, is_done)| found == *version && *is_done)) {
             Some(&missing) => Err(StoreError::OlderSchema { missing }),
             None => Ok(is_newer),
         }

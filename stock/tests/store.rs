@@ -3,6 +3,7 @@
 use crate::{backends, suite};
 
 use backends::{Backend, migrated};
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::operation::Operation;
 use stock::record::{RowWrite, StockRow};
 use stock::repository::{RowLock, StockRepository};
@@ -70,6 +71,33 @@ async fn a_schema_that_needs_a_newer_version_is_refused() {
     backend.server().query(database, newer).await.unwrap();
     let error = backend.store.migrate().await.unwrap_err();
     assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+}
+
+/// A long transaction, such as a backup, keeps the table from being changed.
+#[tokio::test]
+async fn a_migration_that_the_server_has_refused_is_made_at_the_next_start() {
+    let backend = Backend::mariadb().await;
+    backend.by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed").await;
+    backend.by_hand("DELETE FROM _sqlx_migrations WHERE version = 5").await;
+    let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
+    backup.execute("BEGIN; SELECT COUNT(*) FROM stock_holds").await.unwrap();
+    backend.store.migrate().await.unwrap_err();
+    backup.close().await.unwrap();
+    backend.store.migrate().await.unwrap();
+    backend.by_hand("SELECT lapsed FROM stock_holds").await;
+}
+
+#[tokio::test]
+async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
+    let backend = Backend::mariadb().await;
+    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+                 VALUES (9999, 'later', FALSE, '', -1)";
+    backend.by_hand(newer).await;
+    backend.store.migrate().await.unwrap();
+    backend.by_hand("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5").await;
+    let error = backend.store.check_schema().await.unwrap_err();
+    assert!(matches!(error, StoreError::OlderSchema { missing: 5 }), "{error:?}");
+    backend.store.migrate().await.unwrap_err();
 }
 
 #[tokio::test]

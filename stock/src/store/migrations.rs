@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use sqlx::SqlStr;
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 
-/// Both folders have files of the same names.
+/// Both folders have files of the same names. A file for MySQL must have only one statement, because it cannot be undone.
 macro_rules! files {
     ($folder:literal) => {
         [

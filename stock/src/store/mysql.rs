@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use sqlx::migrate::MigrateError;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use sqlx::{AssertSqlSafe, Connection, Executor as _, Row as _};
 
@@ -21,6 +22,8 @@ pub(super) use self::server::durability_warnings;
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.
 const MIGRATION_LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), 60)";
+
+const FORGET_MIGRATION: &str = "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
 
 /// The turn to unlock expired holds. Instances do not wait for it.
 const EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
@@ -53,11 +56,15 @@ pub(super) async fn migrate(pool: &MySqlPool) -> Result<(), StoreError> {
     let granted: Option<i64> = sqlx::query_scalar(MIGRATION_LOCK).fetch_one(&mut connection).await?;
     let outcome = match granted {
         // The future of `run` is not `Send`: its trait is too general for the compiler.
-        Some(1) => migrations::MYSQL.run_direct(None, &mut connection, false).await.map_err(StoreError::from),
-        _ => Err(StoreError::Conflict(None)),
+        Some(1) => migrations::MYSQL.run_direct(None, &mut connection, false).await,
+        _ => return Err(StoreError::Conflict(None)),
     };
+    // Each migration is one statement, so one that was refused has changed nothing. Its row would stop every later start.
+    if let Err(MigrateError::ExecuteMigration(sqlx::Error::Database(_), version)) = &outcome {
+        sqlx::query(FORGET_MIGRATION).bind(version).execute(&mut connection).await?;
+    }
     connection.close().await?;
-    outcome
+    Ok(outcome?)
 }
 
 /// Also tells the pools which address of the server answers. Every instance calls this once a second.

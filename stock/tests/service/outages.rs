@@ -88,6 +88,8 @@ async fn waiting_writes_leave_connections_to_reads() {
     eventually(Duration::from_secs(5), are_queued).await;
     let read = tokio::time::timeout(Duration::from_secs(1), client.get("/v1/stocks?variant_id=1"));
     assert_eq!(read.await.expect("a connection is left").status, 200);
+    let check = tokio::time::timeout(Duration::from_secs(2), instance.store().check_schema());
+    check.await.expect("the check of `/readyz` does not wait behind writes").unwrap();
     in_the_way.rollback().await;
     for waiting in waiting {
         waiting.await.unwrap();

@@ -157,5 +157,6 @@ pub(in crate::store) const ADOPT: Sql =
 /// Changes nothing. A server that refuses writes refuses this one too.
 pub(in crate::store) const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
-/// The migrations that were made.
-pub(in crate::store) const MIGRATIONS: Sql = Sql::same("SELECT version, description FROM _sqlx_migrations");
+/// The migrations that were begun.
+pub(in crate::store) const MIGRATIONS: Sql =
+    Sql::same("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");

@@ -41,7 +41,7 @@ pub(super) struct Write {
     pub(super) key: StockKey,
     /// `None` removes the record, because the outcome of its last change is unknown.
     pub(super) record: Option<StockRecord>,
-    /// Counted from when the write began to wait. So a late write cannot outlive a newer version.
+    /// When the record expires in Redis: one ttl after the write was queued. So it cannot outlive a newer version.
     pub(super) expires: Instant,
 }
 

@@ -153,7 +153,7 @@ impl PendingWrites {
         self.writes().is_empty()
     }
 
-    /// Lets all records expire now. Their writes then only remove older versions, and tell the other instances.
+    /// Expires all waiting writes. Each then removes its record, unless Redis has a newer version.
     pub(super) fn expire(&self) {
         let now = Instant::now();
         self.writes().values_mut().for_each(|write| write.expires = now);

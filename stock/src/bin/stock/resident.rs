@@ -23,8 +23,8 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
-/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database refused later. Can
-/// run while instances sell. The exit status is 1 if a record disagrees or an order was refused.
+/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database refused
+/// later. Can run while instances sell. The exit status is 1 if a record disagrees or an order was refused.
 #[derive(Debug, Args)]
 pub(crate) struct Reconcile {
     #[command(flatten)]

@@ -215,7 +215,8 @@ impl Resident {
         }
         let after = StockRow { fence: row.fence + 1, resident_epoch, ..row };
         if let Some(epoch) = resident_epoch {
-            // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its epoch takes no orders.
+            // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its own epoch
+            // takes no orders.
             let seen = self.redis.read(key).await?.epoch;
             if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
                 return Err(StoreError::Conflict(None).into());

@@ -121,7 +121,10 @@ async fn a_replica_does_not_vote() {
     let error = redlock.try_lock("job").await.unwrap_err();
     let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
     assert_eq!(nodes[0].cause, Cause::Replica, "{error}");
-    assert!(redlock.preflight().await.to_string().contains("replica"));
+    for _ in 0..10 {
+        let preflight = redlock.preflight().await;
+        assert!(preflight.nodes[0].info.is_ok() && preflight.to_string().contains("replica"), "{preflight}");
+    }
 }
 
 /// After a failover the address leads to the new primary. The old one keeps its connections.

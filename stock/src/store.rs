@@ -157,7 +157,7 @@ impl Store {
         let is_newer = self.check_migrations().await?;
         // SQLite would wait for its turn to write.
         if let Pool::MySql(..) = &self.writers {
-            // The connections for writes may all wait for rows.
+            // Uses a connection for reads, because those for writes may all wait for rows.
             let mut session = self.readers.session().await?;
             session.execute(Statement::new(&statements::TRY_TO_WRITE, [])).await?;
             session.back();

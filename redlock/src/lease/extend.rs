@@ -88,7 +88,7 @@ impl Lease {
         // Longer than the node timeout: a late quorum counts, and a retry would only add load to a slow node. Shorter
         // than the validity: a retry may reach nodes that have come back.
         let limit = left.min((left / 3).max(self.inner.nodes.limits.node_timeout));
-        // A task takes a lease with half of its ttl or more, so it is still renewed in time.
+        // An untaken lease is checked often. A task takes it with half of its ttl or more, so the next check is in time.
         let pause = if state.is_untaken { state.ttl / 8 } else { limit };
         let due = state.renew_at.as_mut().filter(|at| **at <= now)?;
         *due = now.after(pause);

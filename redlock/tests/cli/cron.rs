@@ -49,7 +49,7 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     let servers = RedisServer::fleet(3).await.unwrap();
     servers[0].command(&["SET", "job", "another host"]).await.unwrap();
     servers[2].pause().await.unwrap();
-    let host = script(&servers, &["--if-held", "skip", "--wait", "1s"], "exit 3").spawn().unwrap();
+    let host = script(&servers, &["--if-held", "skip", "--wait", "1900ms"], "exit 3").spawn().unwrap();
     eventually(30 * SECOND, async || !servers[1].keys("job").await.is_empty()).await;
     servers[0].command(&["DEL", "job"]).await.unwrap();
     assert_status(&ended(host).await, 3);

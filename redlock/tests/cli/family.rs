@@ -13,8 +13,8 @@ async fn a_loss_reaches_everything_a_script_has_started() {
     let pids = notes.quoted("pids");
     // A child, a grandchild whose parent has ended, a process in another session, and one that ignores SIGTERM.
     let work = format!(
-        "echo $$ >> {pids}; sleep 300 & echo $! >> {pids}; (sh -c 'sleep 300 & echo $! >> {0}'); \
-         (setsid sh -c 'echo $$ >> {0}; exec sleep 300' &); (trap '' TERM; sh -c 'echo $$ >> {0}; sleep 300') & wait",
+        "echo $$ >> {pids}; sleep 300 & echo $! >> {pids}; (sh -c 'sleep 300 & echo $! >> \"{0}\"'); \
+         (setsid sh -c 'echo $$ >> \"{0}\"; exec sleep 300' &); (trap '' TERM; sh -c 'echo $$ >> \"{0}\"; sleep 300') & wait",
         notes.path("pids").display()
     );
     // The kernel cuts names at 15 bytes, so this one ends inside a character.
@@ -34,7 +34,7 @@ async fn a_process_that_handles_sigterm_gets_the_grace_period() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(
-        "trap 'sleep 0.3; echo cleaned >> {0}; exit 0' TERM; echo up >> {0}; {1}",
+        "trap \"sleep 0.3; echo cleaned >> {0}; exit 0\" TERM; echo up >> {0}; {1}",
         notes.quoted("log"),
         notes.until_end()
     );
@@ -68,7 +68,7 @@ async fn orphans_that_end_are_buried_while_the_command_goes_on() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!(
-        "(sh -c 'sleep 0.2 & echo $! > {0}'); echo up > {1}; {2}",
+        "(sh -c 'sleep 0.2 & echo $! > \"{0}\"'); echo up > {1}; {2}",
         notes.path("pid").display(),
         notes.quoted("up"),
         notes.until_end()

@@ -47,8 +47,8 @@ pub enum StoreError {
     /// A table or a column is missing: the database was never migrated, or by an older version.
     #[error("a table or a column is missing; migrate the database first")]
     MissingTable(#[source] Arc<Driver>),
-    /// The database was migrated by an older version.
-    #[error("the database was migrated by an older version; migration {missing} is missing")]
+    /// The database was migrated by an older version, or a migration is unfinished.
+    #[error("migration {missing} of the database is missing or unfinished")]
     OlderSchema {
         /// The first migration that is missing.
         missing: u64,

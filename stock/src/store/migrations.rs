@@ -7,7 +7,8 @@ use std::sync::LazyLock;
 use sqlx::SqlStr;
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 
-/// Both folders have files of the same names. A file for MySQL must have only one statement, because it cannot be undone.
+/// Both folders have files of the same names. A file for MySQL must have only one statement, because MySQL cannot roll
+/// back half of a file.
 macro_rules! files {
     ($folder:literal) => {
         [

@@ -60,11 +60,14 @@ pub(super) async fn migrate(pool: &MySqlPool) -> Result<(), StoreError> {
         _ => return Err(StoreError::Conflict(None)),
     };
     // Each migration is one statement, so one that was refused has changed nothing. Its row would stop every later start.
-    if let Err(MigrateError::ExecuteMigration(sqlx::Error::Database(_), version)) = &outcome {
-        sqlx::query(FORGET_MIGRATION).bind(version).execute(&mut connection).await?;
+    if let Err(MigrateError::ExecuteMigration(sqlx::Error::Database(_), version)) = &outcome
+        && let Err(error) = sqlx::query(FORGET_MIGRATION).bind(version).execute(&mut connection).await
+    {
+        tracing::warn!(%error, version, "cannot remove the row of a refused migration from _sqlx_migrations");
     }
-    connection.close().await?;
-    Ok(outcome?)
+    let closed = connection.close().await;
+    outcome?;
+    Ok(closed?)
 }
 
 /// Also tells the pools which address of the server answers. Every instance calls this once a second.

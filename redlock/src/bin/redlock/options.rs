@@ -79,7 +79,7 @@ pub(crate) struct Run {
     #[arg(long, value_parser = patience, value_name = "TIME")]
     pub(crate) wait: Option<Patience>,
     /// What to do if another client holds the lock: wait, or skip the command and exit with 0. With skip, `--wait` is
-    /// only for nodes that are not ready.
+    /// only for nodes that are not ready, and for attempts that no client wins.
     #[arg(long, default_value = "wait", value_name = "ACTION")]
     pub(crate) if_held: IfHeld,
     /// Shortest time for which the resource stays locked, even if the command ends sooner. At most the longest lease. A

@@ -35,7 +35,7 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     /// Whether the script must be loaded before the next call.
     must_load: bool,
-    /// The requests to send again after that, oldest first. They are older than all open and all unsent ones.
+    /// The requests to send again once the script is loaded, oldest first. They are older than open and unsent ones.
     again: Vec<Pending>,
     /// How often in a row the server has forgotten the script.
     reloads: u32,
@@ -190,7 +190,7 @@ impl<'a, S: Session> Exchange<'a, S> {
         outcome
     }
 
-    /// Handles the reply to one request. An error means that the node cannot release, or has become a replica. The
+    /// Handles the reply to one request. An error means that the node cannot release, or is a replica. The
     /// next connection asks for its `INFO` first.
     fn settle(&mut self, mut pending: Pending, reply: Answered) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
@@ -220,8 +220,9 @@ impl<'a, S: Session> Exchange<'a, S> {
             }
             Reply::Info(info) => {
                 self.state.informed(info.as_deref());
-                // After a failover, a new connection may lead to the new primary. Open calls are not given up for that.
-                if self.open.is_empty() && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
+                // After a failover, a new connection may lead to the new primary. Callers are not disturbed for that.
+                let is_idle = self.open.is_empty() && !pending.has_caller();
+                if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
                     outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
                 }
             }

@@ -44,9 +44,13 @@ impl Pending {
         self.expires.is_some().then_some(self)
     }
 
+    pub(super) fn has_caller(&self) -> bool {
+        self.responder.is_some()
+    }
+
     /// Whether the request may be sent again, because its connection was closed. Only once: it may be the cause.
     pub(super) fn can_repeat(&self) -> bool {
-        self.responder.is_some() && !self.is_repeated
+        self.has_caller() && !self.is_repeated
     }
 
     /// Returns what to send over the next connection. An acquire may have been carried out already, so its release goes

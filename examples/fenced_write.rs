@@ -30,8 +30,14 @@ pub(crate) struct Shown {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let url = std::env::var("DATABASE_URL").ok().filter(|url| !url.is_empty());
-    let Shown { newer, older, price } = lesson(url).await?;
+    let url = std::env::var("DATABASE_URL")
+        .ok()
+        .filter(|url| !url.is_empty());
+    let Shown {
+        newer,
+        older,
+        price,
+    } = lesson(url).await?;
     println!("newer write taken: {newer}, older write taken: {older}; the price is {price}");
     Ok(())
 }
@@ -42,9 +48,13 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
     let url = match url {
         Some(url) if url.starts_with("mysql://") => url,
         // The error does not show the URL, because it may have a password.
-        Some(_) => bail!("DATABASE_URL cannot be used: expected mysql://user:password@host/database"),
+        Some(_) => {
+            bail!("DATABASE_URL cannot be used: expected mysql://user:password@host/database")
+        }
         None => {
-            let started = SqlServer::start().await.context("cannot start a server; set DATABASE_URL")?;
+            let started = SqlServer::start()
+                .await
+                .context("cannot start a server; set DATABASE_URL")?;
             server.insert(started).url("test")
         }
     };
@@ -53,19 +63,45 @@ pub(crate) async fn lesson(url: Option<String>) -> anyhow::Result<Shown> {
     let (one, two) = (nodes.builder().build()?, nodes.builder().build()?);
 
     // This lease is not renewed, as if its process were paused.
-    let first = one.lock("price:1").ttl(Duration::from_millis(500)).renew(false).await?;
-    let read = prices.claim(first.fence()).await?.context("the row has a larger token")?;
-    println!("the holder of token {} reads the price {read}, and is then paused", first.fence());
+    let first = one
+        .lock("price:1")
+        .ttl(Duration::from_millis(500))
+        .renew(false)
+        .await?;
+    let read = prices
+        .claim(first.fence())
+        .await?
+        .context("the row has a larger token")?;
+    println!(
+        "the holder of token {} reads the price {read}, and is then paused",
+        first.fence()
+    );
 
     let second = two.lock("price:1").await?;
-    let newest = prices.claim(second.fence()).await?.context("the row has a larger token")?;
+    let newest = prices
+        .claim(second.fence())
+        .await?
+        .context("the row has a larger token")?;
     let newer = prices.write(newest + 10, second.fence()).await?;
-    println!("the holder of token {} sets the price to {}", second.fence(), newest + 10);
+    println!(
+        "the holder of token {} sets the price to {}",
+        second.fence(),
+        newest + 10
+    );
 
     let older = prices.write(read + 1, first.fence()).await?;
-    println!("token {} wakes and writes {}: {}", first.fence(), read + 1, if older { "taken" } else { "refused" });
+    println!(
+        "token {} wakes and writes {}: {}",
+        first.fence(),
+        read + 1,
+        if older { "taken" } else { "refused" }
+    );
 
-    let shown = Shown { newer, older, price: prices.read().await? };
+    let shown = Shown {
+        newer,
+        older,
+        price: prices.read().await?,
+    };
     second.release().await?;
     drop(first);
     one.close(Duration::from_secs(1)).await;
@@ -89,7 +125,9 @@ impl Prices {
         )
         .execute(&pool)
         .await?;
-        let inserted = sqlx::query("INSERT INTO redlock_example_prices (price) VALUES (100)").execute(&pool).await?;
+        let inserted = sqlx::query("INSERT INTO redlock_example_prices (price) VALUES (100)")
+            .execute(&pool)
+            .await?;
         let id = i64::try_from(inserted.last_insert_id())?;
         Ok(Self { pool, id })
     }
@@ -98,7 +136,12 @@ impl Prices {
     async fn claim(&self, token: FencingToken) -> anyhow::Result<Option<i64>> {
         let fence = i64::from(token);
         let claim = "UPDATE redlock_example_prices SET fence = ? WHERE id = ? AND fence <= ?";
-        let claimed = sqlx::query(claim).bind(fence).bind(self.id).bind(fence).execute(&self.pool).await?;
+        let claimed = sqlx::query(claim)
+            .bind(fence)
+            .bind(self.id)
+            .bind(fence)
+            .execute(&self.pool)
+            .await?;
         if claimed.rows_affected() == 0 {
             return Ok(None);
         }
@@ -108,13 +151,21 @@ impl Prices {
     /// Whether the write was accepted.
     async fn write(&self, price: i64, token: FencingToken) -> anyhow::Result<bool> {
         let write = "UPDATE redlock_example_prices SET price = ? WHERE id = ? AND fence = ?";
-        let written = sqlx::query(write).bind(price).bind(self.id).bind(i64::from(token)).execute(&self.pool).await?;
+        let written = sqlx::query(write)
+            .bind(price)
+            .bind(self.id)
+            .bind(i64::from(token))
+            .execute(&self.pool)
+            .await?;
         ensure!(written.rows_affected() <= 1, "the id is not unique");
         Ok(written.rows_affected() == 1)
     }
 
     async fn read(&self) -> anyhow::Result<i64> {
         let read = "SELECT price FROM redlock_example_prices WHERE id = ?";
-        Ok(sqlx::query_scalar(read).bind(self.id).fetch_one(&self.pool).await?)
+        Ok(sqlx::query_scalar(read)
+            .bind(self.id)
+            .fetch_one(&self.pool)
+            .await?)
     }
 }

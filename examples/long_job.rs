@@ -30,7 +30,9 @@ pub(crate) struct Shown {
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
     let Shown { took, lost, steps } = lesson().await?;
-    println!("the first job ended after {took:?}, the second was dropped after {steps} steps: {lost}");
+    println!(
+        "the first job ended after {took:?}, the second was dropped after {steps} steps: {lost}"
+    );
     Ok(())
 }
 
@@ -54,7 +56,11 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
     // The second job never ends by itself. If the nodes belong to this example, they are stopped during the job.
     // Otherwise the lock is lost by `max_hold`.
     let request = redlock.lock("report:endless");
-    let request = if nodes.own.is_empty() { request.max_hold(2 * TTL) } else { request };
+    let request = if nodes.own.is_empty() {
+        request.max_hold(2 * TTL)
+    } else {
+        request
+    };
     let mut steps = 0;
     let endless = request.run(async |_lease| {
         if !nodes.own.is_empty() {

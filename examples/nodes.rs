@@ -20,11 +20,19 @@ impl Nodes {
         match std::env::var("REDLOCK_NODES") {
             Ok(urls) if !urls.is_empty() && !cfg!(test) => {
                 let urls = urls.split(',').map(|url| url.trim().to_owned()).collect();
-                Ok(Self { urls, own: Vec::new() })
+                Ok(Self {
+                    urls,
+                    own: Vec::new(),
+                })
             }
             _ => {
-                let own = RedisServer::fleet(3).await.context("cannot start Redis servers; set REDLOCK_NODES")?;
-                Ok(Self { urls: own.iter().map(RedisServer::url).collect(), own })
+                let own = RedisServer::fleet(3)
+                    .await
+                    .context("cannot start Redis servers; set REDLOCK_NODES")?;
+                Ok(Self {
+                    urls: own.iter().map(RedisServer::url).collect(),
+                    own,
+                })
             }
         }
     }
@@ -33,8 +41,15 @@ impl Nodes {
     pub(crate) fn builder(&self) -> Builder {
         // A fresh server does not vote until every lease that it may have forgotten is over. Our own servers have
         // forgotten nothing.
-        let guard = if self.own.is_empty() { RestartGuard::MaxTtl } else { RestartGuard::Off };
+        let guard = if self.own.is_empty() {
+            RestartGuard::MaxTtl
+        } else {
+            RestartGuard::Off
+        };
         // A busy machine can delay an answer for longer than the default of 50 ms.
-        Redlock::builder().nodes(&self.urls).restart_guard(guard).node_timeout(Duration::from_millis(500))
+        Redlock::builder()
+            .nodes(&self.urls)
+            .restart_guard(guard)
+            .node_timeout(Duration::from_millis(500))
     }
 }

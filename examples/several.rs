@@ -25,7 +25,10 @@ pub(crate) struct Shown {
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let Shown { orders, other_is_free } = lesson().await?;
+    let Shown {
+        orders,
+        other_is_free,
+    } = lesson().await?;
     println!("{orders} orders; the other article stayed free: {other_is_free}");
     Ok(())
 }
@@ -45,12 +48,19 @@ pub(crate) async fn lesson() -> anyhow::Result<Shown> {
         Ok(_) => anyhow::bail!("two holders at once"),
     }
     // This succeeds at once, because the failed attempt has released its keys.
-    let other_is_free = two.lock("article:2").wait(Duration::from_secs(5)).await.is_ok();
+    let other_is_free = two
+        .lock("article:2")
+        .wait(Duration::from_secs(5))
+        .await
+        .is_ok();
     held.release().await?;
 
     one.close(Duration::from_secs(1)).await;
     two.close(Duration::from_secs(1)).await;
-    Ok(Shown { orders, other_is_free })
+    Ok(Shown {
+        orders,
+        other_is_free,
+    })
 }
 
 async fn order(redlock: Redlock, articles: [&str; 2]) -> anyhow::Result<u32> {

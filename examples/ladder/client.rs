@@ -65,8 +65,16 @@ pub(crate) struct Client {
 impl Client {
     /// Connects to the server at `url`.
     pub(crate) async fn connect(url: &str) -> anyhow::Result<Self> {
-        let connection = redis::Client::open(url)?.get_multiplexed_async_connection().await?;
-        Ok(Self { connection, phase: Phase::Work, commands: 0, fate: Fate::Lives, clock_ahead: Duration::ZERO })
+        let connection = redis::Client::open(url)?
+            .get_multiplexed_async_connection()
+            .await?;
+        Ok(Self {
+            connection,
+            phase: Phase::Work,
+            commands: 0,
+            fate: Fate::Lives,
+            clock_ahead: Duration::ZERO,
+        })
     }
 
     /// Lets the client die at this point.
@@ -100,7 +108,12 @@ impl Client {
     }
 
     /// Runs one script, which is one command.
-    pub(crate) async fn run<T: FromRedisValue>(&mut self, lua: &str, key: &str, args: &[&str]) -> anyhow::Result<T> {
+    pub(crate) async fn run<T: FromRedisValue>(
+        &mut self,
+        lua: &str,
+        key: &str,
+        args: &[&str],
+    ) -> anyhow::Result<T> {
         self.meet_fate().await?;
         let script = Script::new(lua);
         let mut call = script.key(key);
@@ -138,7 +151,11 @@ enum State<T> {
 
 impl<T: Send + 'static> Paused<T> {
     /// Lets `client` do `work` until it reaches the point, or until the end of the work.
-    pub(crate) async fn before<F, W>(at: Before, mut client: Client, work: W) -> anyhow::Result<Self>
+    pub(crate) async fn before<F, W>(
+        at: Before,
+        mut client: Client,
+        work: W,
+    ) -> anyhow::Result<Self>
     where
         W: FnOnce(Client) -> F,
         F: Future<Output = anyhow::Result<T>> + Send + 'static,

@@ -21,7 +21,12 @@ const SET_OR_EXPIRE: &str = include_str!("set_or_expire.lua");
 pub(crate) struct ExpiryInValue;
 
 impl Lock for ExpiryInValue {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         let now = client.now_ms()?;
         let end = (now + millis(ttl)).to_string();
         if client.ask(cmd("SETNX").arg(key).arg(&end)).await? {
@@ -47,9 +52,16 @@ impl Lock for ExpiryInValue {
 pub(crate) struct LuaForm;
 
 impl Lock for LuaForm {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         let value = owner();
-        let got: bool = client.run(SET_OR_EXPIRE, key, &[&value, &millis(ttl).to_string()]).await?;
+        let got: bool = client
+            .run(SET_OR_EXPIRE, key, &[&value, &millis(ttl).to_string()])
+            .await?;
         Ok(got.then_some(value))
     }
 
@@ -62,7 +74,9 @@ pub(crate) async fn row_of_clocks(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "expiry in the value, GETSET",
         flaw: "a clock that is ahead takes a lock that is held",
-        seen: world.trials(|key| taken_early(world, ExpiryInValue, key)).await?,
+        seen: world
+            .trials(|key| taken_early(world, ExpiryInValue, key))
+            .await?,
         fixed_by: "its Lua form: the server's clock",
         seen_then: world.trials(|key| taken_early(world, LuaForm, key)).await?,
     })
@@ -72,9 +86,13 @@ pub(crate) async fn row_of_losers(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "expiry in the value, GETSET",
         flaw: "a loser's GETSET overwrites: the winner cannot release",
-        seen: world.trials(|key| not_released(world, ExpiryInValue, key)).await?,
+        seen: world
+            .trials(|key| not_released(world, ExpiryInValue, key))
+            .await?,
         fixed_by: "its Lua form: losers write nothing",
-        seen_then: world.trials(|key| not_released(world, LuaForm, key)).await?,
+        seen_then: world
+            .trials(|key| not_released(world, LuaForm, key))
+            .await?,
     })
 }
 
@@ -84,14 +102,18 @@ pub(crate) async fn row_of_lua_form(world: &World) -> anyhow::Result<Row> {
         flaw: "takes over a lock without expiry that is held",
         seen: world.trials(|key| takes_over(world, LuaForm, key)).await?,
         fixed_by: "SET NX PX and compare-and-delete",
-        seen_then: world.trials(|key| takes_over(world, CompareAndDelete, key)).await?,
+        seen_then: world
+            .trials(|key| takes_over(world, CompareAndDelete, key))
+            .await?,
     })
 }
 
 /// One client holds the lock for long. The clock of the other one is a minute ahead.
 async fn taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
-    acquire(lock, &mut holder, &key, LONG).await?.context("the lock is not free")?;
+    acquire(lock, &mut holder, &key, LONG)
+        .await?
+        .context("the lock is not free")?;
     let mut other = world.client().await?.with_clock_ahead(2 * LONG);
     Ok(acquire(lock, &mut other, &key, LONG).await?.is_some())
 }
@@ -100,7 +122,9 @@ async fn taken_early(world: &World, lock: impl Lock, key: String) -> anyhow::Res
 /// released the lock, is it free?
 async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut gone = world.client().await?;
-    acquire(lock, &mut gone, &key, SHORT).await?.context("the lock is not free")?;
+    acquire(lock, &mut gone, &key, SHORT)
+        .await?
+        .context("the lock is not free")?;
     drop(gone);
     // Expired by the clock of every client, even if the key itself remains.
     tokio::time::sleep(SHORT + Duration::from_millis(5)).await;
@@ -109,7 +133,10 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
     // With a pause between them, the two clients write different values.
     let apart = Duration::from_millis(50);
     let mut contenders = Vec::new();
-    for client in [world.client().await?, world.client().await?.with_clock_ahead(apart)] {
+    for client in [
+        world.client().await?,
+        world.client().await?.with_clock_ahead(apart),
+    ] {
         let key = key.clone();
         let contending = Paused::before(taking, client, async move |mut client| {
             let value = acquire(lock, &mut client, &key, LONG).await?;
@@ -121,7 +148,10 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
     for contender in contenders {
         outcomes.push(contender.go_on().await?);
     }
-    let winners: Vec<_> = outcomes.into_iter().filter_map(|(client, value)| Some((client, value?))).collect();
+    let winners: Vec<_> = outcomes
+        .into_iter()
+        .filter_map(|(client, value)| Some((client, value?)))
+        .collect();
     ensure!(winners.len() == 1, "{} won", winners.len());
     for (mut winner, value) in winners {
         release(lock, &mut winner, &key, &value).await?;
@@ -133,7 +163,9 @@ async fn not_released(world: &World, lock: impl Lock, key: String) -> anyhow::Re
 /// Another client holds the key with a plain SETNX, for example an older version of the program.
 async fn takes_over(world: &World, lock: impl Lock, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
-    acquire(SetNx, &mut holder, &key, LONG).await?.context("the lock is not free")?;
+    acquire(SetNx, &mut holder, &key, LONG)
+        .await?
+        .context("the lock is not free")?;
     let mut other = world.client().await?;
     Ok(acquire(lock, &mut other, &key, LONG).await?.is_some())
 }

@@ -15,7 +15,12 @@ pub(crate) trait Lock: Copy + Send + Sync + 'static {
     ) -> impl Future<Output = anyhow::Result<Option<String>>> + Send;
 
     /// Releases a lock that [`try_acquire`](Self::try_acquire) has taken.
-    fn give_back(self, client: &mut Client, key: &str, value: &str) -> impl Future<Output = anyhow::Result<()>> + Send;
+    fn give_back(
+        self,
+        client: &mut Client,
+        key: &str,
+        value: &str,
+    ) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
 /// Tries once. Commands are counted from here.
@@ -30,7 +35,12 @@ pub(crate) async fn acquire(
 }
 
 /// Releases the lock. Commands are counted from here.
-pub(crate) async fn release(lock: impl Lock, client: &mut Client, key: &str, value: &str) -> anyhow::Result<()> {
+pub(crate) async fn release(
+    lock: impl Lock,
+    client: &mut Client,
+    key: &str,
+    value: &str,
+) -> anyhow::Result<()> {
     client.enter(Phase::Release);
     lock.give_back(client, key, value).await
 }

@@ -46,13 +46,19 @@ pub(crate) async fn climb() -> anyhow::Result<Ladder> {
     done(renewal::row(&world).await?);
     done(one_node::row(&world).await?);
     done(paused::row(&world).await?);
-    Ok(Ladder { rows, took: started.elapsed() })
+    Ok(Ladder {
+        rows,
+        took: started.elapsed(),
+    })
 }
 
 #[tokio::main]
 async fn main() -> anyhow::Result<ExitCode> {
     let ladder = climb().await?;
-    println!("Finished in {:.1} s, on real redis-servers.", ladder.took.as_secs_f64());
+    println!(
+        "Finished in {:.1} s, on real redis-servers.",
+        ladder.took.as_secs_f64()
+    );
     if ladder.is_as_told() {
         return Ok(ExitCode::SUCCESS);
     }

@@ -15,7 +15,12 @@ use super::world::{LONG, World};
 pub(crate) struct NoLock;
 
 impl Lock for NoLock {
-    async fn try_acquire(self, _: &mut Client, _: &str, _: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        _: &mut Client,
+        _: &str,
+        _: Duration,
+    ) -> anyhow::Result<Option<String>> {
         Ok(Some(String::new()))
     }
 
@@ -54,11 +59,15 @@ async fn oversold(world: &World, lock: impl Lock, key: String) -> anyhow::Result
 
 /// Whether this buyer got the unit.
 async fn buy(lock: impl Lock, client: &mut Client, key: &str, stock: &str) -> anyhow::Result<bool> {
-    let Some(value) = acquire(lock, client, key, LONG).await? else { return Ok(false) };
+    let Some(value) = acquire(lock, client, key, LONG).await? else {
+        return Ok(false);
+    };
     client.enter(Phase::Work);
     let left: i64 = client.ask(cmd("GET").arg(stock)).await?;
     if left > 0 {
-        client.ask::<()>(cmd("SET").arg(stock).arg(left - 1)).await?;
+        client
+            .ask::<()>(cmd("SET").arg(stock).arg(left - 1))
+            .await?;
     }
     release(lock, client, key, &value).await?;
     Ok(left > 0)

@@ -28,10 +28,16 @@ async fn on_one(world: &World) -> anyhow::Result<Seen> {
     for _ in 0..TRIALS {
         let key = world.key();
         let mut holder = world.client().await?;
-        acquire(CompareAndDelete, &mut holder, &key, LONG).await?.context("the lock is not free")?;
+        acquire(CompareAndDelete, &mut holder, &key, LONG)
+            .await?
+            .context("the lock is not free")?;
         world.server().restart(Restart::Empty).await?;
         let mut other = world.client().await?;
-        seen.count(acquire(CompareAndDelete, &mut other, &key, LONG).await?.is_some());
+        seen.count(
+            acquire(CompareAndDelete, &mut other, &key, LONG)
+                .await?
+                .is_some(),
+        );
     }
     Ok(seen)
 }
@@ -46,7 +52,9 @@ async fn on_three(world: &World) -> anyhow::Result<Seen> {
         for node in world.nodes() {
             eventually(LONG, async || !node.keys(&key).await.is_empty()).await;
         }
-        world.nodes()[trial % world.nodes().len()].restart(Restart::Empty).await?;
+        world.nodes()[trial % world.nodes().len()]
+            .restart(Restart::Empty)
+            .await?;
         let other = over(world.nodes())?;
         match other.try_lock(key.as_str()).await {
             Ok(_) => seen.count(true),

@@ -53,10 +53,21 @@ async fn overwritten(world: &World, store: Store, key: String) -> anyhow::Result
     held.await.context("the first client never got the lock")?;
     let second = over(world.nodes())?;
     let guard = second.lock(key.as_str()).ttl(TTL).await?;
-    write(&mut world.client().await?, store, &key, "new", guard.fence()).await?;
+    write(
+        &mut world.client().await?,
+        store,
+        &key,
+        "new",
+        guard.fence(),
+    )
+    .await?;
     wake.send(()).context("the first holder is gone")?;
     first.await??;
-    let value: String = world.client().await?.ask(cmd("HGET").arg(cell(&key)).arg("value")).await?;
+    let value: String = world
+        .client()
+        .await?
+        .ask(cmd("HGET").arg(cell(&key)).arg("value"))
+        .await?;
     ensure!(guard.is_valid(), "the second holder lost its lease");
     guard.release().await?;
     Ok(value == "old")
@@ -69,7 +80,9 @@ fn stand_still(
     holds: oneshot::Sender<()>,
     woken: &mpsc::Receiver<()>,
 ) -> anyhow::Result<()> {
-    let process = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let process = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     process.block_on(async {
         let redlock = over(world.nodes())?;
         // Not renewed, because a paused process sends nothing.
@@ -82,11 +95,25 @@ fn stand_still(
     })
 }
 
-async fn write(client: &mut Client, store: Store, key: &str, value: &str, fence: FencingToken) -> anyhow::Result<()> {
+async fn write(
+    client: &mut Client,
+    store: Store,
+    key: &str,
+    value: &str,
+    fence: FencingToken,
+) -> anyhow::Result<()> {
     let cell = cell(key);
     match store {
-        Store::TakesAnything => client.ask(cmd("HSET").arg(cell).arg("value").arg(value)).await,
-        Store::ChecksTheToken => client.run(FENCED_WRITE, &cell, &[value, &fence.to_string()]).await,
+        Store::TakesAnything => {
+            client
+                .ask(cmd("HSET").arg(cell).arg("value").arg(value))
+                .await
+        }
+        Store::ChecksTheToken => {
+            client
+                .run(FENCED_WRITE, &cell, &[value, &fence.to_string()])
+                .await
+        }
     }
 }
 

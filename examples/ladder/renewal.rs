@@ -36,12 +36,20 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
 /// The work takes two leases. Does another client get the lock before it is done?
 async fn two_at_once(world: &World, renewed: bool, key: String) -> anyhow::Result<bool> {
     let mut holder = world.client().await?;
-    let value = acquire(CompareAndDelete, &mut holder, &key, TTL).await?.context("the lock is not free")?;
-    let renewal = if renewed { Some(renew(world.client().await?, key.clone(), value.clone())) } else { None };
+    let value = acquire(CompareAndDelete, &mut holder, &key, TTL)
+        .await?
+        .context("the lock is not free")?;
+    let renewal = if renewed {
+        Some(renew(world.client().await?, key.clone(), value.clone()))
+    } else {
+        None
+    };
     // The work.
     tokio::time::sleep(LEASES * TTL).await;
     let mut other = world.client().await?;
-    let got = acquire(CompareAndDelete, &mut other, &key, LONG).await?.is_some();
+    let got = acquire(CompareAndDelete, &mut other, &key, LONG)
+        .await?
+        .is_some();
     if let Some(renewal) = renewal {
         renewal.abort();
     }
@@ -53,7 +61,13 @@ fn renew(mut client: Client, key: String, value: String) -> JoinHandle<anyhow::R
     tokio::spawn(async move {
         loop {
             tokio::time::sleep(TTL / 3).await;
-            client.run::<()>(COMPARE_AND_EXPIRE, &key, &[&value, &millis(TTL).to_string()]).await?;
+            client
+                .run::<()>(
+                    COMPARE_AND_EXPIRE,
+                    &key,
+                    &[&value, &millis(TTL).to_string()],
+                )
+                .await?;
         }
     })
 }

@@ -18,7 +18,12 @@ use super::world::{LONG, SHORT, World};
 pub(crate) struct SetNx;
 
 impl Lock for SetNx {
-    async fn try_acquire(self, client: &mut Client, key: &str, _: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        _: Duration,
+    ) -> anyhow::Result<Option<String>> {
         let set: bool = client.ask(cmd("SETNX").arg(key).arg(1)).await?;
         Ok(set.then(|| "1".to_owned()))
     }
@@ -33,10 +38,17 @@ impl Lock for SetNx {
 pub(crate) struct SetNxThenExpire;
 
 impl Lock for SetNxThenExpire {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         let set: bool = client.ask(cmd("SETNX").arg(key).arg(1)).await?;
         if set {
-            client.ask::<()>(cmd("PEXPIRE").arg(key).arg(millis(ttl))).await?;
+            client
+                .ask::<()>(cmd("PEXPIRE").arg(key).arg(millis(ttl)))
+                .await?;
         }
         Ok(set.then(|| "1".to_owned()))
     }
@@ -51,9 +63,13 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "SETNX",
         flaw: "its holder dies: locked for ever",
-        seen: world.trials(|key| locked_for_ever(world, SetNx, holding, key)).await?,
+        seen: world
+            .trials(|key| locked_for_ever(world, SetNx, holding, key))
+            .await?,
         fixed_by: "an EXPIRE after it",
-        seen_then: world.trials(|key| locked_for_ever(world, SetNxThenExpire, holding, key)).await?,
+        seen_then: world
+            .trials(|key| locked_for_ever(world, SetNxThenExpire, holding, key))
+            .await?,
     })
 }
 
@@ -62,14 +78,23 @@ pub(crate) async fn row_with_expire(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "SETNX, then EXPIRE",
         flaw: "its holder dies between the two: locked for ever",
-        seen: world.trials(|key| locked_for_ever(world, SetNxThenExpire, between, key)).await?,
+        seen: world
+            .trials(|key| locked_for_ever(world, SetNxThenExpire, between, key))
+            .await?,
         fixed_by: "SET NX EX, one command",
-        seen_then: world.trials(|key| locked_for_ever(world, SetNxPx, between, key)).await?,
+        seen_then: world
+            .trials(|key| locked_for_ever(world, SetNxPx, between, key))
+            .await?,
     })
 }
 
 /// The holder dies. Does another client ever get the lock?
-async fn locked_for_ever(world: &World, lock: impl Lock, dies: Before, key: String) -> anyhow::Result<bool> {
+async fn locked_for_ever(
+    world: &World,
+    lock: impl Lock,
+    dies: Before,
+    key: String,
+) -> anyhow::Result<bool> {
     let mut holder = world.client().await?.dying(dies);
     match acquire(lock, &mut holder, &key, SHORT).await {
         Ok(value) => ensure!(value.is_some(), "the lock is not free"),
@@ -83,7 +108,12 @@ async fn locked_for_ever(world: &World, lock: impl Lock, dies: Before, key: Stri
         return Ok(acquire(lock, &mut other, &key, LONG).await?.is_none());
     }
     let other = tokio::sync::Mutex::new(other);
-    eventually(LONG, || async { matches!(acquire(lock, &mut *other.lock().await, &key, LONG).await, Ok(Some(_))) })
-        .await;
+    eventually(LONG, || async {
+        matches!(
+            acquire(lock, &mut *other.lock().await, &key, LONG).await,
+            Ok(Some(_))
+        )
+    })
+    .await;
     Ok(false)
 }

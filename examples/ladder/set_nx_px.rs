@@ -18,7 +18,12 @@ const COMPARE_AND_DELETE: &str = include_str!("compare_and_delete.lua");
 pub(crate) struct SetNxPx;
 
 impl Lock for SetNxPx {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         set(client, key, "1".to_owned(), ttl).await
     }
 
@@ -32,7 +37,12 @@ impl Lock for SetNxPx {
 pub(crate) struct OwnerGetThenDel;
 
 impl Lock for OwnerGetThenDel {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         set(client, key, owner(), ttl).await
     }
 
@@ -50,7 +60,12 @@ impl Lock for OwnerGetThenDel {
 pub(crate) struct CompareAndDelete;
 
 impl Lock for CompareAndDelete {
-    async fn try_acquire(self, client: &mut Client, key: &str, ttl: Duration) -> anyhow::Result<Option<String>> {
+    async fn try_acquire(
+        self,
+        client: &mut Client,
+        key: &str,
+        ttl: Duration,
+    ) -> anyhow::Result<Option<String>> {
         set(client, key, owner(), ttl).await
     }
 
@@ -59,8 +74,22 @@ impl Lock for CompareAndDelete {
     }
 }
 
-async fn set(client: &mut Client, key: &str, value: String, ttl: Duration) -> anyhow::Result<Option<String>> {
-    let set: Option<String> = client.ask(cmd("SET").arg(key).arg(&value).arg("NX").arg("PX").arg(millis(ttl))).await?;
+async fn set(
+    client: &mut Client,
+    key: &str,
+    value: String,
+    ttl: Duration,
+) -> anyhow::Result<Option<String>> {
+    let set: Option<String> = client
+        .ask(
+            cmd("SET")
+                .arg(key)
+                .arg(&value)
+                .arg("NX")
+                .arg("PX")
+                .arg(millis(ttl)),
+        )
+        .await?;
     Ok(set.map(|_| value))
 }
 
@@ -69,9 +98,13 @@ pub(crate) async fn row(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "SET NX EX, and DEL",
         flaw: "a late holder deletes another client's lock: two holders",
-        seen: world.trials(|key| two_at_once(world, SetNxPx, releasing, key)).await?,
+        seen: world
+            .trials(|key| two_at_once(world, SetNxPx, releasing, key))
+            .await?,
         fixed_by: "an owner's value, GET before DEL",
-        seen_then: world.trials(|key| two_at_once(world, OwnerGetThenDel, releasing, key)).await?,
+        seen_then: world
+            .trials(|key| two_at_once(world, OwnerGetThenDel, releasing, key))
+            .await?,
     })
 }
 
@@ -80,19 +113,30 @@ pub(crate) async fn row_with_owner(world: &World) -> anyhow::Result<Row> {
     Ok(Row {
         rung: "owner's value, GET then DEL",
         flaw: "the lock expires after GET: DEL deletes the next holder's",
-        seen: world.trials(|key| two_at_once(world, OwnerGetThenDel, between, key)).await?,
+        seen: world
+            .trials(|key| two_at_once(world, OwnerGetThenDel, between, key))
+            .await?,
         fixed_by: "compare-and-delete in Lua",
         // A script is a single command, so the pause comes before it.
-        seen_then: world.trials(|key| two_at_once(world, CompareAndDelete, Before(Phase::Release, 1), key)).await?,
+        seen_then: world
+            .trials(|key| two_at_once(world, CompareAndDelete, Before(Phase::Release, 1), key))
+            .await?,
     })
 }
 
 /// The first holder releases late: its lock has expired, and the second client has it. Does the third client get it
 /// too?
-async fn two_at_once(world: &World, lock: impl Lock, late: Before, key: String) -> anyhow::Result<bool> {
+async fn two_at_once(
+    world: &World,
+    lock: impl Lock,
+    late: Before,
+    key: String,
+) -> anyhow::Result<bool> {
     let name = key.clone();
     let first = Paused::before(late, world.client().await?, async move |mut client| {
-        let value = acquire(lock, &mut client, &name, LONG).await?.context("the lock is not free")?;
+        let value = acquire(lock, &mut client, &name, LONG)
+            .await?
+            .context("the lock is not free")?;
         release(lock, &mut client, &name, &value).await
     })
     .await?;

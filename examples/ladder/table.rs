@@ -57,7 +57,9 @@ pub(crate) struct Ladder {
 impl Ladder {
     /// Whether every flaw appeared in every trial, and never with its fix.
     pub(crate) fn is_as_told(&self) -> bool {
-        self.rows.iter().all(|row| row.seen.times == row.seen.of && row.seen_then.times == 0)
+        self.rows
+            .iter()
+            .all(|row| row.seen.times == row.seen.of && row.seen_then.times == 0)
     }
 }
 
@@ -65,6 +67,11 @@ impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.rung)?;
         writeln!(f, "    {:<60} {:>8}", self.flaw, self.seen.to_string())?;
-        write!(f, "    fixed by {:<51} {:>8}", self.fixed_by, self.seen_then.to_string())
+        write!(
+            f,
+            "    fixed by {:<51} {:>8}",
+            self.fixed_by,
+            self.seen_then.to_string()
+        )
     }
 }

@@ -35,7 +35,11 @@ impl World {
     /// Starts the servers.
     pub(crate) async fn start() -> anyhow::Result<Self> {
         let nodes = RedisServer::fleet(3).await?;
-        Ok(Self { server: Arc::new(RedisServer::start().await?), nodes: Arc::new(nodes), keys: Arc::default() })
+        Ok(Self {
+            server: Arc::new(RedisServer::start().await?),
+            nodes: Arc::new(nodes),
+            keys: Arc::default(),
+        })
     }
 
     /// The single server.
@@ -87,6 +91,9 @@ impl World {
 
     /// Lets the key expire now. A short ttl could end too early on a busy machine.
     pub(crate) async fn expire(&self, key: &str) -> anyhow::Result<()> {
-        self.client().await?.ask(cmd("PEXPIRE").arg(key).arg(0)).await
+        self.client()
+            .await?
+            .ask(cmd("PEXPIRE").arg(key).arg(0))
+            .await
     }
 }

@@ -1,6 +1,9 @@
 //! Every rung of the ladder shows its flaw, and the next one fixes it.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 #![allow(dead_code, reason = "a test calls the ladder without its `main`")]
 
 #[path = "../ladder/main.rs"]
@@ -29,15 +32,31 @@ async fn every_flaw_shows_every_time_and_is_fixed_by_the_next_rung() {
         ]
     );
     for row in &ladder.rows {
-        assert!(row.seen.of >= 5 && row.seen.times == row.seen.of, "{}: {}", row.rung, row.seen);
-        assert!(row.seen_then.of >= 5 && row.seen_then.times == 0, "{}: {}", row.fixed_by, row.seen_then);
+        assert!(
+            row.seen.of >= 5 && row.seen.times == row.seen.of,
+            "{}: {}",
+            row.rung,
+            row.seen
+        );
+        assert!(
+            row.seen_then.of >= 5 && row.seen_then.times == 0,
+            "{}: {}",
+            row.fixed_by,
+            row.seen_then
+        );
     }
     assert!(ladder.is_as_told());
     assert!(ladder.took < Duration::from_secs(60), "{:?}", ladder.took);
 
     for row in &ladder.rows {
         let text = row.to_string();
-        assert!(text.contains(row.flaw) && text.contains(row.fixed_by), "{text}");
-        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+        assert!(
+            text.contains(row.flaw) && text.contains(row.fixed_by),
+            "{text}"
+        );
+        assert!(
+            text.lines().all(|line| line.chars().count() <= 80),
+            "{text}"
+        );
     }
 }

@@ -1,6 +1,9 @@
 //! Runs every example, and checks its result.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 #![allow(clippy::duplicate_mod, reason = "every lesson is a program of its own")]
 #![allow(dead_code, reason = "a test calls a lesson without its `main`")]
 
@@ -27,14 +30,29 @@ async fn a_long_job_outlives_its_lease_and_a_lost_one_is_dropped() {
 #[tokio::test]
 async fn several_resources_are_locked_in_any_order_all_or_none() {
     let shown = several::lesson().await.unwrap();
-    assert_eq!(shown, several::Shown { orders: 20, other_is_free: true });
+    assert_eq!(
+        shown,
+        several::Shown {
+            orders: 20,
+            other_is_free: true
+        }
+    );
 }
 
 #[tokio::test]
 async fn a_late_holder_cannot_write_to_its_own_server_and_a_named_one() {
-    let expected = fenced_write::Shown { newer: true, older: false, price: 110 };
+    let expected = fenced_write::Shown {
+        newer: true,
+        older: false,
+        price: 110,
+    };
     assert_eq!(fenced_write::lesson(None).await.unwrap(), expected);
     let server = testkit::shared_sql().await.unwrap();
     server.create_database("redlock_examples").await.unwrap();
-    assert_eq!(fenced_write::lesson(Some(server.url("redlock_examples"))).await.unwrap(), expected);
+    assert_eq!(
+        fenced_write::lesson(Some(server.url("redlock_examples")))
+            .await
+            .unwrap(),
+        expected
+    );
 }

@@ -67,13 +67,15 @@ impl Args {
     /// The workloads to run, in order.
     pub(crate) fn chosen(&self) -> Vec<Workload> {
         let all = Workload::value_variants().iter().copied();
-        all.filter(|workload| self.workloads.is_empty() || self.workloads.contains(workload)).collect()
+        all.filter(|workload| self.workloads.is_empty() || self.workloads.contains(workload))
+            .collect()
     }
 
     /// How long W5 holds its leases. Even the short time is longer than their ttl, so every lease is renewed.
     pub(crate) fn hold(&self) -> Duration {
         let asked_for = self.full || self.workloads.contains(&Workload::W5);
-        self.hold.unwrap_or(Duration::from_secs(if asked_for { 180 } else { 35 }))
+        self.hold
+            .unwrap_or(Duration::from_secs(if asked_for { 180 } else { 35 }))
     }
 }
 

@@ -54,11 +54,19 @@ impl Child {
         if current_thread {
             command.arg("--current-thread");
         }
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true);
         let mut process = command.spawn()?;
         let input = process.stdin.take().context("a child without input")?;
-        let output = BufReader::new(process.stdout.take().context("a child without output")?).lines();
-        let mut child = Self { _process: process, input, output };
+        let output =
+            BufReader::new(process.stdout.take().context("a child without output")?).lines();
+        let mut child = Self {
+            _process: process,
+            input,
+            output,
+        };
         child.line(PATIENCE).await?;
         Ok(child)
     }
@@ -75,7 +83,9 @@ impl Child {
     }
 
     async fn line(&mut self, within: Duration) -> anyhow::Result<String> {
-        let line = timeout(within, self.output.next_line()).await.context("a child takes too long")?;
+        let line = timeout(within, self.output.next_line())
+            .await
+            .context("a child takes too long")?;
         line?.context("a child has ended early")
     }
 }
@@ -85,7 +95,10 @@ pub(crate) async fn work(orders: String) -> anyhow::Result<()> {
     let Orders { urls, job } = serde_json::from_str(&orders)?;
     let go = listen();
     match job {
-        Job::Contest { kind, contest: terms } => {
+        Job::Contest {
+            kind,
+            contest: terms,
+        } => {
             let contender = kind.connect(&urls, false).await?;
             println!("ready");
             go.await?;

@@ -111,7 +111,11 @@ impl Contender {
             Self::Rslock(manager) => {
                 let mut manager = manager.clone();
                 manager.set_retry(1, Duration::ZERO);
-                manager.lock(key, TTL).await.ok().map(|lock| Held::Rslock(LockGuard { lock }))
+                manager
+                    .lock(key, TTL)
+                    .await
+                    .ok()
+                    .map(|lock| Held::Rslock(LockGuard { lock }))
             }
             // It always waits.
             Self::Etcd(etcd) => etcd.acquire(key).await.ok().map(Held::Etcd),
@@ -155,7 +159,11 @@ pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlo
     let redlock = builder.restart_guard(RestartGuard::Off).build()?;
     for _ in 0..200 {
         let inspection = redlock.inspect("bench:warm-up").await;
-        if inspection.nodes.iter().all(|node| node.state == NodeState::Free) {
+        if inspection
+            .nodes
+            .iter()
+            .all(|node| node.state == NodeState::Free)
+        {
             return Ok(redlock);
         }
         tokio::time::sleep(Duration::from_millis(10)).await;

@@ -9,14 +9,20 @@ use crate::table::{Report, Row};
 pub(crate) fn goals(reports: &[Report], before: &[Report]) -> Table {
     let mut table = Table::new();
     table.load_style(presets::ASCII_MARKDOWN);
-    table.set_header(["", "measure", "before", "now", "floor", "rslock", "goal", ""]);
+    table.set_header([
+        "", "measure", "before", "now", "floor", "rslock", "goal", "",
+    ]);
     for report in reports {
         let earlier = before.iter().find(|earlier| earlier.title == report.title);
         let workload = report.title.split(':').next().unwrap_or_default();
         for row in report.rows.iter().filter(|row| row.goal.is_some()) {
             let same = |other: &&Row| other.measure == row.measure && other.to == row.to;
             let before = earlier.and_then(|earlier| of(earlier, row.contender).find(same));
-            let value = |kind| of(report, kind).find(|other| other.measure == row.measure).map(Row::shown_value);
+            let value = |kind| {
+                of(report, kind)
+                    .find(|other| other.measure == row.measure)
+                    .map(Row::shown_value)
+            };
             table.add_row([
                 workload.to_owned(),
                 row.measure.clone(),

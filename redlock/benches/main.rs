@@ -41,14 +41,20 @@ fn main() -> anyhow::Result<ExitCode> {
     // Runs on a worker thread, like the tasks of an application. The thread in `block_on` is slower to wake.
     runtime.block_on(async {
         match &args.worker {
-            Some(orders) => tokio::spawn(child::work(orders.clone())).await?.map(|()| ExitCode::SUCCESS),
+            Some(orders) => tokio::spawn(child::work(orders.clone()))
+                .await?
+                .map(|()| ExitCode::SUCCESS),
             None => tokio::spawn(measure(args)).await?,
         }
     })
 }
 
 fn runtime(current_thread: bool) -> std::io::Result<Runtime> {
-    let mut builder = if current_thread { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    let mut builder = if current_thread {
+        Builder::new_current_thread()
+    } else {
+        Builder::new_multi_thread()
+    };
     if !current_thread {
         builder.worker_threads(2);
     }
@@ -57,7 +63,8 @@ fn runtime(current_thread: bool) -> std::io::Result<Runtime> {
 
 async fn measure(args: Args) -> anyhow::Result<ExitCode> {
     let before: Vec<Report> = match &args.before {
-        Some(path) => serde_json::from_slice(&std::fs::read(path)?).context("not the figures of another run")?,
+        Some(path) => serde_json::from_slice(&std::fs::read(path)?)
+            .context("not the figures of another run")?,
         None => Vec::new(),
     };
     let servers = Servers::start(args::NODES).await?;
@@ -65,7 +72,9 @@ async fn measure(args: Args) -> anyhow::Result<ExitCode> {
     let mut reports: Vec<Report> = Vec::new();
     for workload in bench.args.chosen() {
         eprintln!("measuring {}: {}", workload.name(), workload.subject());
-        let report = workload::run(&bench, workload).await.with_context(|| format!("workload {}", workload.name()))?;
+        let report = workload::run(&bench, workload)
+            .await
+            .with_context(|| format!("workload {}", workload.name()))?;
         println!("{report}");
         reports.push(report);
     }
@@ -75,5 +84,9 @@ async fn measure(args: Args) -> anyhow::Result<ExitCode> {
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     let failed = reports.iter().any(Report::failed);
-    Ok(if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(if failed {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
+    })
 }

@@ -45,7 +45,10 @@ impl Network {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
             listener.set_nonblocking(true)?;
             urls.push(format!("redis://{}", listener.local_addr()?));
-            ports.push(Port { listener, node: *node });
+            ports.push(Port {
+                listener,
+                node: *node,
+            });
         }
         let (running, dropped) = UnixStream::pair()?;
         thread::spawn(move || {
@@ -53,7 +56,10 @@ impl Network {
                 eprintln!("the network is down: {error}");
             }
         });
-        Ok(Self { urls, _running: running })
+        Ok(Self {
+            urls,
+            _running: running,
+        })
     }
 
     /// The URLs of the nodes as seen through the network.
@@ -74,8 +80,17 @@ fn serve(dropped: &UnixStream, ports: &[Port], delay: Duration) -> io::Result<()
         if ready.next() == Some(true) {
             return Ok(());
         }
-        let connecting: Vec<_> = ports.iter().zip(&mut ready).filter(|(_, ready)| *ready).collect();
-        for (pipe, _) in pipes.iter_mut().filter(|pipe| pipe.open).zip(&mut ready).filter(|(_, ready)| *ready) {
+        let connecting: Vec<_> = ports
+            .iter()
+            .zip(&mut ready)
+            .filter(|(_, ready)| *ready)
+            .collect();
+        for (pipe, _) in pipes
+            .iter_mut()
+            .filter(|pipe| pipe.open)
+            .zip(&mut ready)
+            .filter(|(_, ready)| *ready)
+        {
             pipe.receive(delay);
         }
         for (port, _) in connecting {
@@ -87,13 +102,29 @@ fn serve(dropped: &UnixStream, ports: &[Port], delay: Duration) -> io::Result<()
 /// Sleeps until something arrives or is due. Returns what is readable: `dropped`, the ports, then the open pipes.
 fn wait(dropped: &UnixStream, ports: &[Port], pipes: &[Pipe]) -> io::Result<Vec<bool>> {
     let mut sources = vec![PollFd::new(dropped, PollFlags::IN)];
-    sources.extend(ports.iter().map(|port| PollFd::new(&port.listener, PollFlags::IN)));
-    sources.extend(pipes.iter().filter(|pipe| pipe.open).map(|pipe| PollFd::new(&*pipe.from, PollFlags::IN)));
-    let due = pipes.iter().filter_map(|pipe| pipe.chunks.front()).map(|(due, _)| *due).min();
+    sources.extend(
+        ports
+            .iter()
+            .map(|port| PollFd::new(&port.listener, PollFlags::IN)),
+    );
+    sources.extend(
+        pipes
+            .iter()
+            .filter(|pipe| pipe.open)
+            .map(|pipe| PollFd::new(&*pipe.from, PollFlags::IN)),
+    );
+    let due = pipes
+        .iter()
+        .filter_map(|pipe| pipe.chunks.front())
+        .map(|(due, _)| *due)
+        .min();
     let timeout = due.map(|due| Timespec::try_from(due.saturating_duration_since(Instant::now())));
     let timeout = timeout.transpose().map_err(io::Error::other)?;
     retry_on_intr(|| poll(&mut sources, timeout.as_ref()))?;
-    Ok(sources.iter().map(|source| !source.revents().is_empty()).collect())
+    Ok(sources
+        .iter()
+        .map(|source| !source.revents().is_empty())
+        .collect())
 }
 
 impl Port {
@@ -111,7 +142,12 @@ impl Port {
 
 impl Pipe {
     fn new(from: &Rc<TcpStream>, to: &Rc<TcpStream>) -> Self {
-        Self { from: Rc::clone(from), to: Rc::clone(to), chunks: VecDeque::new(), open: true }
+        Self {
+            from: Rc::clone(from),
+            to: Rc::clone(to),
+            chunks: VecDeque::new(),
+            open: true,
+        }
     }
 
     /// Takes what has arrived. It is due after `delay`.
@@ -122,14 +158,19 @@ impl Pipe {
                 chunk.truncate(length);
                 self.chunks.push_back((Instant::now() + delay, chunk));
             }
-            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
+            Err(error)
+                if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}
             _ => self.open = false,
         }
     }
 
     /// Passes on what is due. Returns whether the pipe is still needed.
     fn deliver(&mut self) -> bool {
-        while let Some((due, chunk)) = self.chunks.front_mut().filter(|(due, _)| *due <= Instant::now()) {
+        while let Some((due, chunk)) = self
+            .chunks
+            .front_mut()
+            .filter(|(due, _)| *due <= Instant::now())
+        {
             match (&*self.to).write(chunk) {
                 Ok(length) if length == chunk.len() => drop(self.chunks.pop_front()),
                 Ok(length) => drop(chunk.drain(..length)),

@@ -36,10 +36,18 @@ impl Servers {
         let mut connections = Vec::with_capacity(count);
         for server in &servers {
             let client = redis::Client::open(server.url())?;
-            let config = redis::AsyncConnectionConfig::new().set_response_timeout(Some(DRAINED_WITHIN));
-            connections.push(client.get_multiplexed_async_connection_with_config(&config).await?);
+            let config =
+                redis::AsyncConnectionConfig::new().set_response_timeout(Some(DRAINED_WITHIN));
+            connections.push(
+                client
+                    .get_multiplexed_async_connection_with_config(&config)
+                    .await?,
+            );
         }
-        Ok(Self { servers, connections })
+        Ok(Self {
+            servers,
+            connections,
+        })
     }
 
     /// The URLs of the nodes.
@@ -63,7 +71,10 @@ impl Servers {
             sum.add(&info);
         }
         let nodes = self.connections.len() as f64;
-        Ok(Served { commands: sum.commands / nodes, processor: sum.processor / nodes })
+        Ok(Served {
+            commands: sum.commands / nodes,
+            processor: sum.processor / nodes,
+        })
     }
 
     /// Pauses a node (SIGSTOP).
@@ -89,7 +100,9 @@ impl Servers {
             left = self.lock_keys().await?;
         }
         for connection in &self.connections {
-            redis::cmd("FLUSHALL").exec_async(&mut connection.clone()).await?;
+            redis::cmd("FLUSHALL")
+                .exec_async(&mut connection.clone())
+                .await?;
         }
         Ok(left)
     }
@@ -98,7 +111,9 @@ impl Servers {
     pub(crate) async fn lock_keys(&self) -> anyhow::Result<usize> {
         let mut count = 0;
         for connection in &self.connections {
-            count += scan(connection.clone()).await.context("a node does not list its keys")?;
+            count += scan(connection.clone())
+                .await
+                .context("a node does not list its keys")?;
         }
         Ok(count)
     }
@@ -111,8 +126,12 @@ impl Served {
             if name == "used_cpu_user" || name == "used_cpu_sys" {
                 self.processor += value.trim().parse().unwrap_or(f64::NAN);
             } else if name.starts_with("cmdstat_") && name != "cmdstat_info" {
-                let calls = value.strip_prefix("calls=").and_then(|value| value.split(',').next());
-                self.commands += calls.and_then(|calls| calls.parse().ok()).unwrap_or(f64::NAN);
+                let calls = value
+                    .strip_prefix("calls=")
+                    .and_then(|value| value.split(',').next());
+                self.commands += calls
+                    .and_then(|calls| calls.parse().ok())
+                    .unwrap_or(f64::NAN);
             }
         }
     }

@@ -25,7 +25,12 @@ impl Sheet {
 
     /// The median of the ratios of the rounds. A disturbance in one round affects both sides of its ratio.
     pub(crate) fn ratio(&self, (kind, measure): (Kind, &str), (other, to): (Kind, &str)) -> f64 {
-        median(self.values(kind, measure).zip(self.values(other, to)).map(|(value, base)| value / base).collect())
+        median(
+            self.values(kind, measure)
+                .zip(self.values(other, to))
+                .map(|(value, base)| value / base)
+                .collect(),
+        )
     }
 
     /// The sum over the rounds.
@@ -34,7 +39,11 @@ impl Sheet {
     }
 
     fn values(&self, kind: Kind, measure: &str) -> impl Iterator<Item = f64> {
-        self.turns.get(&kind).into_iter().flatten().map(move |turn| turn.get(measure).copied().unwrap_or(f64::NAN))
+        self.turns
+            .get(&kind)
+            .into_iter()
+            .flatten()
+            .map(move |turn| turn.get(measure).copied().unwrap_or(f64::NAN))
     }
 }
 

@@ -57,32 +57,58 @@ pub(crate) struct Report {
 
 impl Row {
     pub(crate) fn new(measure: impl Into<String>, kind: Kind, value: f64, unit: Unit) -> Self {
-        let (measure, value) = (measure.into(), Some(value).filter(|value| value.is_finite()));
-        Self { measure, contender: kind, value, unit, ratio: None, to: None, goal: None, reached: None }
+        let (measure, value) = (
+            measure.into(),
+            Some(value).filter(|value| value.is_finite()),
+        );
+        Self {
+            measure,
+            contender: kind,
+            value,
+            unit,
+            ratio: None,
+            to: None,
+            goal: None,
+            reached: None,
+        }
     }
 
     /// Adds the ratio to another figure.
     pub(crate) fn ratio(mut self, ratio: f64, to: impl Into<String>) -> Self {
-        (self.ratio, self.to) = (Some(ratio).filter(|ratio| ratio.is_finite()), Some(to.into()));
+        (self.ratio, self.to) = (
+            Some(ratio).filter(|ratio| ratio.is_finite()),
+            Some(to.into()),
+        );
         self
     }
 
     /// Sets the goal for the ratio, or for the value if there is no ratio.
     pub(crate) fn goal(mut self, goal: impl Into<Option<Goal>>) -> Self {
         self.goal = goal.into();
-        let figure = if self.to.is_some() { self.ratio } else { self.value };
-        self.reached = self.goal.map(|goal| figure.is_some_and(|figure| goal.met_by(figure)));
+        let figure = if self.to.is_some() {
+            self.ratio
+        } else {
+            self.value
+        };
+        self.reached = self
+            .goal
+            .map(|goal| figure.is_some_and(|figure| goal.met_by(figure)));
         self
     }
 
     /// The value with its unit.
     pub(crate) fn shown_value(&self) -> String {
-        self.value.map_or_else(|| "–".to_owned(), |value| self.unit.show(value))
+        self.value
+            .map_or_else(|| "–".to_owned(), |value| self.unit.show(value))
     }
 
     /// The goal with its unit, if the row has one.
     pub(crate) fn shown_goal(&self) -> String {
-        let unit = if self.to.is_some() { Unit::Plain } else { self.unit };
+        let unit = if self.to.is_some() {
+            Unit::Plain
+        } else {
+            self.unit
+        };
         self.goal.map(|goal| goal.show(unit)).unwrap_or_default()
     }
 
@@ -131,12 +157,19 @@ impl Goal {
 
 impl Report {
     pub(crate) fn new(title: impl Into<String>) -> Self {
-        Self { title: title.into(), rows: Vec::new(), notes: Vec::new(), orphans: BTreeMap::new() }
+        Self {
+            title: title.into(),
+            rows: Vec::new(),
+            notes: Vec::new(),
+            orphans: BTreeMap::new(),
+        }
     }
 
     /// Whether this crate or the floor left lock keys behind. `rslock` may.
     pub(crate) fn failed(&self) -> bool {
-        self.orphans.iter().any(|(kind, left)| *kind != Kind::Rslock && *left > 0)
+        self.orphans
+            .iter()
+            .any(|(kind, left)| *kind != Kind::Rslock && *left > 0)
     }
 }
 
@@ -155,9 +188,15 @@ impl fmt::Display for Report {
         }
         writeln!(f, "\n## {}\n\n{table}\n", self.title)?;
         for (kind, left) in &self.orphans {
-            writeln!(f, "- lock keys left on the nodes by {}: {left}", kind.name())?;
+            writeln!(
+                f,
+                "- lock keys left on the nodes by {}: {left}",
+                kind.name()
+            )?;
         }
-        self.notes.iter().try_for_each(|note| writeln!(f, "- {note}"))
+        self.notes
+            .iter()
+            .try_for_each(|note| writeln!(f, "- {note}"))
     }
 }
 

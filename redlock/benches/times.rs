@@ -14,13 +14,15 @@ pub(crate) struct Times {
 
 impl Times {
     pub(crate) fn new() -> Self {
-        let nanos = Histogram::new_with_bounds(1, LONGEST, 3).expect("a valid range, and three digits are allowed");
+        let nanos = Histogram::new_with_bounds(1, LONGEST, 3)
+            .expect("a valid range, and three digits are allowed");
         Self { nanos }
     }
 
     /// Adds a duration.
     pub(crate) fn record(&mut self, time: Duration) {
-        self.nanos.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+        self.nanos
+            .saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
     }
 
     /// The `p`th percentile, in seconds. Not a number if there are no durations.

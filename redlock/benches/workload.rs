@@ -29,8 +29,16 @@ pub(crate) struct Bench {
 
 /// Runs one workload.
 pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Report> {
-    let runtime = if bench.args.current_thread { "current-thread runtime" } else { "2 workers" };
-    let title = format!("{}: {} ({runtime})", workload.name().to_uppercase(), workload.subject());
+    let runtime = if bench.args.current_thread {
+        "current-thread runtime"
+    } else {
+        "2 workers"
+    };
+    let title = format!(
+        "{}: {} ({runtime})",
+        workload.name().to_uppercase(),
+        workload.subject()
+    );
     let mut report = Report::new(title);
     match workload {
         Workload::W1 => w1::run(bench, &mut report).await?,
@@ -45,7 +53,9 @@ pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Rep
     }
     if workload != Workload::W5 {
         let (rounds, seconds) = (bench.args.rounds, bench.args.seconds.as_secs_f64());
-        report.notes.push(format!("medians over {rounds} interleaved rounds, {seconds} s a turn"));
+        report.notes.push(format!(
+            "medians over {rounds} interleaved rounds, {seconds} s a turn"
+        ));
     }
     Ok(report)
 }
@@ -71,7 +81,11 @@ impl Bench {
 }
 
 /// Connects contenders to the nodes at `urls`, in the order of their turns.
-async fn connect(kinds: &[Kind], urls: &[String], far: bool) -> anyhow::Result<Vec<(Kind, Contender)>> {
+async fn connect(
+    kinds: &[Kind],
+    urls: &[String],
+    far: bool,
+) -> anyhow::Result<Vec<(Kind, Contender)>> {
     let mut contenders = Vec::with_capacity(kinds.len());
     for kind in kinds {
         contenders.push((*kind, kind.connect(urls, far).await?));

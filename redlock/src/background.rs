@@ -27,7 +27,10 @@ static RUNTIME: Mutex<Option<(u32, Handle)>> = Mutex::new(None);
 
 /// Starts `task` on the background thread. With tokio's clock, it starts in the caller's runtime, because tests pause
 /// that clock. Without a runtime to run it, `task` is dropped.
-pub(crate) fn spawn(clock: Clock, task: impl Future<Output = ()> + Send + 'static) -> Option<AbortHandle> {
+pub(crate) fn spawn(
+    clock: Clock,
+    task: impl Future<Output = ()> + Send + 'static,
+) -> Option<AbortHandle> {
     let refused = |error: &io::Error| tracing::error!(%error, "no thread can be started for lock connections");
     let runtime = match clock {
         Clock::System => runtime().inspect_err(refused).ok()?,
@@ -61,11 +64,15 @@ pub(crate) fn runtime() -> io::Result<Handle> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let handle = runtime.handle().clone();
     let (logger, lines) = mpsc::sync_channel::<LogLine>(LOG_LINES);
-    thread::Builder::new().name("redlock-log".to_owned()).spawn(move || lines.into_iter().for_each(|line| line()))?;
-    thread::Builder::new().name("redlock".to_owned()).spawn(move || {
-        LOGGER.with(|own| drop(own.set(logger)));
-        runtime.block_on(std::future::pending::<()>());
-    })?;
+    thread::Builder::new()
+        .name("redlock-log".to_owned())
+        .spawn(move || lines.into_iter().for_each(|line| line()))?;
+    thread::Builder::new()
+        .name("redlock".to_owned())
+        .spawn(move || {
+            LOGGER.with(|own| drop(own.set(logger)));
+            runtime.block_on(std::future::pending::<()>());
+        })?;
     *started = Some((process, handle.clone()));
     Ok(handle)
 }

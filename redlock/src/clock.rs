@@ -34,13 +34,17 @@ pub(crate) enum Clock {
 impl Clock {
     /// Returns tokio's clock, with the present time of day.
     pub(crate) fn tokio() -> Self {
-        Self::Tokio { epoch: unix_time().saturating_sub(tokio_time()) }
+        Self::Tokio {
+            epoch: unix_time().saturating_sub(tokio_time()),
+        }
     }
 
     /// Returns tokio's clock, with the same time of day at the start of every run.
     pub(crate) fn replayed() -> Self {
         let start = Duration::from_secs(1_700_000_000);
-        Self::Tokio { epoch: start.saturating_sub(tokio_time()) }
+        Self::Tokio {
+            epoch: start.saturating_sub(tokio_time()),
+        }
     }
 
     pub(crate) fn now(self) -> Moment {
@@ -61,11 +65,15 @@ impl Clock {
 }
 
 fn tokio_time() -> Duration {
-    tokio::time::Instant::now().into_std().saturating_duration_since(anchor())
+    tokio::time::Instant::now()
+        .into_std()
+        .saturating_duration_since(anchor())
 }
 
 fn unix_time() -> Duration {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
+    SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default()
 }
 
 /// Returns a point before any instant of a test. A paused clock starts at the real time at which it was made, so an
@@ -79,7 +87,10 @@ fn anchor() -> Instant {
 #[cfg(target_os = "linux")]
 fn boot_time() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    Duration::new(u64::try_from(now.tv_sec).unwrap_or_default(), u32::try_from(now.tv_nsec).unwrap_or_default())
+    Duration::new(
+        u64::try_from(now.tv_sec).unwrap_or_default(),
+        u32::try_from(now.tv_nsec).unwrap_or_default(),
+    )
 }
 
 #[cfg(not(target_os = "linux"))]

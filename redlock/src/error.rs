@@ -61,7 +61,10 @@ pub enum LockError {
     #[error("max_hold of zero is invalid: it must be above zero")]
     InvalidMaxHold,
     /// Too few tokens are left above the requested floor. No I/O was done.
-    #[error("fence_floor of {floor} is invalid: at most {} is allowed", crate::protocol::fencing::MAX_FENCE_FLOOR)]
+    #[error(
+        "fence_floor of {floor} is invalid: at most {} is allowed",
+        crate::protocol::fencing::MAX_FENCE_FLOOR
+    )]
     #[non_exhaustive]
     InvalidFenceFloor {
         /// The requested floor.
@@ -185,7 +188,10 @@ impl LockError {
 
 impl From<InvalidName> for LockError {
     fn from(InvalidName { name, reason }: InvalidName) -> Self {
-        Self::InvalidResource { resource: name, reason }
+        Self::InvalidResource {
+            resource: name,
+            reason,
+        }
     }
 }
 
@@ -198,5 +204,9 @@ fn shown(time: Duration) -> String {
 }
 
 fn list(nodes: &[NodeFailure]) -> String {
-    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    nodes
+        .iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join("; ")
 }

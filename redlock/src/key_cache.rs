@@ -15,7 +15,9 @@ pub(crate) struct KeyCache<V> {
 
 impl<V> Default for KeyCache<V> {
     fn default() -> Self {
-        Self { slots: Mutex::new(Vec::new()) }
+        Self {
+            slots: Mutex::new(Vec::new()),
+        }
     }
 }
 
@@ -29,7 +31,11 @@ impl<V: Copy> KeyCache<V> {
     }
 
     /// Replaces the value for `key` with the result of `update`. `None` changes nothing.
-    pub(crate) fn update(&self, key: &(impl Hash + ?Sized), update: impl FnOnce(Option<V>) -> Option<V>) {
+    pub(crate) fn update(
+        &self,
+        key: &(impl Hash + ?Sized),
+        update: impl FnOnce(Option<V>) -> Option<V>,
+    ) {
         let hash = hash(key);
         let mut slots = self.slots.lock();
         if slots.is_empty() {

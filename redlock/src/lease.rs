@@ -79,18 +79,26 @@ struct State {
 impl State {
     /// When the lease ends, unless it is extended.
     fn end(&self) -> Moment {
-        self.hold_until.map_or(self.deadline, |until| until.min(self.deadline))
+        self.hold_until
+            .map_or(self.deadline, |until| until.min(self.deadline))
     }
 }
 
 impl Lease {
-    pub(crate) fn new(nodes: &Arc<Nodes>, renewals: &Arc<Renewals>, grant: Grant, options: LockOptions) -> Self {
+    pub(crate) fn new(
+        nodes: &Arc<Nodes>,
+        renewals: &Arc<Renewals>,
+        grant: Grant,
+        options: LockOptions,
+    ) -> Self {
         static LAST_ID: AtomicU64 = AtomicU64::new(0);
         let state = State {
             deadline: grant.deadline,
             hold_until: options.max_hold.map(|hold| grant.start.after(hold)),
             ttl: options.ttl,
-            renew_at: options.renew.then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
+            renew_at: options
+                .renew
+                .then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
             is_untaken: false,
             loss: None,
             scheduled_at: None,
@@ -105,7 +113,9 @@ impl Lease {
             sending: Mutex::default(),
             over: Notify::new(),
         };
-        let lease = Self { inner: Arc::new(inner) };
+        let lease = Self {
+            inner: Arc::new(inner),
+        };
         renewals.schedule(&lease);
         lease
     }
@@ -118,7 +128,8 @@ impl Lease {
 
     /// Returns the remaining validity. Zero once the lease is lost or released.
     pub fn validity(&self) -> Duration {
-        self.remaining(self.inner.nodes.clock.now()).unwrap_or_default()
+        self.remaining(self.inner.nodes.clock.now())
+            .unwrap_or_default()
     }
 
     /// Whether the lease is valid now. Work that must be under the lock has to end within [`validity`](Self::validity).
@@ -161,7 +172,10 @@ impl Lease {
     /// Cancel-safe: if the future is dropped, the lease stays as it was. Some nodes may keep the key longer.
     pub async fn extend(&self, ttl: Duration) -> Result<(), ExtendError> {
         let nodes = &self.inner.nodes;
-        nodes.limits.check(ttl).map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
+        nodes
+            .limits
+            .check(ttl)
+            .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
         let round = self.extend_by(ttl, nodes.limits.round(ttl)).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);
@@ -192,8 +206,17 @@ impl Lease {
         let now = self.inner.nodes.clock.now();
         let state = self.inner.state.lock();
         if state.loss.is_none() && now >= state.end() {
-            let is_held_out = state.hold_until.is_some_and(|until| until <= state.deadline);
-            return Some(self.end(state, if is_held_out { LossReason::MaxHold } else { LossReason::Deadline }));
+            let is_held_out = state
+                .hold_until
+                .is_some_and(|until| until <= state.deadline);
+            return Some(self.end(
+                state,
+                if is_held_out {
+                    LossReason::MaxHold
+                } else {
+                    LossReason::Deadline
+                },
+            ));
         }
         state.loss
     }
@@ -205,35 +228,59 @@ impl Lease {
         let _sending = self.inner.sending.lock();
         let reason = self.end(self.inner.state.lock(), LossReason::Released);
         self.inner.renewals.forget(self);
-        if reason == LossReason::Released { Ok(()) } else { Err(reason) }
+        if reason == LossReason::Released {
+            Ok(())
+        } else {
+            Err(reason)
+        }
     }
 
     /// How much longer the keys must stay on the nodes after a release.
     pub(crate) fn left_to_keep(&self) -> Duration {
-        let Inner { grant, at_least, nodes, .. } = &*self.inner;
+        let Inner {
+            grant,
+            at_least,
+            nodes,
+            ..
+        } = &*self.inner;
         grant.start.after(*at_least).since(nodes.clock.now())
     }
 
     /// Notes that the guard is gone. False if other readers of this process still need the claim.
     pub(crate) fn was_last(&self) -> bool {
-        self.inner.grant.readers.as_ref().is_none_or(|readers| readers.fetch_sub(1, Ordering::AcqRel) == 1)
+        self.inner
+            .grant
+            .readers
+            .as_ref()
+            .is_none_or(|readers| readers.fetch_sub(1, Ordering::AcqRel) == 1)
     }
 
     /// The lease that follows this one in the same process: the same value on the same nodes, with the next token. Readers
     /// have it beside this one, with the same token. `None` if the nodes must be asked: for another ttl, or if keys must
     /// stay for a time.
     pub(crate) fn successor(&self, options: LockOptions) -> Option<Self> {
-        let Inner { nodes, renewals, grant, .. } = &*self.inner;
+        let Inner {
+            nodes,
+            renewals,
+            grant,
+            ..
+        } = &*self.inner;
         let now = nodes.clock.now();
         let state = self.inner.state.lock();
         // A lease that began with little time and was not extended since cannot be extended.
-        let is_stuck = state.deadline == grant.deadline && grant.deadline.since(grant.start) <= options.ttl / 2;
-        if is_stuck || now >= state.deadline || options.ttl != state.ttl || !options.at_least.is_zero() {
+        let is_stuck = state.deadline == grant.deadline
+            && grant.deadline.since(grant.start) <= options.ttl / 2;
+        if is_stuck
+            || now >= state.deadline
+            || options.ttl != state.ttl
+            || !options.at_least.is_zero()
+        {
             return None;
         }
         let token = match &grant.readers {
             Some(_) if !options.is_shared && !planted("readers-hand-over") => None,
-            Some(_) => Some(grant.token).filter(|_| grant.range.is_open(now) && self.inner.at_least.is_zero()),
+            Some(_) => Some(grant.token)
+                .filter(|_| grant.range.is_open(now) && self.inner.at_least.is_zero()),
             None if options.is_shared => None,
             None => grant.range.next(grant.token, now),
         };
@@ -241,7 +288,9 @@ impl Lease {
         if let Some(readers) = &grant.readers {
             // With its last reader, the claim is released.
             let join = |readers| (readers > 0).then_some(readers + 1);
-            readers.fetch_update(Ordering::AcqRel, Ordering::Acquire, join).ok()?;
+            readers
+                .fetch_update(Ordering::AcqRel, Ordering::Acquire, join)
+                .ok()?;
         }
         let next = Grant {
             claim: Arc::clone(&grant.claim),
@@ -270,7 +319,11 @@ impl Lease {
         state.loss = Some(reason);
         let (now, end) = (self.inner.nodes.clock.now(), state.end());
         drop(state);
-        metrics::time("redlock_held_seconds", None, now.since(self.inner.grant.start));
+        metrics::time(
+            "redlock_held_seconds",
+            None,
+            now.since(self.inner.grant.start),
+        );
         let loss = match reason {
             LossReason::Released => None,
             LossReason::Deadline => Some("deadline"),

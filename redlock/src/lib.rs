@@ -79,7 +79,9 @@ pub mod safety {}
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}
 
-pub use error::{Cause, ConfigError, ExtendError, LockError, LossReason, NodeFailure, ReleaseError, RunError};
+pub use error::{
+    Cause, ConfigError, ExtendError, LockError, LossReason, NodeFailure, ReleaseError, RunError,
+};
 pub use lease::Lease;
 pub use lock::{Guard, LockRequest};
 pub use manager::builder::Builder;

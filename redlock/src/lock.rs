@@ -63,8 +63,21 @@ impl LockRequest {
     pub(crate) fn new(shared: &Arc<Shared>, resource: Resource, patience: Patience) -> Self {
         let ttl = shared.nodes.limits.ttl;
         let at_least = Duration::ZERO;
-        let options = LockOptions { ttl, floor: 0, renew: true, max_hold: None, at_least, is_shared: false };
-        Self { shared: Arc::clone(shared), resource, options, patience, acquiring: None }
+        let options = LockOptions {
+            ttl,
+            floor: 0,
+            renew: true,
+            max_hold: None,
+            at_least,
+            is_shared: false,
+        };
+        Self {
+            shared: Arc::clone(shared),
+            resource,
+            options,
+            patience,
+            acquiring: None,
+        }
     }
 
     pub(crate) fn shared(mut self) -> Self {
@@ -172,9 +185,20 @@ impl LockRequest {
         match background::runtime() {
             Ok(runtime) => runtime.block_on(self),
             Err(error) => {
-                let error = NodeError::unsent(Cause::Refused, format!("the system cannot start a thread: {error}"));
-                let nodes = self.shared.nodes.names().map(|node| NodeFailure::new(node, &error)).collect();
-                Err(LockError::Unavailable { resource: self.resource.to_string(), nodes })
+                let error = NodeError::unsent(
+                    Cause::Refused,
+                    format!("the system cannot start a thread: {error}"),
+                );
+                let nodes = self
+                    .shared
+                    .nodes
+                    .names()
+                    .map(|node| NodeFailure::new(node, &error))
+                    .collect();
+                Err(LockError::Unavailable {
+                    resource: self.resource.to_string(),
+                    nodes,
+                })
             }
         }
     }
@@ -184,14 +208,23 @@ impl Future for LockRequest {
     type Output = Result<Guard, LockError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { shared, resource, options, patience, acquiring } = self.get_mut();
-        let acquire = || acquire::acquire(Arc::clone(shared), resource.clone(), *options, *patience).boxed();
+        let Self {
+            shared,
+            resource,
+            options,
+            patience,
+            acquiring,
+        } = self.get_mut();
+        let acquire =
+            || acquire::acquire(Arc::clone(shared), resource.clone(), *options, *patience).boxed();
         acquiring.get_or_insert_with(acquire).poll_unpin(cx)
     }
 }
 
 impl fmt::Debug for LockRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LockRequest").field("resource", &self.resource).finish_non_exhaustive()
+        f.debug_struct("LockRequest")
+            .field("resource", &self.resource)
+            .finish_non_exhaustive()
     }
 }

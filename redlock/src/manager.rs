@@ -59,7 +59,11 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        LockRequest::new(&self.shared, resource.into(), Patience::Wait(self.shared.wait))
+        LockRequest::new(
+            &self.shared,
+            resource.into(),
+            Patience::Wait(self.shared.wait),
+        )
     }
 
     /// Requests a lock in one attempt, without waiting until it is free.
@@ -143,7 +147,11 @@ impl Redlock {
     pub async fn ready(&self, timeout: Duration) -> bool {
         let nodes = &self.shared.nodes;
         // Connections come up with the first request.
-        nodes.ask(|_| Some(Request::Info { max_ttl: Some(nodes.limits.max_ttl) }));
+        nodes.ask(|_| {
+            Some(Request::Info {
+                max_ttl: Some(nodes.limits.max_ttl),
+            })
+        });
         wait_until(timeout, || nodes.has_quorum()).await
     }
 
@@ -167,10 +175,19 @@ impl Redlock {
     /// ```
     pub fn leases(&self, most: usize) -> Vec<HeldLease> {
         let now = self.shared.nodes.clock.now();
-        let held = self.shared.renewals.leases(most).into_iter().filter_map(|lease| {
-            let remaining = lease.remaining(now)?;
-            Some(HeldLease { keys: lease.claim().keys().to_vec(), fence: lease.fence(), remaining })
-        });
+        let held = self
+            .shared
+            .renewals
+            .leases(most)
+            .into_iter()
+            .filter_map(|lease| {
+                let remaining = lease.remaining(now)?;
+                Some(HeldLease {
+                    keys: lease.claim().keys().to_vec(),
+                    fence: lease.fence(),
+                    remaining,
+                })
+            });
         held.collect()
     }
 
@@ -198,7 +215,9 @@ async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
 impl fmt::Debug for Redlock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names: Vec<_> = self.shared.nodes.names().collect();
-        f.debug_struct("Redlock").field("nodes", &names).finish_non_exhaustive()
+        f.debug_struct("Redlock")
+            .field("nodes", &names)
+            .finish_non_exhaustive()
     }
 }
 

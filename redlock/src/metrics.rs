@@ -1,5 +1,8 @@
 #![doc = include_str!("../docs/metrics.md")]
-#![cfg_attr(not(feature = "metrics"), allow(unused_variables, reason = "without the feature nothing is reported"))]
+#![cfg_attr(
+    not(feature = "metrics"),
+    allow(unused_variables, reason = "without the feature nothing is reported")
+)]
 
 use std::time::Duration;
 
@@ -8,15 +11,23 @@ pub(crate) fn describe() {
     #[cfg(feature = "metrics")]
     for row in include_str!("../docs/metrics.md").lines() {
         match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
-            [_, name, "counter", _, help, _] => ::metrics::describe_counter!(name.trim_matches('`'), help),
-            [_, name, "histogram", _, help, _] => ::metrics::describe_histogram!(name.trim_matches('`'), help),
+            [_, name, "counter", _, help, _] => {
+                ::metrics::describe_counter!(name.trim_matches('`'), help)
+            }
+            [_, name, "histogram", _, help, _] => {
+                ::metrics::describe_histogram!(name.trim_matches('`'), help)
+            }
             _ => {}
         }
     }
 }
 
 /// Adds `number` to a counter, which may have a label.
-pub(crate) fn count(name: &'static str, label: Option<(&'static str, &'static str)>, number: usize) {
+pub(crate) fn count(
+    name: &'static str,
+    label: Option<(&'static str, &'static str)>,
+    number: usize,
+) {
     #[cfg(feature = "metrics")]
     {
         let labels: Vec<_> = label.iter().map(::metrics::Label::from).collect();
@@ -28,7 +39,10 @@ pub(crate) fn count(name: &'static str, label: Option<(&'static str, &'static st
 pub(crate) fn time(name: &'static str, node: Option<&str>, time: Duration) {
     #[cfg(feature = "metrics")]
     {
-        let labels: Vec<_> = node.iter().map(|node| ::metrics::Label::new("node", (*node).to_owned())).collect();
+        let labels: Vec<_> = node
+            .iter()
+            .map(|node| ::metrics::Label::new("node", (*node).to_owned()))
+            .collect();
         ::metrics::histogram!(name, labels).record(time.as_secs_f64());
     }
 }

@@ -57,12 +57,18 @@ struct Waiting {
 impl WaitQueue {
     pub(crate) fn new(nodes: &Arc<Nodes>) -> Arc<Self> {
         let fairness = Fairness::new(nodes.publish);
-        Arc::new(Self { nodes: Arc::clone(nodes), fairness, queues: Mutex::default() })
+        Arc::new(Self {
+            nodes: Arc::clone(nodes),
+            fairness,
+            queues: Mutex::default(),
+        })
     }
 
     /// Notes a `lease` that was won without waiting in the queue.
     pub(crate) fn hold(&self, lease: &Lease) {
-        self.with(lease.claim().keys(), |queue| queue.holder = Some(lease.clone()));
+        self.with(lease.claim().keys(), |queue| {
+            queue.holder = Some(lease.clone())
+        });
     }
 
     /// Hands the released `lease` over to the first waiting task, with the next token, if it `was_valid`. False if that
@@ -71,11 +77,16 @@ impl WaitQueue {
         let now = self.nodes.clock.now();
         let waiter = self.with(lease.claim().keys(), |queue| {
             queue.holder.take_if(|holder| holder.has_claim_of(lease))?;
-            let next = if was_valid { queue.grant_next(lease, now) } else { None };
+            let next = if was_valid {
+                queue.grant_next(lease, now)
+            } else {
+                None
+            };
             if next.is_none() {
                 // Also without waiters: a task may join before the nodes report how many other processes wait.
                 let waiting = queue.waiting.get_or_insert_default();
-                (waiting.released, waiting.releasing_since) = (Some(Arc::clone(lease.claim())), Some(now));
+                (waiting.released, waiting.releasing_since) =
+                    (Some(Arc::clone(lease.claim())), Some(now));
             }
             next
         });
@@ -88,7 +99,8 @@ impl WaitQueue {
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             waiting.releasing_since = None;
-            self.fairness.released(keys, listeners, !waiting.waiters.is_empty(), now);
+            self.fairness
+                .released(keys, listeners, !waiting.waiters.is_empty(), now);
             waiting.first(now).cloned()
         });
         first.inspect(|waiter| waiter.wake.notify_one());
@@ -101,12 +113,22 @@ impl WaitQueue {
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             waiting.notices.insert(node, value.map(<[u8]>::to_vec));
-            let same = waiting.notices.values().filter(|other| other.as_deref() == value).count();
-            let is_own = waiting.released.as_ref().is_some_and(|own| Some(own.value().as_bytes()) == value);
+            let same = waiting
+                .notices
+                .values()
+                .filter(|other| other.as_deref() == value)
+                .count();
+            let is_own = waiting
+                .released
+                .as_ref()
+                .is_some_and(|own| Some(own.value().as_bytes()) == value);
             let is_free = same == self.nodes.quorum() && !is_own;
             if is_free {
                 // All releases by readers have the same value, so the next one is counted anew.
-                waiting.notices.values_mut().for_each(|notice| *notice = Some(Vec::new()));
+                waiting
+                    .notices
+                    .values_mut()
+                    .for_each(|notice| *notice = Some(Vec::new()));
             }
             let is_next = is_free && self.fairness.notified(keys, value.is_some(), now);
             waiting.first(now).filter(|_| is_next).cloned()
@@ -121,7 +143,9 @@ impl WaitQueue {
         let mut queues = self.queues.lock();
         let queue = queues.entry(Arc::clone(keys)).or_default();
         let result = change(queue);
-        queue.waiting.take_if(|waiting| waiting.waiters.is_empty() && waiting.releasing_since.is_none());
+        queue
+            .waiting
+            .take_if(|waiting| waiting.waiters.is_empty() && waiting.releasing_since.is_none());
         if queue.holder.is_none() && queue.waiting.is_none() {
             queues.remove(keys);
         }
@@ -138,7 +162,9 @@ impl Queue {
     /// Gives the first waiting task the lease that follows `lease`, if there may be one without asking the nodes.
     fn grant_next(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
         let first = self.waiting.as_ref()?.first(now)?;
-        let waiter = Some(first).filter(|waiter| waiter.is_polled(now) && waiter.lease.lock().is_none()).cloned()?;
+        let waiter = Some(first)
+            .filter(|waiter| waiter.is_polled(now) && waiter.lease.lock().is_none())
+            .cloned()?;
         let next = lease.successor(waiter.options)?;
         self.holder = Some(next.clone());
         *waiter.lease.lock() = Some(next);
@@ -147,7 +173,11 @@ impl Queue {
 
     /// Gives the first waiting task a lease beside that of this process, if both are readers.
     fn share(&mut self, now: Moment) -> Option<Arc<Waiter>> {
-        let holder = self.holder.as_ref().filter(|holder| holder.claim().is_shared())?.clone();
+        let holder = self
+            .holder
+            .as_ref()
+            .filter(|holder| holder.claim().is_shared())?
+            .clone();
         holder.remaining(now)?;
         self.grant_next(&holder, now)
     }
@@ -156,7 +186,10 @@ impl Queue {
 impl Waiting {
     /// Returns the first waiter whose future is polled. Otherwise the first of all, which may be polled once woken.
     fn first(&self, now: Moment) -> Option<&Arc<Waiter>> {
-        self.waiters.iter().find(|waiter| waiter.is_polled(now)).or_else(|| self.waiters.front())
+        self.waiters
+            .iter()
+            .find(|waiter| waiter.is_polled(now))
+            .or_else(|| self.waiters.front())
     }
 
     /// Removes `waiter`. Without waiters, no subscriptions are needed.

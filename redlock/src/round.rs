@@ -64,8 +64,15 @@ impl State {
 
 impl Round {
     fn new(nodes: usize, on_decided: Option<OnDecided>) -> Self {
-        let state = State { answers: vec![None; nodes], tally: Tally::new(nodes), on_decided };
-        Self { state: Mutex::new(state), wake: Notify::new() }
+        let state = State {
+            answers: vec![None; nodes],
+            tally: Tally::new(nodes),
+            on_decided,
+        };
+        Self {
+            state: Mutex::new(state),
+            wake: Notify::new(),
+        }
     }
 
     /// Waits for `until`, at most `limit`. True if it was reached.
@@ -81,7 +88,11 @@ impl Round {
     /// Returns a consistent snapshot of the round, which had this time limit.
     fn verdict(&self, limit: Duration) -> Verdict {
         let state = self.state.lock();
-        Verdict { tally: state.tally, answers: state.answers.clone(), limit }
+        Verdict {
+            tally: state.tally,
+            answers: state.answers.clone(),
+            limit,
+        }
     }
 
     /// Whether an acquire may have set a key on node number `node`.
@@ -135,11 +146,18 @@ impl Verdict {
             None if self.tally.outcome() != Outcome::Pending => None,
             None => Some(NodeFailure::new(name, &nodes.timeout_error(self.limit))),
         };
-        nodes.names().zip(&self.answers).filter_map(failure).collect()
+        nodes
+            .names()
+            .zip(&self.answers)
+            .filter_map(failure)
+            .collect()
     }
 
     /// Each node's name and reply. A node without an answer has failed.
-    pub(crate) fn replies(self, nodes: &Nodes) -> impl Iterator<Item = (&str, Result<Reply, NodeFailure>)> {
+    pub(crate) fn replies(
+        self,
+        nodes: &Nodes,
+    ) -> impl Iterator<Item = (&str, Result<Reply, NodeFailure>)> {
         nodes.names().zip(self.answers).map(move |(node, answer)| {
             let answer = answer.unwrap_or_else(|| Err(nodes.timeout_error(self.limit)));
             (node, answer.map_err(|error| NodeFailure::new(node, &error)))
@@ -147,12 +165,16 @@ impl Verdict {
     }
 
     fn errors(&self) -> impl Iterator<Item = &NodeError> {
-        self.answers.iter().flatten().filter_map(|answer| answer.as_ref().err())
+        self.answers
+            .iter()
+            .flatten()
+            .filter_map(|answer| answer.as_ref().err())
     }
 
     /// Whether two nodes are the same server, which would vote twice.
     pub(crate) fn has_duplicates(&self) -> bool {
-        self.errors().any(|error| matches!(error.cause(), Cause::SameServer { .. }))
+        self.errors()
+            .any(|error| matches!(error.cause(), Cause::SameServer { .. }))
     }
 
     /// How many nodes failed for a reason that no retry can fix.

@@ -52,7 +52,10 @@ impl Shared {
     /// then runs without a permit.
     pub(crate) async fn permit(&self, left: Option<Duration>) -> Option<SemaphorePermit<'_>> {
         let most = left.map_or(PERMIT, |left| left.min(PERMIT));
-        tokio::time::timeout(most, self.attempts.acquire()).await.ok()?.ok()
+        tokio::time::timeout(most, self.attempts.acquire())
+            .await
+            .ok()?
+            .ok()
     }
 
     /// Returns a claim on `keys` with a unique value.
@@ -69,11 +72,15 @@ impl Shared {
         let first = self.nodes.clock.unix_micros().max(floor + 1).min(MAX_TOKEN);
         let first = FencingToken::new(first).unwrap_or(FencingToken::ZERO);
         let seen = keys.iter().filter_map(|key| self.tokens.get(key)).max();
-        first.above(range - 1).max(seen.and_then(|seen| seen.above(range))).unwrap_or(first)
+        first
+            .above(range - 1)
+            .max(seen.and_then(|seen| seen.above(range)))
+            .unwrap_or(first)
     }
 
     pub(crate) fn remember(&self, keys: &[String], token: FencingToken) {
-        keys.iter().for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
+        keys.iter()
+            .for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
     }
 
     /// Sends the release of `claim` to each node that `may_hold` it. If `keep` is not zero, the keys expire after it.
@@ -88,7 +95,12 @@ impl Shared {
         // Without a lease there was no lock, so subscribers need no notice.
         let (notify, ttl) = (on_decided.is_some(), self.nodes.limits.max_ttl);
         self.nodes.ask_and_then(on_decided, |node| {
-            may_hold(node).then(|| Request::Release { claim: Arc::clone(claim), notify, keep, ttl })
+            may_hold(node).then(|| Request::Release {
+                claim: Arc::clone(claim),
+                notify,
+                keep,
+                ttl,
+            })
         })
     }
 }

@@ -11,7 +11,10 @@ async fn closing_does_not_wait_for_a_dead_node_of_three() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.len() == 3 }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.len() == 3
+    })
+    .await;
     servers[2].kill().await.unwrap();
     drop(guard);
     let asked = Instant::now();
@@ -28,10 +31,16 @@ async fn closing_says_so_when_no_quorum_has_the_release() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.len() == 3 }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.len() == 3
+    })
+    .await;
     for server in &servers[1..] {
         server.kill().await.unwrap();
     }
     drop(guard);
-    assert!(!redlock.close(SECOND).await, "two of three nodes have not been told");
+    assert!(
+        !redlock.close(SECOND).await,
+        "two of three nodes have not been told"
+    );
 }

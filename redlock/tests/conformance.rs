@@ -64,10 +64,18 @@ impl Node for Wrapper {
 #[tokio::test]
 async fn a_wrapper_around_a_node_keeps_the_restart_guard() {
     let server = RedisServer::start().await.unwrap();
-    let redlock = Redlock::builder().node(Wrapper(RedisNode::open(&server.url()).unwrap())).build().unwrap();
+    let redlock = Redlock::builder()
+        .node(Wrapper(RedisNode::open(&server.url()).unwrap()))
+        .build()
+        .unwrap();
     let error = redlock.try_lock("job").await.unwrap_err();
-    let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
-    assert!(matches!(nodes[0].cause, Cause::Quarantined { .. }), "{error}");
+    let LockError::Unavailable { nodes, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert!(
+        matches!(nodes[0].cause, Cause::Quarantined { .. }),
+        "{error}"
+    );
 }
 
 /// A node of an application. It grants every request.
@@ -78,8 +86,15 @@ impl Own {
     fn answer(&self, request: &Request) -> Result<Reply, NodeError> {
         let mut info = NodeInfo::default();
         info.run_id = Some("the only one".to_owned());
-        self.0.get().expect("it has joined").meet(self.name(), &info);
-        if let Some(other) = self.0.get().and_then(|peers| peers.duplicate_of(self.name())) {
+        self.0
+            .get()
+            .expect("it has joined")
+            .meet(self.name(), &info);
+        if let Some(other) = self
+            .0
+            .get()
+            .and_then(|peers| peers.duplicate_of(self.name()))
+        {
             return Err(NodeError::unsent(Cause::SameServer { other }, ""));
         }
         Ok(match request {
@@ -108,7 +123,10 @@ impl Node for Own {
 
 #[tokio::test]
 async fn a_node_of_another_kind_can_give_every_answer() {
-    let redlock = Redlock::builder().node(Own(std::sync::OnceLock::new())).build().unwrap();
+    let redlock = Redlock::builder()
+        .node(Own(std::sync::OnceLock::new()))
+        .build()
+        .unwrap();
     let guard = redlock.lock("job").await.unwrap();
     guard.extend(millis(9_000)).await.unwrap();
     guard.release().await.unwrap();

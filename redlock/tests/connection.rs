@@ -20,16 +20,27 @@ async fn an_idle_connection_keeps_itself_alive() {
     let to = format!("0100007F:{:04X}", server.port());
     let timers = || -> Vec<String> {
         let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
-        let lines = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        let lines = table
+            .lines()
+            .map(|line| line.split_whitespace().collect::<Vec<_>>());
         // Remote address, state (01: established), timer.
-        lines.filter(|words| words[2] == to && words[3] == "01").map(|words| words[5].to_owned()).collect()
+        lines
+            .filter(|words| words[2] == to && words[3] == "01")
+            .map(|words| words[5].to_owned())
+            .collect()
     };
     testkit::eventually(5 * SECOND, async || {
         let timers = timers();
         !timers.is_empty() && timers.iter().all(|timer| timer.starts_with(KEEPALIVE))
     })
     .await;
-    redlock.lock("order:42").await.unwrap().release().await.unwrap();
+    redlock
+        .lock("order:42")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }
 
 /// The server closes idle connections, as some servers are configured to do.
@@ -37,13 +48,26 @@ async fn an_idle_connection_keeps_itself_alive() {
 async fn a_connection_that_the_server_closed_is_replaced_before_it_is_needed() {
     let server = RedisServer::start().await.unwrap();
     let redlock = connected(std::slice::from_ref(&server)).await;
-    command(&server, &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]).await;
+    command(
+        &server,
+        &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"],
+    )
+    .await;
     let loaded = async || {
         let stats = command(&server, &["INFO", "commandstats"]).await;
-        stats.text().unwrap().lines().any(|line| line.starts_with("cmdstat_script|load:calls=2"))
+        stats
+            .text()
+            .unwrap()
+            .lines()
+            .any(|line| line.starts_with("cmdstat_script|load:calls=2"))
     };
     testkit::eventually(8 * SECOND, loaded).await;
-    drop(redlock.try_lock("order:42").await.expect("the connection is a new one"));
+    drop(
+        redlock
+            .try_lock("order:42")
+            .await
+            .expect("the connection is a new one"),
+    );
 }
 
 /// A server with a timeout, or a load balancer, closes a connection just when a lock is requested.
@@ -55,8 +79,14 @@ async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
     for server in &servers {
         proxies.push(Proxy::start(server.addr()).await);
     }
-    let urls: Vec<_> = proxies.iter().map(|proxy| format!("redis://{}", proxy.addr())).collect();
-    let builder = Redlock::builder().nodes(&urls).node_timeout(2 * SECOND).restart_guard(RestartGuard::Off);
+    let urls: Vec<_> = proxies
+        .iter()
+        .map(|proxy| format!("redis://{}", proxy.addr()))
+        .collect();
+    let builder = Redlock::builder()
+        .nodes(&urls)
+        .node_timeout(2 * SECOND)
+        .restart_guard(RestartGuard::Off);
     let redlock = builder.build().unwrap();
     crate::support::warm_up(&redlock).await;
     for round in 0..12 {
@@ -65,20 +95,29 @@ async fn connections_that_are_closed_when_idle_cost_no_lock_and_no_warning() {
         if round % 3 > 0 {
             tokio::time::sleep(Duration::from_micros(100 * round)).await;
         }
-        let guard = redlock.try_lock("order:42").await.expect("the connection was idle");
+        let guard = redlock
+            .try_lock("order:42")
+            .await
+            .expect("the connection was idle");
         crate::support::warm_up(&redlock).await;
         proxies.iter().for_each(Proxy::reset_connections);
         guard.release().await.unwrap();
     }
     assert!(redlock.close(5 * SECOND).await);
-    assert_eq!(crate::support::lock_keys(&servers).await, Vec::<String>::new());
+    assert_eq!(
+        crate::support::lock_keys(&servers).await,
+        Vec::<String>::new()
+    );
     for url in &urls {
         assert!(logs::about(url).is_empty(), "{:?}", logs::about(url));
     }
 }
 
 /// Forwards the answers of `from` in pieces of a few bytes.
-async fn dribble(mut from: tokio::net::tcp::OwnedReadHalf, mut to: tokio::net::tcp::OwnedWriteHalf) {
+async fn dribble(
+    mut from: tokio::net::tcp::OwnedReadHalf,
+    mut to: tokio::net::tcp::OwnedWriteHalf,
+) {
     let mut buffer = [0; 3];
     while let Ok(count) = from.read(&mut buffer).await
         && count > 0
@@ -94,7 +133,9 @@ async fn dribbling(server: &RedisServer) -> String {
     let (address, upstream) = (listener.local_addr().unwrap(), server.addr());
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let Ok(other) = TcpStream::connect(upstream).await else { return };
+            let Ok(other) = TcpStream::connect(upstream).await else {
+                return;
+            };
             for stream in [&stream, &other] {
                 stream.set_nodelay(true).unwrap();
             }
@@ -110,7 +151,10 @@ async fn dribbling(server: &RedisServer) -> String {
 async fn answers_may_come_in_pieces() {
     let server = RedisServer::start().await.unwrap();
     let url = dribbling(&server).await;
-    let redlock = Redlock::builder().nodes([url]).node_timeout(5 * SECOND).restart_guard(RestartGuard::Off);
+    let redlock = Redlock::builder()
+        .nodes([url])
+        .node_timeout(5 * SECOND)
+        .restart_guard(RestartGuard::Off);
     let redlock = redlock.build().unwrap();
     let guards = (0..20).map(|key| redlock.lock(key.to_string()).into_future());
     let guards = futures_util::future::join_all(guards).await;
@@ -135,11 +179,17 @@ async fn an_answer_that_is_cut_off_is_no_answer() {
         first.write_all(b"$40\r\n0123").await.unwrap();
         drop(first);
         while let Ok((mut stream, _)) = listener.accept().await {
-            let Ok(mut other) = TcpStream::connect(upstream).await else { return };
-            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut stream, &mut other).await });
+            let Ok(mut other) = TcpStream::connect(upstream).await else {
+                return;
+            };
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut stream, &mut other).await },
+            );
         }
     });
-    let redlock = Redlock::builder().nodes([format!("redis://{address}")]).restart_guard(RestartGuard::Off);
+    let redlock = Redlock::builder()
+        .nodes([format!("redis://{address}")])
+        .restart_guard(RestartGuard::Off);
     let redlock = redlock.node_timeout(millis(500)).build().unwrap();
     drop(redlock.lock("order:42").wait(5 * SECOND).await.unwrap());
 }

@@ -25,14 +25,30 @@ fn leaves_no_key(test: &str, program: fn()) {
     }
     let runtime = Runtime::new().unwrap();
     let servers = runtime.block_on(RedisServer::fleet(3)).unwrap();
-    let nodes = servers.iter().map(RedisServer::url).collect::<Vec<_>>().join(",");
+    let nodes = servers
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",");
     for number in 0..PROGRAMS {
         let mut command = own_process(&format!("ending::{test}"));
-        let output = command.env(NODES, &nodes).env(RESOURCE, format!("job:{number}")).output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = command
+            .env(NODES, &nodes)
+            .env(RESOURCE, format!("job:{number}"))
+            .output()
+            .unwrap();
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
     let left = runtime.block_on(left_after_a_while(&servers));
-    assert!(left.is_empty(), "{} of {PROGRAMS} programs left a key", left.len());
+    assert!(
+        left.is_empty(),
+        "{} of {PROGRAMS} programs left a key",
+        left.len()
+    );
 }
 
 /// The remaining keys, after all releases of the programs have arrived.
@@ -49,9 +65,19 @@ async fn left_after_a_while(servers: &[RedisServer]) -> BTreeSet<String> {
 
 async fn lock() -> (Redlock, Guard) {
     let nodes = std::env::var(NODES).unwrap();
-    let builder = Redlock::builder().nodes(nodes.split(',')).restart_guard(redlock::RestartGuard::Off);
-    let redlock = builder.ttl(60 * SECOND).max_ttl(60 * SECOND).node_timeout(2 * SECOND).build().unwrap();
-    let guard = redlock.lock(std::env::var(RESOURCE).unwrap()).await.unwrap();
+    let builder = Redlock::builder()
+        .nodes(nodes.split(','))
+        .restart_guard(redlock::RestartGuard::Off);
+    let redlock = builder
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .node_timeout(2 * SECOND)
+        .build()
+        .unwrap();
+    let guard = redlock
+        .lock(std::env::var(RESOURCE).unwrap())
+        .await
+        .unwrap();
     (redlock, guard)
 }
 
@@ -70,7 +96,10 @@ fn a_program_of_one_thread_that_returns_from_main_leaves_no_key() {
     async fn main() {
         let (_redlock, _guard) = lock().await;
     }
-    leaves_no_key("a_program_of_one_thread_that_returns_from_main_leaves_no_key", main);
+    leaves_no_key(
+        "a_program_of_one_thread_that_returns_from_main_leaves_no_key",
+        main,
+    );
 }
 
 #[test]
@@ -80,5 +109,8 @@ fn a_program_that_drops_its_guard_after_its_runtime_leaves_no_key() {
         let (_redlock, _guard) = runtime.block_on(lock());
         drop(runtime);
     }
-    leaves_no_key("a_program_that_drops_its_guard_after_its_runtime_leaves_no_key", main);
+    leaves_no_key(
+        "a_program_that_drops_its_guard_after_its_runtime_leaves_no_key",
+        main,
+    );
 }

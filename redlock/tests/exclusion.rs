@@ -21,9 +21,17 @@ struct Section {
 async fn worker(redlock: Redlock, section: Arc<Section>) {
     for _ in 0..SECTIONS / TASKS {
         let guard = redlock.lock("counter").wait(60 * SECOND).await.unwrap();
-        assert_eq!(section.inside.fetch_add(1, SeqCst), 0, "two holders at once");
+        assert_eq!(
+            section.inside.fetch_add(1, SeqCst),
+            0,
+            "two holders at once"
+        );
         tokio::task::yield_now().await;
-        assert_eq!(section.inside.fetch_sub(1, SeqCst), 1, "two holders at once");
+        assert_eq!(
+            section.inside.fetch_sub(1, SeqCst),
+            1,
+            "two holders at once"
+        );
         section.done.fetch_add(1, SeqCst);
         guard.release().await.unwrap();
     }
@@ -54,7 +62,10 @@ async fn a_held_lock_is_contended_with_the_time_it_has_left() {
     let guard = one.lock("order:42").ttl(9 * SECOND).await.unwrap();
     match other.try_lock("order:42").await {
         Err(LockError::Contended { retry_after, .. }) => {
-            assert!(retry_after <= 9 * SECOND && retry_after > 5 * SECOND, "{retry_after:?}");
+            assert!(
+                retry_after <= 9 * SECOND && retry_after > 5 * SECOND,
+                "{retry_after:?}"
+            );
         }
         other => panic!("{other:?}"),
     }
@@ -66,7 +77,14 @@ async fn a_held_lock_is_contended_with_the_time_it_has_left() {
         other => panic!("{other:?}"),
     }
     drop(guard);
-    other.lock("order:42").wait(5 * SECOND).await.unwrap().release().await.unwrap();
+    other
+        .lock("order:42")
+        .wait(5 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -79,18 +97,32 @@ async fn several_keys_are_taken_together_or_not_at_all() {
     // If the refused attempt had left a key, this would fail.
     let other = redlock.lock("sku:1").wait(5 * SECOND).await.unwrap();
     drop((one, other));
-    let both = redlock.lock(["sku:2", "sku:1"]).wait(5 * SECOND).await.unwrap();
+    let both = redlock
+        .lock(["sku:2", "sku:1"])
+        .wait(5 * SECOND)
+        .await
+        .unwrap();
     let swapped = redlock.try_lock(["sku:1", "sku:2"]).await;
-    assert!(matches!(swapped, Err(LockError::Contended { .. })), "{swapped:?}");
+    assert!(
+        matches!(swapped, Err(LockError::Contended { .. })),
+        "{swapped:?}"
+    );
     both.release().await.unwrap();
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn a_key_that_never_expires_is_contended_for_the_longest_lease() {
     let servers = RedisServer::fleet(1).await.unwrap();
     crate::support::command(&servers[0], &["SET", "job", "by hand"]).await;
-    let redlock = over(&servers).ttl(SECOND).max_ttl(7 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(SECOND)
+        .max_ttl(7 * SECOND)
+        .build()
+        .unwrap();
     match redlock.try_lock("job").await {
         Err(LockError::Contended { retry_after, .. }) => assert_eq!(retry_after, 7 * SECOND),
         other => panic!("{other:?}"),

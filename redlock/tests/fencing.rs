@@ -33,7 +33,11 @@ async fn tokens_under_rotation(
                 servers[node].pause().await.unwrap();
             }
         }
-        let guard = handles[acquisition % HANDLES].lock("order:42").wait(30 * SECOND).await.unwrap();
+        let guard = handles[acquisition % HANDLES]
+            .lock("order:42")
+            .wait(30 * SECOND)
+            .await
+            .unwrap();
         tokens.push(guard.fence());
         guard.release().await.unwrap();
     }
@@ -86,7 +90,10 @@ async fn tokens_grow_over_counters_pushed_far_apart() {
     });
     let tokens = tokens.await;
     assert_growing(&tokens);
-    assert!(tokens[0].get() > 4_000_000_000_000_000, "a quorum has one of the three largest");
+    assert!(
+        tokens[0].get() > 4_000_000_000_000_000,
+        "a quorum has one of the three largest"
+    );
 }
 
 /// Without the write-back of the largest token, a quorum without the node that granted it would go backwards.
@@ -94,7 +101,11 @@ async fn tokens_grow_over_counters_pushed_far_apart() {
 async fn a_token_survives_the_node_that_granted_it() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
-    command(&servers[0], &["SET", "redlock:fence:{job}", "5000000000000000"]).await;
+    command(
+        &servers[0],
+        &["SET", "redlock:fence:{job}", "5000000000000000"],
+    )
+    .await;
     servers[2].kill().await.unwrap();
     let guard = redlock.lock("job").await.unwrap();
     assert_eq!(guard.fence().get(), 5_000_000_000_000_001);
@@ -105,7 +116,11 @@ async fn a_token_survives_the_node_that_granted_it() {
     // Another process does not know the last token.
     let other = over(&servers).build().unwrap();
     let guard = other.lock("job").await.unwrap();
-    assert!(guard.fence().get() > 5_000_000_000_000_001, "{}", guard.fence());
+    assert!(
+        guard.fence().get() > 5_000_000_000_000_001,
+        "{}",
+        guard.fence()
+    );
 }
 
 #[tokio::test]
@@ -113,7 +128,11 @@ async fn several_resources_share_one_token_above_all_of_theirs() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     for server in &servers {
-        command(server, &["SET", "redlock:fence:user:{7}", "4000000000000000"]).await;
+        command(
+            server,
+            &["SET", "redlock:fence:user:{7}", "4000000000000000"],
+        )
+        .await;
     }
     let guard = redlock.lock(["user:{7}", "plain"]).await.unwrap();
     let token = guard.fence();
@@ -133,26 +152,48 @@ async fn garbage_in_a_counter_is_that_nodes_error() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let counter = "redlock:fence:{job}";
-    for garbage in ["soup", "", "-5", "1.5", "9007199254740991", "99999999999999999999"] {
+    for garbage in [
+        "soup",
+        "",
+        "-5",
+        "1.5",
+        "9007199254740991",
+        "99999999999999999999",
+    ] {
         for server in &servers {
             command(server, &["SET", counter, garbage]).await;
         }
         let error = redlock.try_lock("job").await.unwrap_err();
-        let LockError::Unavailable { nodes, .. } = &error else { panic!("{garbage}: {error:?}") };
-        assert!(nodes.iter().all(|node| node.cause == Cause::Protocol), "{garbage}: {error}");
+        let LockError::Unavailable { nodes, .. } = &error else {
+            panic!("{garbage}: {error:?}")
+        };
+        assert!(
+            nodes.iter().all(|node| node.cause == Cause::Protocol),
+            "{garbage}: {error}"
+        );
         assert!(nodes[0].detail.contains(counter), "{garbage}: {error}");
-        testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+        testkit::eventually(5 * SECOND, || async {
+            lock_keys(&servers).await.is_empty()
+        })
+        .await;
     }
     for server in &servers {
         command(server, &["DEL", counter]).await;
         command(server, &["HSET", counter, "a", "b"]).await;
     }
-    assert!(redlock.try_lock("job").await.is_err(), "a hash is no counter");
+    assert!(
+        redlock.try_lock("job").await.is_err(),
+        "a hash is no counter"
+    );
     for server in &servers {
         command(server, &["SET", counter, "9007199254740990"]).await;
     }
     let guard = redlock.lock("job").await.unwrap();
-    assert_eq!(guard.fence().get(), (1 << 53) - 1, "the last token there is");
+    assert_eq!(
+        guard.fence().get(),
+        (1 << 53) - 1,
+        "the last token there is"
+    );
 }
 
 /// A client's clock was once years ahead. Its token was stored, and then the counters were lost.
@@ -180,16 +221,31 @@ async fn a_floor_gets_past_a_token_that_the_nodes_have_forgotten() {
     assert!(guard.fence() > last, "and it goes on from there");
     guard.release().await.unwrap();
 
-    let refused = other.lock("job").fence_floor(FencingToken::new((1 << 53) - 1).unwrap()).await;
-    assert!(matches!(refused, Err(LockError::InvalidFenceFloor { .. })), "{refused:?}");
+    let refused = other
+        .lock("job")
+        .fence_floor(FencingToken::new((1 << 53) - 1).unwrap())
+        .await;
+    assert!(
+        matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
+        "{refused:?}"
+    );
     let refused = other.lock("job").fence_floor(u64::MAX).await;
-    assert!(matches!(refused, Err(LockError::InvalidFenceFloor { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
+        "{refused:?}"
+    );
 }
 
 /// The number of lock scripts that clients have sent to `server`.
 async fn scripts_sent(server: &RedisServer) -> i64 {
     let stats = command(server, &["INFO", "commandstats"]).await;
-    let calls = |line: &str| line.strip_prefix("cmdstat_evalsha:calls=")?.split(',').next()?.parse().ok();
+    let calls = |line: &str| {
+        line.strip_prefix("cmdstat_evalsha:calls=")?
+            .split(',')
+            .next()?
+            .parse()
+            .ok()
+    };
     stats.text().unwrap().lines().find_map(calls).unwrap_or(0)
 }
 
@@ -197,7 +253,14 @@ async fn scripts_sent(server: &RedisServer) -> i64 {
 async fn a_lock_and_its_release_cost_one_command_each_at_most() {
     let servers = RedisServer::fleet(5).await.unwrap();
     let redlock = connected(&servers).await;
-    redlock.lock("order:42").renew(false).await.unwrap().release().await.unwrap();
+    redlock
+        .lock("order:42")
+        .renew(false)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     assert!(redlock.close(5 * SECOND).await);
     let mut before = Vec::new();
     for server in &servers {
@@ -211,7 +274,10 @@ async fn a_lock_and_its_release_cost_one_command_each_at_most() {
     for (server, before) in servers.iter().zip(before) {
         let sent = scripts_sent(server).await - before;
         // A release that waits for the node may travel with the next acquire.
-        assert!((1..=200).contains(&sent), "100 locks, 100 releases in {sent} commands");
+        assert!(
+            (1..=200).contains(&sent),
+            "100 locks, 100 releases in {sent} commands"
+        );
         let all = command(server, &["INFO", "commandstats"]).await;
         let all = all.text().unwrap();
         assert!(!all.contains("cmdstat_eval:"), "{all}");
@@ -221,7 +287,12 @@ async fn a_lock_and_its_release_cost_one_command_each_at_most() {
 async fn counters_agree(servers: &[RedisServer]) -> bool {
     let mut counters = Vec::new();
     for server in servers {
-        counters.push(command(server, &["GET", "redlock:fence:{job}"]).await.text().map(str::to_owned));
+        counters.push(
+            command(server, &["GET", "redlock:fence:{job}"])
+                .await
+                .text()
+                .map(str::to_owned),
+        );
     }
     counters.windows(2).all(|pair| pair[0] == pair[1])
 }
@@ -231,7 +302,11 @@ async fn counters_agree(servers: &[RedisServer]) -> bool {
 async fn a_write_back_is_paid_once() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
-    command(&servers[0], &["SET", "redlock:fence:{job}", "5000000000000000"]).await;
+    command(
+        &servers[0],
+        &["SET", "redlock:fence:{job}", "5000000000000000"],
+    )
+    .await;
     // If the node with the large counter answers last, its token is not needed, and is not written back.
     testkit::eventually(10 * SECOND, || async {
         redlock.lock("job").await.unwrap().release().await.unwrap();
@@ -242,13 +317,19 @@ async fn a_write_back_is_paid_once() {
     let before = scripts_sent(&servers[1]).await;
     redlock.lock("job").await.unwrap().release().await.unwrap();
     assert!(redlock.close(5 * SECOND).await);
-    assert_eq!(scripts_sent(&servers[1]).await - before, 2, "they agree again");
+    assert_eq!(
+        scripts_sent(&servers[1]).await - before,
+        2,
+        "they agree again"
+    );
 }
 
 /// The remaining time of the counter of `job` on `server`.
 async fn counter_life(server: &RedisServer) -> Duration {
     match command(server, &["PTTL", "redlock:fence:{job}"]).await {
-        testkit::Reply::Int(left) => Duration::from_millis(u64::try_from(left).expect("there is a counter")),
+        testkit::Reply::Int(left) => {
+            Duration::from_millis(u64::try_from(left).expect("there is a counter"))
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -265,7 +346,10 @@ async fn nodes_forget_an_unused_name_after_a_day_or_as_set() {
     let brief = over(servers).remember_tokens(hour).build().unwrap();
     let used = async |what: &str| {
         let left = counter_life(&server).await;
-        assert!((hour - 60 * SECOND..=hour).contains(&left), "{what}: {left:?}");
+        assert!(
+            (hour - 60 * SECOND..=hour).contains(&left),
+            "{what}: {left:?}"
+        );
         command(&server, &["DEL", "redlock:fence:{job}"]).await;
     };
     let guard = brief.lock("job").await.unwrap();
@@ -286,11 +370,28 @@ async fn limits_that_nothing_can_keep_are_refused() {
     let redlock = connected(&servers).await;
     for floor in [(1_u64 << 53) - 2, redlock::MAX_FENCE_FLOOR + 1] {
         let refused = redlock.lock("job").fence_floor(floor).await;
-        assert!(matches!(refused, Err(LockError::InvalidFenceFloor { .. })), "{refused:?}");
+        assert!(
+            matches!(refused, Err(LockError::InvalidFenceFloor { .. })),
+            "{refused:?}"
+        );
     }
     let refused = redlock.lock("job").max_hold(millis(0)).await;
-    assert!(matches!(refused, Err(LockError::InvalidMaxHold)), "{refused:?}");
-    let endless = over(&servers).node_timeout(std::time::Duration::MAX).wait(None).build().unwrap();
+    assert!(
+        matches!(refused, Err(LockError::InvalidMaxHold)),
+        "{refused:?}"
+    );
+    let endless = over(&servers)
+        .node_timeout(std::time::Duration::MAX)
+        .wait(None)
+        .build()
+        .unwrap();
     assert!(endless.preflight().await.has_quorum());
-    endless.lock("job").max_hold(std::time::Duration::MAX).await.unwrap().release().await.unwrap();
+    endless
+        .lock("job")
+        .max_hold(std::time::Duration::MAX)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }

@@ -11,19 +11,32 @@ use crate::support::{SECOND, connected, lock_keys, over};
 async fn requests_can_be_spawned_and_joined_as_they_are() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
-    let mut guards: Vec<Result<Guard, LockError>> = vec![tokio::spawn(redlock.lock("a")).await.unwrap()];
+    let mut guards: Vec<Result<Guard, LockError>> =
+        vec![tokio::spawn(redlock.lock("a")).await.unwrap()];
     let mut set = JoinSet::new();
     set.spawn(redlock.lock("b").ttl(SECOND * 5));
     set.spawn(redlock.try_lock("c"));
     guards.extend(set.join_all().await);
     guards.extend(join_all(["d", "e"].map(|name| redlock.lock(name))).await);
-    guards.push(tokio::time::timeout(5 * SECOND, redlock.lock("f")).await.unwrap());
-    assert!(guards.iter().all(|guard| guard.as_ref().is_ok_and(|guard| guard.is_valid())), "{guards:?}");
+    guards.push(
+        tokio::time::timeout(5 * SECOND, redlock.lock("f"))
+            .await
+            .unwrap(),
+    );
+    assert!(
+        guards
+            .iter()
+            .all(|guard| guard.as_ref().is_ok_and(|guard| guard.is_valid())),
+        "{guards:?}"
+    );
 }
 
 #[test]
 fn a_runtime_blocks_on_a_request_as_it_is() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let server = runtime.block_on(RedisServer::start()).unwrap();
     let redlock = over(std::slice::from_ref(&server)).build().unwrap();
     assert!(runtime.block_on(redlock.lock("a")).unwrap().is_valid());

@@ -13,7 +13,10 @@ use crate::support::{SECOND, command, connected, impatient, lock_keys, millis, o
 /// The lock value of `resource`, which must be the same on every node that has it.
 async fn holder(redlock: &Redlock, resource: &str) -> Vec<u8> {
     let inspection = redlock.inspect(resource).await;
-    let values = inspection.nodes.iter().filter_map(|node| node.state.value().map(<[u8]>::to_vec));
+    let values = inspection
+        .nodes
+        .iter()
+        .filter_map(|node| node.state.value().map(<[u8]>::to_vec));
     let values: std::collections::BTreeSet<_> = values.collect();
     assert_eq!(values.len(), 1, "one holder: {inspection}");
     values.into_iter().next().unwrap()
@@ -25,7 +28,10 @@ async fn assert_free(redlock: &Redlock, servers: &[RedisServer]) {
 }
 
 /// Locks `resource` in a new task, and lets it join the queue.
-async fn queued(redlock: &Redlock, resource: &'static str) -> tokio::task::JoinHandle<Result<Guard, LockError>> {
+async fn queued(
+    redlock: &Redlock,
+    resource: &'static str,
+) -> tokio::task::JoinHandle<Result<Guard, LockError>> {
     let task = tokio::spawn(redlock.lock(resource).into_future());
     // The task joins the queue when it is first polled.
     for _ in 0..20 {
@@ -35,8 +41,14 @@ async fn queued(redlock: &Redlock, resource: &'static str) -> tokio::task::JoinH
 }
 
 fn simulated(nodes: &[SimNode], ttl: Duration) -> Redlock {
-    let builder = nodes.iter().fold(Redlock::builder(), |builder, node| builder.node(node.clone()));
-    builder.ttl(ttl).restart_guard(RestartGuard::Off).build().unwrap()
+    let builder = nodes.iter().fold(Redlock::builder(), |builder, node| {
+        builder.node(node.clone())
+    });
+    builder
+        .ttl(ttl)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap()
 }
 
 /// A lease with reserved tokens, because another task was waiting when it was granted.
@@ -108,7 +120,11 @@ async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
         after += scripts_sent(server).await;
     }
     let sections = 201;
-    assert!(after - before < i64::from(sections), "{} commands for {sections} sections on 3 nodes", after - before);
+    assert!(
+        after - before < i64::from(sections),
+        "{} commands for {sections} sections on 3 nodes",
+        after - before
+    );
     // A client from another process still gets a larger token.
     let guard = connected(&servers).await.lock("order:42").await.unwrap();
     assert!(guard.fence().get() > last.load(Ordering::SeqCst));
@@ -116,7 +132,13 @@ async fn a_long_line_is_served_with_few_commands_and_growing_tokens() {
 
 async fn scripts_sent(server: &RedisServer) -> i64 {
     let stats = command(server, &["INFO", "commandstats"]).await;
-    let calls = |line: &str| line.strip_prefix("cmdstat_evalsha:calls=")?.split(',').next()?.parse().ok();
+    let calls = |line: &str| {
+        line.strip_prefix("cmdstat_evalsha:calls=")?
+            .split(',')
+            .next()?
+            .parse()
+            .ok()
+    };
     stats.text().unwrap().lines().find_map(calls).unwrap_or(0)
 }
 
@@ -130,7 +152,11 @@ async fn the_same_keys_and_ttl_are_handed_over_with_the_next_token() {
     let waiter = queued(&redlock, "order:42").await;
     first.release().await.unwrap();
     let second = waiter.await.unwrap().unwrap();
-    assert_eq!(holder(&redlock, "order:42").await, value, "it is the same claim");
+    assert_eq!(
+        holder(&redlock, "order:42").await,
+        value,
+        "it is the same claim"
+    );
     assert_eq!(second.fence().get(), token + 1);
     drop(second);
     assert!(nodes.iter().all(SimNode::is_empty));
@@ -169,7 +195,10 @@ async fn other_keys_are_asked_of_the_nodes() {
     first.release().await.unwrap();
     let both = both.await.unwrap().unwrap();
     assert_ne!(holder(&redlock, "sku:1").await, value);
-    assert_eq!(holder(&redlock, "sku:1").await, holder(&redlock, "sku:2").await);
+    assert_eq!(
+        holder(&redlock, "sku:1").await,
+        holder(&redlock, "sku:2").await
+    );
     drop(both);
     assert_free(&redlock, &servers).await;
 }
@@ -201,11 +230,25 @@ async fn a_lease_with_little_time_left_is_extended_before_it_is_taken() {
         let first = first.await.unwrap().unwrap();
         let value = holder(&redlock, "order:42").await;
         tokio::time::sleep(millis(held)).await;
-        assert_eq!(first.validity() <= millis(80), extended, "{:?}", first.validity());
+        assert_eq!(
+            first.validity() <= millis(80),
+            extended,
+            "{:?}",
+            first.validity()
+        );
         first.release().await.unwrap();
         let second = second.await.unwrap().unwrap();
-        assert_eq!(holder(&redlock, "order:42").await, value, "it was handed over");
-        assert_eq!(second.validity() > millis(150), extended, "{:?}", second.validity());
+        assert_eq!(
+            holder(&redlock, "order:42").await,
+            value,
+            "it was handed over"
+        );
+        assert_eq!(
+            second.validity() > millis(150),
+            extended,
+            "{:?}",
+            second.validity()
+        );
         assert!(second.validity() > millis(80));
         drop(second);
     }
@@ -217,7 +260,15 @@ async fn a_lease_with_little_time_left_that_cannot_be_extended_is_not_taken() {
     let nodes = [SimNode::new("a"), SimNode::new("b"), SimNode::new("c")];
     let redlock = simulated(&nodes, millis(160));
     let before = redlock.lock("order:42").await.unwrap();
-    let request = || tokio::spawn(redlock.lock("order:42").renew(false).wait(SECOND).into_future());
+    let request = || {
+        tokio::spawn(
+            redlock
+                .lock("order:42")
+                .renew(false)
+                .wait(SECOND)
+                .into_future(),
+        )
+    };
     let (first, second) = (request(), request());
     tokio::task::yield_now().await;
     before.release().await.unwrap();
@@ -258,7 +309,10 @@ async fn alone_a_waiter_that_vanishes_in_that_moment_leaks_nothing() {
         dropping.await.unwrap();
         let started = Instant::now();
         drop(staying.await.unwrap().unwrap());
-        assert!(started.elapsed() < SECOND, "a lease that was handed to a dropped task is free");
+        assert!(
+            started.elapsed() < SECOND,
+            "a lease that was handed to a dropped task is free"
+        );
         for task in vanishing {
             let _ = task.await;
         }
@@ -286,7 +340,12 @@ async fn alone_a_dropped_task_leaves_the_queue_at_once() {
 async fn a_lost_guard_that_is_not_dropped_blocks_no_task() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = over(&servers).build().unwrap();
-    let forgotten = redlock.lock("order:42").ttl(SECOND).renew(false).await.unwrap();
+    let forgotten = redlock
+        .lock("order:42")
+        .ttl(SECOND)
+        .renew(false)
+        .await
+        .unwrap();
     let started = Instant::now();
     // The remaining time is read later. So a task that waits for the end of the lease waits longer than this.
     let left = forgotten.validity();
@@ -314,11 +373,22 @@ async fn a_wait_that_runs_out_behind_others_says_what_it_waited_for() {
     let guard = redlock.lock("order:42").await.unwrap();
     let _before = queued(&redlock, "order:42").await;
     let started = Instant::now();
-    let error = redlock.lock("order:42").wait(millis(200)).await.unwrap_err();
+    let error = redlock
+        .lock("order:42")
+        .wait(millis(200))
+        .await
+        .unwrap_err();
     assert!(started.elapsed() >= millis(200));
-    let LockError::TimedOut { last, .. } = error else { panic!("{error}") };
-    let LockError::Contended { retry_after, .. } = *last else { panic!("{last}") };
-    assert!(retry_after > SECOND && retry_after <= 10 * SECOND, "{retry_after:?}");
+    let LockError::TimedOut { last, .. } = error else {
+        panic!("{error}")
+    };
+    let LockError::Contended { retry_after, .. } = *last else {
+        panic!("{last}")
+    };
+    assert!(
+        retry_after > SECOND && retry_after <= 10 * SECOND,
+        "{retry_after:?}"
+    );
     drop(guard);
 }
 
@@ -330,10 +400,23 @@ async fn a_wait_that_runs_out_behind_others_tells_an_outage_from_a_holder() {
         server.kill().await.unwrap();
     }
     let _before = queued(&redlock, "order:42").await;
-    let error = redlock.lock("order:42").wait(millis(500)).await.unwrap_err();
-    let LockError::TimedOut { last, .. } = error else { panic!("{error}") };
-    let LockError::Unavailable { nodes, .. } = *last else { panic!("{last}") };
-    assert!(nodes.iter().all(|node| matches!(node.cause, Cause::Refused | Cause::Timeout)), "{nodes:?}");
+    let error = redlock
+        .lock("order:42")
+        .wait(millis(500))
+        .await
+        .unwrap_err();
+    let LockError::TimedOut { last, .. } = error else {
+        panic!("{error}")
+    };
+    let LockError::Unavailable { nodes, .. } = *last else {
+        panic!("{last}")
+    };
+    assert!(
+        nodes
+            .iter()
+            .all(|node| matches!(node.cause, Cause::Refused | Cause::Timeout)),
+        "{nodes:?}"
+    );
 }
 
 /// Sixteen tasks of one process take turns without a pause. A task of another process must get the lock too.
@@ -427,7 +510,11 @@ async fn without_waiters_nothing_is_listened_to() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let (redlock, other) = (connected(&servers).await, connected(&servers).await);
     let listeners = || async {
-        let told = command(&servers[0], &["PUBSUB", "NUMSUB", "redlock:released:order:42"]).await;
+        let told = command(
+            &servers[0],
+            &["PUBSUB", "NUMSUB", "redlock:released:order:42"],
+        )
+        .await;
         format!("{told:?}")
     };
     let before = listeners().await;
@@ -437,7 +524,10 @@ async fn without_waiters_nothing_is_listened_to() {
     waiter.abort();
     let _ = waiter.await;
     testkit::eventually(5 * SECOND, || async { listeners().await == before }).await;
-    assert!(matches!(redlock.inspect("order:42").await.nodes[0].state, NodeState::Held { .. }));
+    assert!(matches!(
+        redlock.inspect("order:42").await.nodes[0].state,
+        NodeState::Held { .. }
+    ));
     drop(guard);
 }
 
@@ -446,7 +536,9 @@ async fn without_waiters_nothing_is_listened_to() {
 async fn alone_a_client_that_waits_for_several_keys_gets_its_turn() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
-    let busy: Vec<_> = (0..8).map(|_| tokio::spawn(keep_busy(redlock.clone(), "a"))).collect();
+    let busy: Vec<_> = (0..8)
+        .map(|_| tokio::spawn(keep_busy(redlock.clone(), "a")))
+        .collect();
     tokio::time::sleep(millis(200)).await;
     for _ in 0..10 {
         let asked = Instant::now();
@@ -502,7 +594,10 @@ async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
     let mut waiter = Box::pin(redlock.lock("order:42").wait(None).into_future());
     assert!((&mut waiter).now_or_never().is_none());
     guard.release().await.unwrap();
-    assert!(other.try_lock("order:42").await.is_err(), "the lease was handed over");
+    assert!(
+        other.try_lock("order:42").await.is_err(),
+        "the lease was handed over"
+    );
 
     let between = other.lock("order:42").wait(2 * ttl).await.unwrap();
     let token = between.fence();
@@ -513,8 +608,14 @@ async fn a_lease_is_not_renewed_until_its_waiter_has_taken_it() {
 /// The task takes the lease after the time of its first renewal. A renewal may take longer than the lease lasts.
 #[tokio::test(start_paused = true)]
 async fn a_lease_that_is_taken_late_is_renewed() {
-    let builder = Redlock::builder().node(SimNode::new("node")).restart_guard(RestartGuard::Off);
-    let redlock = builder.ttl(SECOND).node_timeout(2 * SECOND).build().unwrap();
+    let builder = Redlock::builder()
+        .node(SimNode::new("node"))
+        .restart_guard(RestartGuard::Off);
+    let redlock = builder
+        .ttl(SECOND)
+        .node_timeout(2 * SECOND)
+        .build()
+        .unwrap();
     let guard = with_tokens(&redlock, "order:42").await;
     let mut waiter = Box::pin(redlock.lock("order:42").into_future());
     assert!((&mut waiter).now_or_never().is_none());

@@ -20,8 +20,14 @@ async fn contention_names_the_holder_and_the_rest_of_its_lease() {
     let one = over(&servers).owner("10.0.0.7:8080").build().unwrap();
     let other = connected(&servers).await;
     let guard = one.lock("leader").await.unwrap();
-    testkit::eventually(5 * SECOND, || async { other.inspect("leader").await.holder().is_some() }).await;
-    assert_eq!(other.inspect("leader").await.holder().as_deref(), Some("10.0.0.7:8080"));
+    testkit::eventually(5 * SECOND, || async {
+        other.inspect("leader").await.holder().is_some()
+    })
+    .await;
+    assert_eq!(
+        other.inspect("leader").await.holder().as_deref(),
+        Some("10.0.0.7:8080")
+    );
     // The holder is in the same process, in another one, and has several names.
     for error in [
         one.lock("leader").wait(millis(20)).await.unwrap_err(),
@@ -30,9 +36,19 @@ async fn contention_names_the_holder_and_the_rest_of_its_lease() {
         other.try_lock(["leader", "zebra"]).await.unwrap_err(),
     ] {
         assert!(error.is_contended(), "{error:?}");
-        assert!(error.retry_after().is_some_and(|time| time > SECOND && time <= 10 * SECOND), "{error:?}");
+        assert!(
+            error
+                .retry_after()
+                .is_some_and(|time| time > SECOND && time <= 10 * SECOND),
+            "{error:?}"
+        );
         assert_eq!(holder(&error), Some("10.0.0.7:8080"), "{error:?}");
-        assert!(error.to_string().contains("is held by 10.0.0.7:8080; its lease runs another "), "{error}");
+        assert!(
+            error
+                .to_string()
+                .contains("is held by 10.0.0.7:8080; its lease runs another "),
+            "{error}"
+        );
     }
     guard.release().await.unwrap();
     assert_eq!(other.inspect("leader").await.holder(), None);
@@ -46,27 +62,54 @@ async fn the_holder_is_unknown_while_no_client_has_a_quorum() {
         command(server, &["SET", "order:42", value, "PX", "5000"]).await;
     }
     let error = redlock.try_lock("order:42").await.unwrap_err();
-    assert!(error.is_contended() && holder(&error).is_none(), "{error:?}");
-    assert!(error.to_string().contains("held by another client"), "{error}");
+    assert!(
+        error.is_contended() && holder(&error).is_none(),
+        "{error:?}"
+    );
+    assert!(
+        error.to_string().contains("held by another client"),
+        "{error}"
+    );
     assert_eq!(redlock.inspect("order:42").await.holder(), None);
     command(&servers[1], &["SET", "order:42", "x", "PX", "5000"]).await;
-    assert_eq!(redlock.inspect("order:42").await.holder().as_deref(), Some("x"), "a foreign value is shown whole");
+    assert_eq!(
+        redlock.inspect("order:42").await.holder().as_deref(),
+        Some("x"),
+        "a foreign value is shown whole"
+    );
 }
 
 #[tokio::test]
 async fn an_outage_is_no_contention_and_fresh_nodes_say_when_they_vote() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let guarded = over(&servers).restart_guard(RestartGuard::MaxTtl).build().unwrap();
+    let guarded = over(&servers)
+        .restart_guard(RestartGuard::MaxTtl)
+        .build()
+        .unwrap();
     let error = guarded.lock("order:42").wait(millis(10)).await.unwrap_err();
     assert!(!error.is_contended(), "{error:?}");
-    assert!(error.retry_after().is_some_and(|time| time <= 12 * SECOND), "{error:?}");
-    assert!(error.to_string().contains("started recently, does not vote for another"), "{error}");
+    assert!(
+        error.retry_after().is_some_and(|time| time <= 12 * SECOND),
+        "{error:?}"
+    );
+    assert!(
+        error
+            .to_string()
+            .contains("started recently, does not vote for another"),
+        "{error}"
+    );
     let redlock = connected(&servers).await;
     for server in &servers[1..] {
         server.kill().await.unwrap();
     }
     let error = redlock.try_lock("order:42").await.unwrap_err();
-    assert!(!error.is_contended() && error.retry_after().is_none(), "{error:?}");
+    assert!(
+        !error.is_contended() && error.retry_after().is_none(),
+        "{error:?}"
+    );
     let error = redlock.try_lock("").await.unwrap_err();
-    assert!(!error.is_contended() && error.retry_after().is_none(), "{error:?}");
+    assert!(
+        !error.is_contended() && error.retry_after().is_none(),
+        "{error:?}"
+    );
 }

@@ -60,12 +60,21 @@ impl Foreign {
             .unwrap();
         let input = child.stdin.take().unwrap();
         let output = BufReader::new(child.stdout.take().unwrap()).lines();
-        Self { input, output, _child: child }
+        Self {
+            input,
+            output,
+            _child: child,
+        }
     }
 
     async fn ask(&mut self, what: &str) -> bool {
-        self.input.write_all(format!("{what}\n").as_bytes()).await.unwrap();
-        let answer = tokio::time::timeout(20 * SECOND, self.output.next_line()).await.unwrap();
+        self.input
+            .write_all(format!("{what}\n").as_bytes())
+            .await
+            .unwrap();
+        let answer = tokio::time::timeout(20 * SECOND, self.output.next_line())
+            .await
+            .unwrap();
         answer.unwrap().expect("the foreign client lives") == "True"
     }
 }
@@ -77,10 +86,17 @@ async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
 
     assert!(theirs.ask("acquire").await, "a free lock is theirs");
     let refused = ours.try_lock("order:42").await;
-    assert!(matches!(refused, Err(LockError::Contended { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(LockError::Contended { .. })),
+        "{refused:?}"
+    );
     assert!(theirs.ask("release").await);
 
-    let guard = ours.lock("order:42").wait(5 * SECOND).await.expect("a released lock is ours");
+    let guard = ours
+        .lock("order:42")
+        .wait(5 * SECOND)
+        .await
+        .expect("a released lock is ours");
     assert!(!theirs.ask("acquire").await, "and not theirs");
     guard.release().await.unwrap();
     assert!(ours.close(5 * SECOND).await);

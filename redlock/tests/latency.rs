@@ -11,8 +11,12 @@ use testkit::{Mode, Proxy, RedisServer};
 use crate::support::{command, median, millis, warm_up};
 
 /// The one-way delay to a node, and the node timeout. The default timeout is too short for the slowest network.
-const NETWORKS: [(Duration, Duration); 4] =
-    [(Duration::from_micros(500), DEFAULT), (millis(5), DEFAULT), (millis(13), DEFAULT), (millis(25), millis(75))];
+const NETWORKS: [(Duration, Duration); 4] = [
+    (Duration::from_micros(500), DEFAULT),
+    (millis(5), DEFAULT),
+    (millis(13), DEFAULT),
+    (millis(25), millis(75)),
+];
 const DEFAULT: Duration = millis(50);
 
 /// The most measurements of one network. A failed one is repeated only if the PINGs show a busy machine.
@@ -42,16 +46,25 @@ impl Network {
             proxy.set(Mode::Delay(distance));
             proxies.push(proxy);
         }
-        Self { servers, proxies, distance, node_timeout }
+        Self {
+            servers,
+            proxies,
+            distance,
+            node_timeout,
+        }
     }
 
     fn urls(&self) -> impl Iterator<Item = String> {
-        self.proxies.iter().map(|proxy| format!("redis://{}", proxy.addr()))
+        self.proxies
+            .iter()
+            .map(|proxy| format!("redis://{}", proxy.addr()))
     }
 
     /// The default settings, except that fresh servers vote at once.
     fn manager(&self) -> Redlock {
-        let builder = Redlock::builder().nodes(self.urls()).restart_guard(RestartGuard::Off);
+        let builder = Redlock::builder()
+            .nodes(self.urls())
+            .restart_guard(RestartGuard::Off);
         builder.node_timeout(self.node_timeout).build().unwrap()
     }
 
@@ -82,7 +95,11 @@ impl Pings {
             let client = redis::Client::open(url).unwrap();
             connections.push(client.get_multiplexed_async_connection().await.unwrap());
         }
-        Self { connections, times: Vec::new(), sleeps: Vec::new() }
+        Self {
+            connections,
+            times: Vec::new(),
+            sleeps: Vec::new(),
+        }
     }
 
     /// Sends PINGs until the future is dropped.
@@ -93,7 +110,8 @@ impl Pings {
                 redis::cmd("PING").exec_async(connection).await.unwrap();
                 asked.elapsed()
             };
-            let answers = futures_util::future::join_all(self.connections.iter_mut().map(ping)).await;
+            let answers =
+                futures_util::future::join_all(self.connections.iter_mut().map(ping)).await;
             self.times.push(median(answers));
             let answered = Instant::now();
             network.quiet().await;
@@ -103,7 +121,8 @@ impl Pings {
 
     /// The longest delay of a PING or a sleep. Sleeps vary by 2 ms even on an idle machine, because timers are coarse.
     fn longest_delay(&self) -> Duration {
-        let above_median = |times: &[Duration]| *times.iter().max().unwrap() - median(times.to_vec());
+        let above_median =
+            |times: &[Duration]| *times.iter().max().unwrap() - median(times.to_vec());
         above_median(&self.times).max(above_median(&self.sleeps).saturating_sub(millis(2)))
     }
 }
@@ -120,16 +139,23 @@ impl Locks {
         let asked = Instant::now();
         let answer = request.await;
         self.times.push(asked.elapsed());
-        answer.map_err(|error| self.refused.push(error.to_string())).ok()
+        answer
+            .map_err(|error| self.refused.push(error.to_string()))
+            .ok()
     }
 
     /// Returns what is wrong with the locks, if anything is.
     fn fault(self, ping: Duration) -> Option<String> {
         let (count, refused) = (self.times.len(), self.refused.len());
         let round_trips = median(self.times).as_secs_f64() / ping.as_secs_f64();
-        let seen = format!("PING {ping:.1?}: {round_trips:.2} round trips, {refused} of {count} refused");
+        let seen =
+            format!("PING {ping:.1?}: {round_trips:.2} round trips, {refused} of {count} refused");
         println!("{seen}");
-        let example = self.refused.first().map(|error| format!(", such as: {error}")).unwrap_or_default();
+        let example = self
+            .refused
+            .first()
+            .map(|error| format!(", such as: {error}"))
+            .unwrap_or_default();
         (round_trips > 1.2 || refused > 0).then(|| seen + &example)
     }
 }
@@ -222,7 +248,11 @@ async fn alone_the_same_lock_right_after_a_drop_takes_one_round_trip() {
 async fn alone_sixteen_tasks_with_their_own_keys_take_one_round_trip_each() {
     at_every_distance(async |network, redlock| {
         let task = |task: usize| {
-            let (redlock, turns, longest) = (redlock.clone(), network.turns(), 8 * network.distance + millis(40));
+            let (redlock, turns, longest) = (
+                redlock.clone(),
+                network.turns(),
+                8 * network.distance + millis(40),
+            );
             async move {
                 let mut locks = Locks::default();
                 for turn in 0..turns {
@@ -234,11 +264,15 @@ async fn alone_sixteen_tasks_with_their_own_keys_take_one_round_trip_each() {
             }
         };
         let tasks: tokio::task::JoinSet<Locks> = (0..16).map(task).collect();
-        tasks.join_all().await.into_iter().fold(Locks::default(), |mut all, locks| {
-            all.times.extend(locks.times);
-            all.refused.extend(locks.refused);
-            all
-        })
+        tasks
+            .join_all()
+            .await
+            .into_iter()
+            .fold(Locks::default(), |mut all, locks| {
+                all.times.extend(locks.times);
+                all.refused.extend(locks.refused);
+                all
+            })
     })
     .await;
 }
@@ -250,7 +284,12 @@ async fn nodes_beyond_the_node_timeout_are_named_by_preflight_and_by_the_error()
     let reason = "no answer within the node_timeout of 50ms";
     let preflight = redlock.preflight().await;
     assert!(!preflight.has_quorum(), "{preflight}");
-    assert!(preflight.to_string().contains(&format!("is too slow: {reason}")), "{preflight}");
+    assert!(
+        preflight
+            .to_string()
+            .contains(&format!("is too slow: {reason}")),
+        "{preflight}"
+    );
     let error = redlock.try_lock("a").await.unwrap_err();
     assert!(error.to_string().contains(reason), "{error}");
 }

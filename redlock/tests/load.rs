@@ -11,8 +11,14 @@ use crate::support::{SECOND, millis, over, warm_up};
 
 async fn take(redlock: &Redlock, leases: usize) -> Vec<Guard> {
     let mut tasks = JoinSet::new();
-    (0..leases).for_each(|lease| drop(tasks.spawn(redlock.lock(format!("lease:{lease}")).into_future())));
-    tasks.join_all().await.into_iter().map(Result::unwrap).collect()
+    (0..leases)
+        .for_each(|lease| drop(tasks.spawn(redlock.lock(format!("lease:{lease}")).into_future())));
+    tasks
+        .join_all()
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect()
 }
 
 fn lost(guards: &[Guard]) -> usize {
@@ -29,11 +35,20 @@ async fn a_silent_node_holds_up_no_renewals() {
         })
         .collect();
     let silent = nodes[2].link();
-    let builder = nodes.into_iter().fold(Redlock::builder(), redlock::Builder::node);
-    let builder = builder.ttl(3 * SECOND).node_timeout(SECOND).restart_guard(RestartGuard::Off);
+    let builder = nodes
+        .into_iter()
+        .fold(Redlock::builder(), redlock::Builder::node);
+    let builder = builder
+        .ttl(3 * SECOND)
+        .node_timeout(SECOND)
+        .restart_guard(RestartGuard::Off);
     let redlock = builder.build().unwrap();
     let guards = take(&redlock, 1_500).await;
-    silent.set(SimNetwork::new().latency(12 * SECOND..=12 * SECOND).notice(600 * SECOND));
+    silent.set(
+        SimNetwork::new()
+            .latency(12 * SECOND..=12 * SECOND)
+            .notice(600 * SECOND),
+    );
     tokio::time::sleep(9 * SECOND).await;
     assert_eq!(lost(&guards), 0, "of {}", guards.len());
 }
@@ -43,8 +58,14 @@ async fn a_silent_node_holds_up_no_renewals() {
 async fn alone_many_leases_over_a_long_way_are_renewed() {
     let server = RedisServer::start().await.unwrap();
     let proxy = Proxy::start(server.addr()).await;
-    let builder = Redlock::builder().nodes([format!("redis://{}", proxy.addr())]).node_timeout(SECOND);
-    let redlock = builder.ttl(4 * SECOND).restart_guard(RestartGuard::Off).build().unwrap();
+    let builder = Redlock::builder()
+        .nodes([format!("redis://{}", proxy.addr())])
+        .node_timeout(SECOND);
+    let redlock = builder
+        .ttl(4 * SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     warm_up(&redlock).await;
     let guards = take(&redlock, 5_000).await;
     proxy.set(Mode::Delay(millis(20)));
@@ -70,14 +91,24 @@ async fn alone_a_herd_on_free_keys_gets_through() {
 async fn futures_that_are_not_polled_any_more_block_no_others() {
     let near = SimNetwork::new().latency(millis(1)..=millis(1));
     let node = SimNode::new("node").over(near, 1);
-    let redlock = Redlock::builder().node(node).restart_guard(RestartGuard::Off).build().unwrap();
+    let redlock = Redlock::builder()
+        .node(node)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     // The first request has begun to connect.
     let mut first = Box::pin(redlock.lock("first").into_future());
     assert!((&mut first).now_or_never().is_none());
     drop(redlock.lock("second").wait(SECOND).await.unwrap());
     // These requests take all permits.
-    let mut begun: Vec<_> = (0..2_000).map(|key| Box::pin(redlock.lock(key.to_string()).into_future())).collect();
-    assert!(begun.iter_mut().all(|request| request.now_or_never().is_none()));
+    let mut begun: Vec<_> = (0..2_000)
+        .map(|key| Box::pin(redlock.lock(key.to_string()).into_future()))
+        .collect();
+    assert!(
+        begun
+            .iter_mut()
+            .all(|request| request.now_or_never().is_none())
+    );
     drop(redlock.lock("third").wait(5 * SECOND).await.unwrap());
     drop(redlock.try_lock("fourth").await.unwrap());
 }

@@ -18,7 +18,11 @@ pub(crate) fn keep() {
 /// The lines about `node`, in order. Other tests use other names.
 pub(crate) fn about(node: &str) -> Vec<(Level, String)> {
     let lines = LINES.lock().unwrap_or_else(PoisonError::into_inner);
-    lines.iter().filter(|(_, text)| text.contains(node)).cloned().collect()
+    lines
+        .iter()
+        .filter(|(_, text)| text.contains(node))
+        .cloned()
+        .collect()
 }
 
 struct Keeper;
@@ -31,7 +35,10 @@ impl Subscriber for Keeper {
     fn event(&self, event: &Event<'_>) {
         let mut text = Text::default();
         event.record(&mut text);
-        LINES.lock().unwrap_or_else(PoisonError::into_inner).push((*event.metadata().level(), text.0));
+        LINES
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push((*event.metadata().level(), text.0));
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {

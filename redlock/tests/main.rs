@@ -4,7 +4,10 @@
 //!
 //! Each file has one subject. Tests whose names begin with `alone_` measure time, and run with nothing beside them.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 
 mod access;
 mod addresses;

@@ -12,26 +12,51 @@ use crate::support::{SECOND, command, millis, over, warm_up, with_clock};
 
 /// A client with a `max_ttl` of one second.
 fn short(servers: &[RedisServer]) -> Redlock {
-    over(servers).ttl(SECOND).max_ttl(SECOND).restart_guard(RestartGuard::MaxTtl).build().unwrap()
+    over(servers)
+        .ttl(SECOND)
+        .max_ttl(SECOND)
+        .restart_guard(RestartGuard::MaxTtl)
+        .build()
+        .unwrap()
 }
 
 #[tokio::test]
 async fn a_client_with_short_leases_waits_for_the_long_lease_of_another_one() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let long = over(&servers).ttl(8 * SECOND).max_ttl(8 * SECOND).build().unwrap();
+    let long = over(&servers)
+        .ttl(8 * SECOND)
+        .max_ttl(8 * SECOND)
+        .build()
+        .unwrap();
     let before = short(&servers);
     warm_up(&before).await;
     let guard = long.lock("report").renew(false).await.unwrap();
-    futures_util::future::join_all(servers[..2].iter().map(|server| server.restart(Restart::Empty))).await;
+    futures_util::future::join_all(
+        servers[..2]
+            .iter()
+            .map(|server| server.restart(Restart::Empty)),
+    )
+    .await;
     let after = short(&servers);
     while guard.is_valid() {
         for other in [&before, &after] {
             let lock = other.try_lock("report").await;
-            assert!(lock.is_err() || !guard.is_valid(), "a second lease while the first has {:?}", guard.validity());
+            assert!(
+                lock.is_err() || !guard.is_valid(),
+                "a second lease while the first has {:?}",
+                guard.validity()
+            );
         }
         tokio::time::sleep(millis(20)).await;
     }
-    before.lock("report").wait(10 * SECOND).await.unwrap().release().await.unwrap();
+    before
+        .lock("report")
+        .wait(10 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let _guard = after.lock("report").wait(10 * SECOND).await.unwrap();
 }
 
@@ -40,12 +65,19 @@ async fn clients_with_different_longest_leases_are_warned_once() {
     logs::keep();
     let servers = RedisServer::fleet(1).await.unwrap();
     let node = servers[0].url();
-    let (one, other) = (short(&servers), over(&servers).max_ttl(60 * SECOND).build().unwrap());
+    let (one, other) = (
+        short(&servers),
+        over(&servers).max_ttl(60 * SECOND).build().unwrap(),
+    );
     warm_up(&one).await;
     warm_up(&other).await;
     let warnings = || -> Vec<_> {
         let lines = logs::about(&node).into_iter();
-        lines.filter(|(level, text)| *level == Level::WARN && text.contains("use the same in all clients")).collect()
+        lines
+            .filter(|(level, text)| {
+                *level == Level::WARN && text.contains("use the same in all clients")
+            })
+            .collect()
     };
     testkit::eventually(10 * SECOND, async || warnings().len() == 2).await;
     tokio::time::sleep(6 * SECOND).await;
@@ -59,13 +91,30 @@ async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
     let rules = "reset on >pw ~order:* ~redlock:fence:* &redlock:released:* +script|load +evalsha +set +get +del +type \
                  +pttl +pexpire +publish +subscribe +unsubscribe +info";
     let rules: Vec<_> = rules.split_whitespace().collect();
-    command(&server, &[&["ACL", "SETUSER", "locks"], &rules[..]].concat()).await;
+    command(
+        &server,
+        &[&["ACL", "SETUSER", "locks"], &rules[..]].concat(),
+    )
+    .await;
     let builder = Redlock::builder().nodes([format!("redis://locks:pw@{}", server.addr())]);
-    let redlock = builder.node_timeout(2 * SECOND).restart_guard(RestartGuard::Off).build().unwrap();
-    redlock.lock("order:42").await.unwrap().release().await.unwrap();
+    let redlock = builder
+        .node_timeout(2 * SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
+    redlock
+        .lock("order:42")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     testkit::eventually(10 * SECOND, async || !logs::about(&server.url()).is_empty()).await;
     let lines = logs::about(&server.url());
-    assert!(lines.len() == 1 && lines[0].1.contains("redlock:max_ttl is not permitted"), "{lines:?}");
+    assert!(
+        lines.len() == 1 && lines[0].1.contains("redlock:max_ttl is not permitted"),
+        "{lines:?}"
+    );
     assert!(redlock.preflight().await.has_quorum());
 }
 
@@ -74,22 +123,33 @@ async fn the_longest_lease_is_forgotten_some_time_after_its_last_client() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let life = async || {
         let left = command(&servers[0], &["PTTL", "redlock:max_ttl"]).await;
-        let testkit::Reply::Int(left) = left else { panic!("{left:?}") };
+        let testkit::Reply::Int(left) = left else {
+            panic!("{left:?}")
+        };
         Duration::from_millis(u64::try_from(left).unwrap())
     };
     warm_up(&over(&servers).max_ttl(60 * SECOND).build().unwrap()).await;
     let long = life().await;
     assert!(long > 110 * SECOND && long <= 120 * SECOND, "{long:?}");
     warm_up(&short(&servers)).await;
-    assert!(life().await <= long, "a client with shorter leases keeps it alive");
+    assert!(
+        life().await <= long,
+        "a client with shorter leases keeps it alive"
+    );
 }
 
 #[tokio::test]
 async fn keys_of_the_crate_cannot_be_locked() {
-    let redlock = Redlock::builder().node(redlock::SimNode::new("one")).build().unwrap();
+    let redlock = Redlock::builder()
+        .node(redlock::SimNode::new("one"))
+        .build()
+        .unwrap();
     for name in ["redlock:max_ttl", "redlock:fence:{a}", "redlock:wanted:a"] {
         let refused = redlock.try_lock(name).await;
-        assert!(matches!(refused, Err(LockError::InvalidResource { .. })), "{name}: {refused:?}");
+        assert!(
+            matches!(refused, Err(LockError::InvalidResource { .. })),
+            "{name}: {refused:?}"
+        );
     }
 }
 
@@ -111,7 +171,12 @@ impl Case {
             (rng.random_range(max_ttl / 2..=max_ttl), max_ttl)
         });
         let ahead = std::array::from_fn(|_| rng.random_range(-3..=3));
-        Self { settings, ahead, spared: rng.random_range(0..3), renew: rng.random() }
+        Self {
+            settings,
+            ahead,
+            spared: rng.random_range(0..3),
+            renew: rng.random(),
+        }
     }
 
     fn client(&self, number: usize, servers: &[RedisServer]) -> Redlock {
@@ -121,19 +186,31 @@ impl Case {
     }
 
     async fn run(self) {
-        let servers =
-            futures_util::future::join_all(self.ahead.map(async |ahead| with_clock(ahead).start().await.unwrap()));
+        let servers = futures_util::future::join_all(
+            self.ahead
+                .map(async |ahead| with_clock(ahead).start().await.unwrap()),
+        );
         let servers = servers.await;
         let (holder, early) = (self.client(0, &servers), self.client(1, &servers));
-        assert!(holder.ready(15 * SECOND).await && early.ready(15 * SECOND).await, "{self:?}");
+        assert!(
+            holder.ready(15 * SECOND).await && early.ready(15 * SECOND).await,
+            "{self:?}"
+        );
         let guard = holder.lock("job").renew(self.renew).await.unwrap();
-        let restarted = servers.iter().enumerate().filter(|(number, _)| *number != self.spared);
-        futures_util::future::join_all(restarted.map(|(_, server)| server.restart(Restart::Empty))).await;
+        let restarted = servers
+            .iter()
+            .enumerate()
+            .filter(|(number, _)| *number != self.spared);
+        futures_util::future::join_all(restarted.map(|(_, server)| server.restart(Restart::Empty)))
+            .await;
         let late = self.client(2, &servers);
         while guard.is_valid() {
             for other in [&early, &late] {
                 if let Ok(second) = other.try_lock("job").await {
-                    assert!(!guard.is_valid() || !second.is_valid(), "two valid leases: {self:?}");
+                    assert!(
+                        !guard.is_valid() || !second.is_valid(),
+                        "two valid leases: {self:?}"
+                    );
                 }
             }
             tokio::time::sleep(millis(10)).await;

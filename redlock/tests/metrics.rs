@@ -11,23 +11,44 @@ use crate::support::{SECOND, millis};
 fn seen(snapshotter: &Snapshotter) -> BTreeMap<String, u64> {
     let all = snapshotter.snapshot().into_vec();
     let line = |(key, _, _, value): (metrics_util::CompositeKey, _, _, _)| {
-        let labels: Vec<_> = key.key().labels().map(|label| label.value().to_owned()).collect();
+        let labels: Vec<_> = key
+            .key()
+            .labels()
+            .map(|label| label.value().to_owned())
+            .collect();
         let count = match value {
             DebugValue::Counter(count) => count,
             DebugValue::Gauge(_) => 0,
             DebugValue::Histogram(values) => values.len() as u64,
         };
-        ([vec![key.key().name().to_owned()], labels].concat().join(" "), count)
+        (
+            [vec![key.key().name().to_owned()], labels]
+                .concat()
+                .join(" "),
+            count,
+        )
     };
     all.into_iter().map(line).collect()
 }
 
 async fn everything() {
-    let nodes: Vec<_> = (0..3).map(|number| SimNode::new(format!("node-{number}"))).collect();
-    let builder = nodes.iter().cloned().fold(Redlock::builder(), redlock::Builder::node);
-    let redlock = builder.ttl(SECOND).restart_guard(RestartGuard::Off).build().unwrap();
+    let nodes: Vec<_> = (0..3)
+        .map(|number| SimNode::new(format!("node-{number}")))
+        .collect();
+    let builder = nodes
+        .iter()
+        .cloned()
+        .fold(Redlock::builder(), redlock::Builder::node);
+    let redlock = builder
+        .ttl(SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     let guard = redlock.lock("a").await.unwrap();
-    assert!(matches!(redlock.try_lock("a").await, Err(LockError::Contended { .. })));
+    assert!(matches!(
+        redlock.try_lock("a").await,
+        Err(LockError::Contended { .. })
+    ));
     // The next holder sees waiting tasks behind it, and hands the lease over.
     let mut waiting = Vec::new();
     for _ in 0..2 {
@@ -35,7 +56,14 @@ async fn everything() {
         tokio::time::sleep(millis(10)).await;
     }
     guard.release().await.unwrap();
-    waiting.remove(0).await.unwrap().unwrap().release().await.unwrap();
+    waiting
+        .remove(0)
+        .await
+        .unwrap()
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let guard = waiting.remove(0).await.unwrap().unwrap();
     // The lease is renewed, healed on a node that has lost it, and then lost because no node has it.
     tokio::time::sleep(SECOND).await;
@@ -48,7 +76,13 @@ async fn everything() {
     });
     guard.lost().await;
     redlock.lock("b").renew(false).await.unwrap().lost().await;
-    redlock.lock("c").max_hold(millis(100)).await.unwrap().lost().await;
+    redlock
+        .lock("c")
+        .max_hold(millis(100))
+        .await
+        .unwrap()
+        .lost()
+        .await;
 }
 
 /// Another thread measures the commands, so the recorder must be that of the process.
@@ -61,14 +95,24 @@ async fn commands_are_timed_by_node() {
     let redlock = crate::support::connected(std::slice::from_ref(&server)).await;
     redlock.lock("a").await.unwrap().release().await.unwrap();
     let seen = seen(&snapshotter);
-    let timed = seen.get(&format!("redlock_command_seconds {}", server.url())).copied().unwrap_or_default();
-    assert!(timed >= 3, "to inspect, to acquire and to release: {seen:#?}");
+    let timed = seen
+        .get(&format!("redlock_command_seconds {}", server.url()))
+        .copied()
+        .unwrap_or_default();
+    assert!(
+        timed >= 3,
+        "to inspect, to acquire and to release: {seen:#?}"
+    );
 }
 
 #[test]
 fn what_happens_is_counted() {
     let recorder = DebuggingRecorder::new();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()
+        .unwrap();
     ::metrics::with_local_recorder(&recorder, || runtime.block_on(everything()));
     let seen = seen(&recorder.snapshotter());
     let at = |name: &str| seen.get(name).copied().unwrap_or_default();
@@ -87,6 +131,9 @@ fn what_happens_is_counted() {
     ] {
         assert_eq!(at(name), count, "{name}: {seen:#?}");
     }
-    assert!(at("redlock_votes_total yes") >= 2 && at("redlock_renewals_total extended") >= 2, "{seen:#?}");
+    assert!(
+        at("redlock_votes_total yes") >= 2 && at("redlock_renewals_total extended") >= 2,
+        "{seen:#?}"
+    );
     assert_eq!(at("redlock_renewals_total lost"), 1, "{seen:#?}");
 }

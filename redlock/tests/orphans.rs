@@ -24,10 +24,20 @@ async fn three_thousand_cycles_that_return_at_quorum_leave_no_key() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acquisitions_dropped_on_their_way_leave_no_key() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock = over(&servers).ttl(30 * SECOND).max_ttl(30 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(30 * SECOND)
+        .max_ttl(30 * SECOND)
+        .build()
+        .unwrap();
     crate::support::warm_up(&redlock).await;
     // The first lock of a manager connects first. Here every drop must hit a round.
-    redlock.lock("first").await.unwrap().release().await.unwrap();
+    redlock
+        .lock("first")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let usual = usual_time(&redlock).await;
     let mut acquired = 0;
     for attempt in 0..400 {
@@ -40,7 +50,10 @@ async fn acquisitions_dropped_on_their_way_leave_no_key() {
         }
     }
     println!("{acquired} of 400 came to a guard before they were dropped");
-    assert!((1..400).contains(&acquired), "{acquired}: the drops hit acquisitions on their way");
+    assert!(
+        (1..400).contains(&acquired),
+        "{acquired}: the drops hit acquisitions on their way"
+    );
     assert!(redlock.close(5 * SECOND).await, "stragglers answer");
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
 }
@@ -74,21 +87,40 @@ async fn spin(patience: Duration) {
 #[tokio::test]
 async fn what_a_hung_node_was_asked_is_released_once_it_runs_again() {
     let servers = RedisServer::fleet(5).await.unwrap();
-    let redlock =
-        over(&servers).ttl(60 * SECOND).max_ttl(60 * SECOND).restart_guard(redlock::RestartGuard::Off).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .restart_guard(redlock::RestartGuard::Off)
+        .build()
+        .unwrap();
     crate::support::warm_up(&redlock).await;
     servers[4].pause().await.unwrap();
     for cycle in 0..200 {
-        redlock.try_lock(format!("cycle:{cycle}")).await.unwrap().release().await.unwrap();
+        redlock
+            .try_lock(format!("cycle:{cycle}"))
+            .await
+            .unwrap()
+            .release()
+            .await
+            .unwrap();
     }
     // Longer than a silent connection is kept, so the releases travel on the next one.
     tokio::time::sleep(6 * SECOND).await;
     for cycle in 200..220 {
-        redlock.try_lock(format!("cycle:{cycle}")).await.unwrap().release().await.unwrap();
+        redlock
+            .try_lock(format!("cycle:{cycle}"))
+            .await
+            .unwrap()
+            .release()
+            .await
+            .unwrap();
     }
     servers[4].resume().await.unwrap();
     crate::support::warm_up(&redlock).await;
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 /// The connection breaks while the lock is held. The release follows on the next connection.
@@ -108,7 +140,10 @@ async fn a_release_is_owed_to_a_node_that_was_unreachable() {
     drop(guard);
     proxy.reset_connections();
     proxy.set(testkit::Mode::Forward);
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 /// A late grant must be released, although its attempt has ended.
@@ -132,28 +167,49 @@ async fn a_grant_that_comes_after_the_timeout_is_released() {
 #[tokio::test]
 async fn a_release_that_is_owed_is_under_way() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).ttl(60 * SECOND).max_ttl(60 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
     servers[0].pause().await.unwrap();
     redlock.try_lock("x").await.unwrap_err();
     let is_given_up = async || status(&redlock, &servers[0].url()).is_some();
     testkit::eventually(20 * SECOND, is_given_up).await;
     drop(guard);
-    assert!(!redlock.close(millis(100)).await, "the node does not know yet");
+    assert!(
+        !redlock.close(millis(100)).await,
+        "the node does not know yet"
+    );
     drop(redlock);
     servers[0].resume().await.unwrap();
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 /// A server that is busy with another script refuses the release, and gets it again later.
 #[tokio::test]
 async fn a_release_that_a_busy_node_refused_is_sent_again() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let redlock = over(&servers).ttl(60 * SECOND).max_ttl(60 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
-    crate::support::command(&servers[0], &["CONFIG", "SET", "busy-reply-threshold", "20"]).await;
+    crate::support::command(
+        &servers[0],
+        &["CONFIG", "SET", "busy-reply-threshold", "20"],
+    )
+    .await;
     let address = servers[0].addr();
-    let busy = tokio::spawn(async move { testkit::cli(address, &["EVAL", "while true do end", "0"]).await });
+    let busy =
+        tokio::spawn(
+            async move { testkit::cli(address, &["EVAL", "while true do end", "0"]).await },
+        );
     testkit::eventually(5 * SECOND, || async {
         matches!(servers[0].command(&["GET", "x"]).await, Ok(testkit::Reply::Error(e)) if e.starts_with("BUSY"))
     })
@@ -162,5 +218,8 @@ async fn a_release_that_a_busy_node_refused_is_sent_again() {
     tokio::time::sleep(millis(100)).await;
     crate::support::command(&servers[0], &["SCRIPT", "KILL"]).await;
     let _ = busy.await;
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }

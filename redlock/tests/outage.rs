@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 use redlock::{Cause, LockError, NodeState, Redlock, RestartGuard, SimNode};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over, percentile, status, warm_up};
+use crate::support::{
+    SECOND, connected, impatient, lock_keys, median, millis, over, percentile, status, warm_up,
+};
 
 const ROUND: usize = 300;
 
@@ -19,7 +21,11 @@ async fn acquire_p99(redlock: &Redlock, label: &str) -> Duration {
         guard.release().await.unwrap();
     }
     // The p99 would hide two locks that wait for the node timeout of two seconds.
-    assert!(times.iter().all(|time| *time < SECOND), "{label}: {:?}", times.iter().max());
+    assert!(
+        times.iter().all(|time| *time < SECOND),
+        "{label}: {:?}",
+        times.iter().max()
+    );
     percentile(times, 99)
 }
 
@@ -69,7 +75,10 @@ async fn alone_two_dead_nodes_of_five_do_not_slow_an_acquire() {
 fn assert_close(healthy: Vec<Duration>, faulty: Vec<Duration>) {
     let (healthy, faulty) = (median(healthy), median(faulty));
     println!("acquire p99: healthy {healthy:?}, faulty {faulty:?}");
-    assert!(faulty <= 3 * healthy + millis(2), "healthy {healthy:?}, faulty {faulty:?}");
+    assert!(
+        faulty <= 3 * healthy + millis(2),
+        "healthy {healthy:?}, faulty {faulty:?}"
+    );
 }
 
 #[tokio::test]
@@ -82,8 +91,14 @@ async fn alone_three_dead_nodes_of_five_are_an_outage_with_each_cause() {
     for attempt in 0..3 {
         let start = Instant::now();
         let error = redlock.try_lock("order:42").await.unwrap_err();
-        assert!(start.elapsed() < millis(250), "attempt {attempt}: {:?}", start.elapsed());
-        let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
+        assert!(
+            start.elapsed() < millis(250),
+            "attempt {attempt}: {:?}",
+            start.elapsed()
+        );
+        let LockError::Unavailable { nodes, .. } = &error else {
+            panic!("{error:?}")
+        };
         for server in &servers[..3] {
             let failure = nodes.iter().find(|failure| failure.node == server.url());
             assert_eq!(failure.expect("named").cause, Cause::Refused, "{error}");
@@ -102,8 +117,13 @@ async fn alone_three_hung_nodes_of_five_are_an_outage_by_timeout() {
     let start = Instant::now();
     let error = redlock.try_lock("order:42").await.unwrap_err();
     assert!(start.elapsed() < millis(250), "{:?}", start.elapsed());
-    let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
-    assert!(nodes.iter().all(|failure| failure.cause == Cause::Timeout), "{error}");
+    let LockError::Unavailable { nodes, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert!(
+        nodes.iter().all(|failure| failure.cause == Cause::Timeout),
+        "{error}"
+    );
     assert_eq!(nodes.len(), 3, "{error}");
 }
 
@@ -114,8 +134,13 @@ async fn two_dead_nodes_of_four_are_an_answer() {
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
-    let error = tokio::time::timeout(5 * SECOND, redlock.try_lock("order:42")).await.unwrap();
-    assert!(matches!(error, Err(LockError::Unavailable { .. })), "{error:?}");
+    let error = tokio::time::timeout(5 * SECOND, redlock.try_lock("order:42"))
+        .await
+        .unwrap();
+    assert!(
+        matches!(error, Err(LockError::Unavailable { .. })),
+        "{error:?}"
+    );
 }
 
 #[tokio::test]
@@ -126,7 +151,9 @@ async fn an_outage_is_waited_out() {
         server.kill().await.unwrap();
     }
     let error = redlock.lock("order:42").wait(millis(50)).await.unwrap_err();
-    let LockError::TimedOut { last, .. } = error else { panic!("{error:?}") };
+    let LockError::TimedOut { last, .. } = error else {
+        panic!("{error:?}")
+    };
     assert!(matches!(*last, LockError::Unavailable { .. }), "{last:?}");
     let waiting = tokio::spawn(redlock.lock("order:42").wait(20 * SECOND).into_future());
     for server in &servers {
@@ -149,10 +176,20 @@ async fn a_connection_that_stalls_is_given_up_and_replaced() {
     };
     assert_eq!(cause().await.cause, Cause::Timeout);
     // Later the node counts as down, and requests fail without waiting for the node timeout.
-    testkit::eventually(20 * SECOND, async || status(&redlock, &servers[0].url()).is_some()).await;
+    testkit::eventually(20 * SECOND, async || {
+        status(&redlock, &servers[0].url()).is_some()
+    })
+    .await;
     assert!(!cause().await.detail.contains("node_timeout"));
     servers[0].resume().await.unwrap();
-    redlock.lock("order:42").wait(10 * SECOND).await.unwrap().release().await.unwrap();
+    redlock
+        .lock("order:42")
+        .wait(10 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -160,16 +197,30 @@ async fn inspect_tells_free_held_and_failed_apart() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
     let guard = redlock.lock("order:42").await.unwrap();
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.len() == 3 }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.len() == 3
+    })
+    .await;
     crate::support::command(&servers[1], &["DEL", "order:42"]).await;
     servers[2].kill().await.unwrap();
     let inspection = redlock.inspect("order:42").await;
-    let NodeState::Held { value, remaining, .. } = &inspection.nodes[0].state else { panic!("{inspection}") };
+    let NodeState::Held {
+        value, remaining, ..
+    } = &inspection.nodes[0].state
+    else {
+        panic!("{inspection}")
+    };
     assert!(remaining.is_some(), "{inspection}");
     let owner = format!(":{}:", std::process::id());
-    assert!(String::from_utf8_lossy(value).contains(&owner), "{inspection}");
+    assert!(
+        String::from_utf8_lossy(value).contains(&owner),
+        "{inspection}"
+    );
     assert_eq!(inspection.nodes[1].state, NodeState::Free, "{inspection}");
-    assert!(matches!(inspection.nodes[2].state, NodeState::Error(_)), "{inspection}");
+    assert!(
+        matches!(inspection.nodes[2].state, NodeState::Error(_)),
+        "{inspection}"
+    );
     drop(guard);
 
     let refused = redlock.inspect("x".repeat(2_000)).await;
@@ -184,19 +235,35 @@ async fn silence_within_a_short_ttl_is_an_outage() {
     for server in &servers {
         server.pause().await.unwrap();
     }
-    let error = redlock.try_lock("order:42").ttl(millis(100)).await.unwrap_err();
+    let error = redlock
+        .try_lock("order:42")
+        .ttl(millis(100))
+        .await
+        .unwrap_err();
     for server in &servers {
         server.resume().await.unwrap();
     }
-    let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
-    assert!(nodes.len() == 3 && nodes.iter().all(|node| node.cause == Cause::Timeout), "{error}");
+    let LockError::Unavailable { nodes, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert!(
+        nodes.len() == 3 && nodes.iter().all(|node| node.cause == Cause::Timeout),
+        "{error}"
+    );
 }
 
 /// A manager connects before its first lock. This takes as long as the answers, not as long as the timeout.
 #[tokio::test(start_paused = true)]
 async fn the_first_lock_waits_for_the_answers_of_its_nodes_only() {
-    let builder = Redlock::builder().node(SimNode::new("one")).node(SimNode::new("two")).node(SimNode::new("three"));
-    let redlock = builder.node_timeout(SECOND).restart_guard(RestartGuard::Off).build().unwrap();
+    let builder = Redlock::builder()
+        .node(SimNode::new("one"))
+        .node(SimNode::new("two"))
+        .node(SimNode::new("three"));
+    let redlock = builder
+        .node_timeout(SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     let asked = tokio::time::Instant::now();
     let guard = redlock.lock("order:42").await.unwrap();
     assert!(asked.elapsed() < millis(100), "{:?}", asked.elapsed());

@@ -11,8 +11,14 @@ use crate::support::{SECOND, command, connected, millis, over};
 async fn given_up(redlock: &Redlock, resource: &[&str]) -> Vec<NodeFailure> {
     let started = Instant::now();
     let error = redlock.lock(resource).wait(None).await.unwrap_err();
-    assert!(started.elapsed() < 8 * SECOND, "after {:?}: {error}", started.elapsed());
-    let LockError::Unavailable { nodes, .. } = error else { panic!("{error:?}") };
+    assert!(
+        started.elapsed() < 8 * SECOND,
+        "after {:?}: {error}",
+        started.elapsed()
+    );
+    let LockError::Unavailable { nodes, .. } = error else {
+        panic!("{error:?}")
+    };
     nodes
 }
 
@@ -20,25 +26,71 @@ async fn given_up(redlock: &Redlock, resource: &[&str]) -> Vec<NodeFailure> {
 async fn a_wrong_password_ends_the_wait_at_once() {
     let servers = RedisServer::fleet(3).await.unwrap();
     for server in &servers {
-        command(server, &["ACL", "SETUSER", "locks", "on", ">right", "~*", "&*", "+@all"]).await;
+        command(
+            server,
+            &[
+                "ACL", "SETUSER", "locks", "on", ">right", "~*", "&*", "+@all",
+            ],
+        )
+        .await;
     }
     let over = |passwords: [&str; 3]| {
-        let url = |(server, password): (&RedisServer, &str)| format!("redis://locks:{password}@{}", server.addr());
+        let url = |(server, password): (&RedisServer, &str)| {
+            format!("redis://locks:{password}@{}", server.addr())
+        };
         let urls: Vec<_> = servers.iter().zip(passwords).map(url).collect();
-        Redlock::builder().nodes(urls).restart_guard(RestartGuard::Off).node_timeout(2 * SECOND).build().unwrap()
+        Redlock::builder()
+            .nodes(urls)
+            .restart_guard(RestartGuard::Off)
+            .node_timeout(2 * SECOND)
+            .build()
+            .unwrap()
     };
     let nodes = given_up(&over(["wrong", "wrong", "right"]), &["job"]).await;
-    assert!(nodes.len() == 2 && nodes.iter().all(|node| node.cause == Cause::Auth), "{nodes:?}");
-    over(["wrong", "right", "right"]).lock("job").await.unwrap().release().await.unwrap();
+    assert!(
+        nodes.len() == 2 && nodes.iter().all(|node| node.cause == Cause::Auth),
+        "{nodes:?}"
+    );
+    over(["wrong", "right", "right"])
+        .lock("job")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 async fn a_user_without_permission_for_the_key_ends_the_wait_at_once() {
     let server = RedisServer::start().await.unwrap();
-    command(&server, &["ACL", "SETUSER", "locks", "on", ">pw", "~app:*", "~redlock:*", "&*", "+@all"]).await;
+    command(
+        &server,
+        &[
+            "ACL",
+            "SETUSER",
+            "locks",
+            "on",
+            ">pw",
+            "~app:*",
+            "~redlock:*",
+            "&*",
+            "+@all",
+        ],
+    )
+    .await;
     let builder = Redlock::builder().nodes([format!("redis://locks:pw@{}", server.addr())]);
-    let redlock = builder.restart_guard(RestartGuard::Off).node_timeout(2 * SECOND).build().unwrap();
-    redlock.lock("app:job").await.unwrap().release().await.unwrap();
+    let redlock = builder
+        .restart_guard(RestartGuard::Off)
+        .node_timeout(2 * SECOND)
+        .build()
+        .unwrap();
+    redlock
+        .lock("app:job")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     assert_eq!(given_up(&redlock, &["job"]).await[0].cause, Cause::Auth);
 }
 
@@ -46,35 +98,60 @@ async fn a_user_without_permission_for_the_key_ends_the_wait_at_once() {
 async fn a_sentinel_in_the_place_of_a_node_ends_the_wait_at_once() {
     let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
     let settings = folder.path().join("sentinel.conf");
-    std::fs::write(&settings, format!("bind 127.0.0.1\nport {}\n", port.number())).unwrap();
+    std::fs::write(
+        &settings,
+        format!("bind 127.0.0.1\nport {}\n", port.number()),
+    )
+    .unwrap();
     let mut sentinel = tokio::process::Command::new("redis-server");
-    sentinel.arg(&settings).arg("--sentinel").stdout(std::process::Stdio::null()).kill_on_drop(true);
+    sentinel
+        .arg(&settings)
+        .arg("--sentinel")
+        .stdout(std::process::Stdio::null())
+        .kill_on_drop(true);
     let _sentinel = sentinel.spawn().unwrap();
     let url = format!("redis://127.0.0.1:{}", port.number());
-    let redlock = Redlock::builder().nodes([url]).restart_guard(RestartGuard::Off).build().unwrap();
+    let redlock = Redlock::builder()
+        .nodes([url])
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
     let nodes = given_up(&redlock, &["job"]).await;
-    assert!(nodes[0].detail.to_lowercase().contains("unknown command"), "{nodes:?}");
+    assert!(
+        nodes[0].detail.to_lowercase().contains("unknown command"),
+        "{nodes:?}"
+    );
 }
 
 /// Two of three nodes refuse, and work again while a lock waits.
 #[tokio::test]
 async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_for() {
-    for (setting, value, usual, words) in
-        [("maxmemory", "1", "0", "OOM"), ("min-replicas-to-write", "1", "0", "NOREPLICAS")]
-    {
+    for (setting, value, usual, words) in [
+        ("maxmemory", "1", "0", "OOM"),
+        ("min-replicas-to-write", "1", "0", "NOREPLICAS"),
+    ] {
         let servers = RedisServer::fleet(3).await.unwrap();
         let redlock = connected(&servers).await;
         for server in &servers[..2] {
             command(server, &["CONFIG", "SET", setting, value]).await;
         }
         let error = redlock.try_lock("job").await.unwrap_err();
-        let LockError::Unavailable { nodes, .. } = &error else { panic!("{error:?}") };
-        assert!(nodes.iter().all(|node| node.cause == Cause::NotReady && node.detail.contains(words)), "{error}");
+        let LockError::Unavailable { nodes, .. } = &error else {
+            panic!("{error:?}")
+        };
+        assert!(
+            nodes
+                .iter()
+                .all(|node| node.cause == Cause::NotReady && node.detail.contains(words)),
+            "{error}"
+        );
 
         let preflight = redlock.preflight().await;
         assert!(!preflight.has_quorum(), "{preflight}");
-        let warnings =
-            preflight.warnings.iter().filter(|text| text.contains("refuses to write") && text.contains(words));
+        let warnings = preflight
+            .warnings
+            .iter()
+            .filter(|text| text.contains("refuses to write") && text.contains(words));
         assert_eq!(warnings.count(), 2, "{preflight}");
 
         let waiting = tokio::spawn(redlock.lock("job").into_future());
@@ -89,7 +166,12 @@ async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_fo
 
 #[tokio::test]
 async fn a_server_with_too_many_clients_is_no_wrong_password() {
-    let server = RedisServer::builder().arg("--requirepass").arg("right").start().await.unwrap();
+    let server = RedisServer::builder()
+        .arg("--requirepass")
+        .arg("right")
+        .start()
+        .await
+        .unwrap();
     command(&server, &["CONFIG", "SET", "maxclients", "1"]).await;
     let _only = tokio::net::TcpStream::connect(server.addr()).await.unwrap();
     tokio::time::sleep(millis(100)).await;
@@ -101,7 +183,10 @@ async fn a_server_with_too_many_clients_is_no_wrong_password() {
     };
     let nodes = failures().await;
     assert_eq!(nodes[0].cause, Cause::NotReady, "{nodes:?}");
-    assert!(nodes[0].detail.contains("max number of clients"), "{nodes:?}");
+    assert!(
+        nodes[0].detail.contains("max number of clients"),
+        "{nodes:?}"
+    );
 }
 
 #[tokio::test]

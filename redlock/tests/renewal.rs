@@ -8,8 +8,13 @@ use testkit::{RedisServer, Restart};
 use crate::support::{SECOND, command, connected, impatient, lock_keys, millis, over};
 
 fn simulated(count: usize) -> (Redlock, Vec<SimNode>) {
-    let nodes: Vec<_> = (0..count).map(|node| SimNode::new(format!("node-{node}"))).collect();
-    let builder = nodes.iter().cloned().fold(Redlock::builder(), redlock::Builder::node);
+    let nodes: Vec<_> = (0..count)
+        .map(|node| SimNode::new(format!("node-{node}")))
+        .collect();
+    let builder = nodes
+        .iter()
+        .cloned()
+        .fold(Redlock::builder(), redlock::Builder::node);
     (builder.build().unwrap(), nodes)
 }
 
@@ -20,30 +25,49 @@ async fn a_guard_is_renewed_for_as_long_as_it_lives() {
     for _ in 0..600 {
         tokio::time::sleep(SECOND).await;
         assert!(guard.validity() > 5 * SECOND, "{:?}", guard.validity());
-        assert!(matches!(redlock.try_lock("job").await, Err(LockError::Contended { .. })));
+        assert!(matches!(
+            redlock.try_lock("job").await,
+            Err(LockError::Contended { .. })
+        ));
     }
     drop(guard);
     assert!(nodes.iter().all(SimNode::is_empty));
     tokio::time::sleep(60 * SECOND).await;
-    assert!(nodes.iter().all(SimNode::is_empty), "nothing renews a released lock");
+    assert!(
+        nodes.iter().all(SimNode::is_empty),
+        "nothing renews a released lock"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn without_renewal_a_lease_ends_at_its_deadline() {
     let (redlock, _) = simulated(3);
-    let guard = redlock.lock("job").ttl(9 * SECOND).renew(false).await.unwrap();
+    let guard = redlock
+        .lock("job")
+        .ttl(9 * SECOND)
+        .renew(false)
+        .await
+        .unwrap();
     let validity = guard.validity();
     assert_eq!(validity, 9 * SECOND - millis(90 + 2));
     let start = tokio::time::Instant::now();
     assert_eq!(guard.lost().await, LossReason::Deadline);
     let late = start.elapsed() - validity;
-    assert!(late < millis(2), "timers have a resolution of a millisecond: {late:?}");
+    assert!(
+        late < millis(2),
+        "timers have a resolution of a millisecond: {late:?}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_extension_lengthens_and_never_shortens() {
     let (redlock, _) = simulated(3);
-    let guard = redlock.lock("job").ttl(8 * SECOND).renew(false).await.unwrap();
+    let guard = redlock
+        .lock("job")
+        .ttl(8 * SECOND)
+        .renew(false)
+        .await
+        .unwrap();
     guard.extend(SECOND).await.unwrap();
     assert!(guard.validity() > 7 * SECOND, "{:?}", guard.validity());
     tokio::time::sleep(6 * SECOND).await;
@@ -55,8 +79,13 @@ async fn an_extension_lengthens_and_never_shortens() {
 async fn loss_drops_the_work_and_release_ends_the_watch() {
     let (redlock, nodes) = simulated(3);
     let work = redlock.lock("job").ttl(3 * SECOND).renew(false);
-    let ran = work.run(async |_| tokio::time::sleep(60 * SECOND).await).await;
-    assert!(matches!(ran, Err(RunError::Lost(LossReason::Deadline))), "{ran:?}");
+    let ran = work
+        .run(async |_| tokio::time::sleep(60 * SECOND).await)
+        .await;
+    assert!(
+        matches!(ran, Err(RunError::Lost(LossReason::Deadline))),
+        "{ran:?}"
+    );
     assert!(nodes.iter().all(SimNode::is_empty));
 
     let guard = redlock.lock("job").await.unwrap();
@@ -76,7 +105,10 @@ async fn loss_in_the_moment_the_work_ends_wins() {
             42
         })
         .await;
-    assert!(matches!(ran, Err(RunError::Lost(LossReason::Deadline))), "{ran:?}");
+    assert!(
+        matches!(ran, Err(RunError::Lost(LossReason::Deadline))),
+        "{ran:?}"
+    );
 }
 
 #[tokio::test]
@@ -98,21 +130,38 @@ async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
     let redlock = connected(&servers).await;
     let guard = redlock.lock("job").ttl(6 * SECOND).await.unwrap();
     for server in &servers[..2] {
-        testkit::eventually(millis(2_500), || async { !server.keys("job").await.is_empty() }).await;
+        testkit::eventually(millis(2_500), || async {
+            !server.keys("job").await.is_empty()
+        })
+        .await;
         command(server, &["DEL", "job"]).await;
     }
-    guard.extend(6 * SECOND).await.expect("three of five still hold it");
+    guard
+        .extend(6 * SECOND)
+        .await
+        .expect("three of five still hold it");
     for server in &servers[..3] {
         command(server, &["SET", "job", "another"]).await;
     }
     let extended = guard.extend(6 * SECOND).await;
-    assert!(matches!(extended, Err(ExtendError::Lost(LossReason::Quorum))), "{extended:?}");
+    assert!(
+        matches!(extended, Err(ExtendError::Lost(LossReason::Quorum))),
+        "{extended:?}"
+    );
     assert!(!guard.is_valid());
     assert_eq!(guard.lost().await, LossReason::Quorum);
-    assert_eq!(servers[3].keys("job").await, ["job"], "a failed extend deletes nothing");
+    assert_eq!(
+        servers[3].keys("job").await,
+        ["job"],
+        "a failed extend deletes nothing"
+    );
     drop(guard);
     assert!(redlock.close(5 * SECOND).await);
-    assert_eq!(servers[2].keys("job").await, ["job"], "another's key is not touched");
+    assert_eq!(
+        servers[2].keys("job").await,
+        ["job"],
+        "another's key is not touched"
+    );
 }
 
 /// An extension needs a quorum of all nodes, not only of those that granted the lock.
@@ -123,11 +172,22 @@ async fn an_extension_needs_a_quorum_of_all_nodes() {
     for server in &servers[..2] {
         server.kill().await.unwrap();
     }
-    let guard = redlock.lock("job").ttl(5 * SECOND).renew(false).await.unwrap();
-    testkit::eventually(millis(2_500), || async { !servers[4].keys("job").await.is_empty() }).await;
+    let guard = redlock
+        .lock("job")
+        .ttl(5 * SECOND)
+        .renew(false)
+        .await
+        .unwrap();
+    testkit::eventually(millis(2_500), || async {
+        !servers[4].keys("job").await.is_empty()
+    })
+    .await;
     servers[4].kill().await.unwrap();
     let extended = guard.extend(5 * SECOND).await;
-    assert!(matches!(extended, Err(ExtendError::Unavailable { .. })), "{extended:?}");
+    assert!(
+        matches!(extended, Err(ExtendError::Unavailable { .. })),
+        "{extended:?}"
+    );
     assert!(guard.is_valid(), "an outage during an extension is no loss");
     for server in &servers[..2] {
         server.restart(Restart::Empty).await.unwrap();
@@ -147,7 +207,10 @@ async fn alone_renewal_goes_on_over_a_short_outage() {
         server.resume().await.unwrap();
     }
     tokio::time::sleep(Duration::from_secs(3)).await;
-    assert!(guard.is_valid(), "a renewal that failed is tried again before the deadline");
+    assert!(
+        guard.is_valid(),
+        "a renewal that failed is tried again before the deadline"
+    );
 }
 
 /// Thousands of leases, and a node that does not answer for a while. Late renewals still count.
@@ -157,7 +220,13 @@ async fn alone_many_leases_survive_a_stall() {
     let redlock = impatient(&servers).await;
     let mut guards = Vec::new();
     for lease in 0..5_000 {
-        guards.push(redlock.lock(format!("lease:{lease}")).ttl(6 * SECOND).await.unwrap());
+        guards.push(
+            redlock
+                .lock(format!("lease:{lease}"))
+                .ttl(6 * SECOND)
+                .await
+                .unwrap(),
+        );
     }
     tokio::time::sleep(SECOND).await;
     servers[0].pause().await.unwrap();
@@ -171,7 +240,10 @@ async fn alone_many_leases_survive_a_stall() {
 /// The only thread of the runtime does other work: first inside `block_on`, then after its end.
 #[test]
 fn alone_a_guard_stays_valid_while_its_caller_blocks() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let servers = runtime.block_on(RedisServer::fleet(3)).unwrap();
     let redlock = over(&servers).build().unwrap();
     let guard = runtime.block_on(async {
@@ -201,7 +273,13 @@ async fn renewals_travel_together() {
     let redlock = connected(std::slice::from_ref(&server)).await;
     let mut guards = Vec::with_capacity(LEASES);
     for lease in 0..LEASES {
-        guards.push(redlock.lock(format!("lease:{lease}")).ttl(6 * SECOND).await.unwrap());
+        guards.push(
+            redlock
+                .lock(format!("lease:{lease}"))
+                .ttl(6 * SECOND)
+                .await
+                .unwrap(),
+        );
     }
     command(&server, &["CONFIG", "RESETSTAT"]).await;
     let counts = async || {
@@ -217,6 +295,9 @@ async fn renewals_travel_together() {
     testkit::eventually(20 * SECOND, async || counts().await.0 >= 2 * LEASES).await;
     let (renewals, commands) = counts().await;
     println!("{renewals} renewals in {commands} commands");
-    assert!(commands * 4 < renewals, "{renewals} renewals in {commands} commands");
+    assert!(
+        commands * 4 < renewals,
+        "{renewals} renewals in {commands} commands"
+    );
     assert!(guards.iter().all(|guard| guard.is_valid()));
 }

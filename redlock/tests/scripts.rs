@@ -37,7 +37,11 @@ async fn scripts_a_server_forgot_are_loaded_again_unnoticed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn scripts_flushed_under_load_leave_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = over(&servers).ttl(60 * SECOND).max_ttl(60 * SECOND).build().unwrap();
+    let redlock = over(&servers)
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
     let workers: Vec<_> = (0..8)
         .map(|worker| {
             let redlock = redlock.clone();
@@ -60,21 +64,42 @@ async fn scripts_flushed_under_load_leave_no_key() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     assert!(redlock.close(10 * SECOND).await);
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn a_release_is_published_on_the_channel_of_its_key() {
     let server = RedisServer::start().await.unwrap();
-    let redlock = over(std::slice::from_ref(&server)).key_prefix("redlock:").build().unwrap();
+    let redlock = over(std::slice::from_ref(&server))
+        .key_prefix("redlock:")
+        .build()
+        .unwrap();
     let client = redis::Client::open(server.url()).unwrap();
     let mut subscription = client.get_async_pubsub().await.unwrap();
-    subscription.subscribe("redlock:released:redlock:order:42").await.unwrap();
-    redlock.lock("order:42").await.unwrap().release().await.unwrap();
+    subscription
+        .subscribe("redlock:released:redlock:order:42")
+        .await
+        .unwrap();
+    redlock
+        .lock("order:42")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let mut messages = subscription.into_on_message();
     let message = futures_util::StreamExt::next(&mut messages);
-    let message = tokio::time::timeout(5 * SECOND, message).await.unwrap().unwrap();
-    assert_eq!(message.get_channel_name(), "redlock:released:redlock:order:42");
+    let message = tokio::time::timeout(5 * SECOND, message)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(
+        message.get_channel_name(),
+        "redlock:released:redlock:order:42"
+    );
 }
 
 /// Shared values are sent once, and each operation still gets its own.
@@ -91,20 +116,38 @@ async fn operations_that_travel_together_keep_their_own_terms() {
         proposal: token,
         span: 1,
     };
-    let extend = |key, ttl: i64| Request::Extend { claim: claim(key), ttl: seconds(ttl.unsigned_abs()), token };
+    let extend = |key, ttl: i64| Request::Extend {
+        claim: claim(key),
+        ttl: seconds(ttl.unsigned_abs()),
+        token,
+    };
     for key in 0..20 {
         ask(&node, acquire(key, 10)).await.unwrap();
     }
     server.pause().await.unwrap();
     let expected: Vec<(usize, i64)> = (0..40).map(|key| (key, [100, 200, 300][key % 3])).collect();
-    let requests = expected.iter().map(|&(key, ttl)| if key < 20 { extend(key, ttl) } else { acquire(key, ttl) });
-    let answers: Vec<_> = requests.map(|request| Box::pin(ask(&node, request))).collect();
+    let requests = expected.iter().map(|&(key, ttl)| {
+        if key < 20 {
+            extend(key, ttl)
+        } else {
+            acquire(key, ttl)
+        }
+    });
+    let answers: Vec<_> = requests
+        .map(|request| Box::pin(ask(&node, request)))
+        .collect();
     let mut answers = futures_util::future::join_all(answers);
     assert!((&mut answers).now_or_never().is_none());
     server.resume().await.unwrap();
     assert!(answers.await.iter().all(Result::is_ok));
     for (key, ttl) in expected {
-        let left = command(&server, &["PTTL", &key.to_string()]).await.int().unwrap();
-        assert!((ttl * 1000 - 60_000..=ttl * 1000).contains(&left), "{key}: {left} of {ttl} s");
+        let left = command(&server, &["PTTL", &key.to_string()])
+            .await
+            .int()
+            .unwrap();
+        assert!(
+            (ttl * 1000 - 60_000..=ttl * 1000).contains(&left),
+            "{key}: {left} of {ttl} s"
+        );
     }
 }

@@ -18,7 +18,11 @@ async fn keeps_the_rules(server: &RedisServer) {
 }
 
 pub(crate) async fn in_container(image: &'static str, program: &'static str) -> RedisServer {
-    RedisBuilder::default().image(image, program).start_container().await.unwrap()
+    RedisBuilder::default()
+        .image(image, program)
+        .start_container()
+        .await
+        .unwrap()
 }
 
 #[tokio::test]
@@ -38,8 +42,15 @@ async fn container_valkey_9() {
 
 #[tokio::test]
 async fn a_primary_with_a_replica() {
-    let (primary, replica) = (RedisServer::start().await.unwrap(), RedisServer::start().await.unwrap());
-    command(&replica, &["REPLICAOF", "127.0.0.1", &primary.port().to_string()]).await;
+    let (primary, replica) = (
+        RedisServer::start().await.unwrap(),
+        RedisServer::start().await.unwrap(),
+    );
+    command(
+        &replica,
+        &["REPLICAOF", "127.0.0.1", &primary.port().to_string()],
+    )
+    .await;
     testkit::eventually(20 * SECOND, async || {
         let info = primary.command(&["INFO", "replication"]).await;
         matches!(info, Ok(Reply::Text(text)) if String::from_utf8_lossy(&text).contains("state=online"))

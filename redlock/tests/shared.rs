@@ -15,17 +15,34 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let written = one.lock("catalog").await.unwrap();
     let before = written.fence();
-    let refused = other.lock_shared("catalog").wait(millis(20)).await.unwrap_err();
+    let refused = other
+        .lock_shared("catalog")
+        .wait(millis(20))
+        .await
+        .unwrap_err();
     assert!(refused.is_contended(), "{refused}");
     written.release().await.unwrap();
 
-    let readers = [one.lock_shared("catalog").await.unwrap(), other.lock_shared("catalog").await.unwrap()];
-    assert!(readers.iter().all(|reader| reader.fence() > before && reader.is_valid()));
+    let readers = [
+        one.lock_shared("catalog").await.unwrap(),
+        other.lock_shared("catalog").await.unwrap(),
+    ];
+    assert!(
+        readers
+            .iter()
+            .all(|reader| reader.fence() > before && reader.is_valid())
+    );
     let refused = one.try_lock("catalog").await.unwrap_err();
-    assert!(refused.to_string().contains("held by redlock:shared"), "{refused}");
+    assert!(
+        refused.to_string().contains("held by redlock:shared"),
+        "{refused}"
+    );
     // This is how Redlock clients in other languages set their locks.
     for server in &servers {
-        let foreign = server.command(&["SET", "catalog", "theirs", "NX", "PX", "1000"]).await.unwrap();
+        let foreign = server
+            .command(&["SET", "catalog", "theirs", "NX", "PX", "1000"])
+            .await
+            .unwrap();
         assert_eq!(foreign, testkit::Reply::Nil);
     }
     let largest = readers.iter().map(|reader| reader.fence()).max().unwrap();
@@ -33,13 +50,20 @@ async fn readers_keep_every_writer_out_and_writers_every_reader() {
         reader.release().await.unwrap();
     }
     let writer = other.lock("catalog").await.unwrap();
-    assert!(writer.fence() > largest, "a writer gets a larger token than the readers before it");
+    assert!(
+        writer.fence() > largest,
+        "a writer gets a larger token than the readers before it"
+    );
     writer.release().await.unwrap();
 
     for server in &servers {
         command(server, &["SET", "catalog", "theirs", "NX", "PX", "60000"]).await;
     }
-    let refused = other.lock_shared("catalog").wait(millis(20)).await.unwrap_err();
+    let refused = other
+        .lock_shared("catalog")
+        .wait(millis(20))
+        .await
+        .unwrap_err();
     assert!(refused.to_string().contains("held by theirs"), "{refused}");
 }
 
@@ -48,14 +72,21 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let (one, other) = (connected(&servers).await, connected(&servers).await);
     let ttl = 2 * SECOND;
-    let readers =
-        [one.lock_shared("catalog").ttl(ttl).await.unwrap(), other.lock_shared("catalog").ttl(ttl).await.unwrap()];
+    let readers = [
+        one.lock_shared("catalog").ttl(ttl).await.unwrap(),
+        other.lock_shared("catalog").ttl(ttl).await.unwrap(),
+    ];
     let start = Instant::now();
     // One server after the other loses its data, and gets the readers back with the next renewal.
     for server in &servers {
         command(server, &["FLUSHALL"]).await;
         testkit::eventually(5 * SECOND, || async {
-            server.command(&["GET", "catalog"]).await.unwrap().text().is_some_and(|value| value.lines().count() == 5)
+            server
+                .command(&["GET", "catalog"])
+                .await
+                .unwrap()
+                .text()
+                .is_some_and(|value| value.lines().count() == 5)
         })
         .await;
     }
@@ -68,9 +99,16 @@ async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
         command(server, &["DEL", "catalog"]).await;
     }
     for reader in readers {
-        assert_eq!(reader.lost().await, LossReason::Quorum, "what is gone everywhere does not come back");
+        assert_eq!(
+            reader.lost().await,
+            LossReason::Quorum,
+            "what is gone everywhere does not come back"
+        );
     }
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 /// Without the writer's mark the readers would never leave the lock free.
@@ -81,7 +119,11 @@ async fn a_waiting_writer_is_served_while_readers_come_and_go() {
     let is_served = AtomicBool::new(false);
     let readers = managers.iter().cycle().take(8).map(async |redlock| {
         while !is_served.load(SeqCst) {
-            let reader = redlock.lock_shared("catalog").wait(20 * SECOND).await.unwrap();
+            let reader = redlock
+                .lock_shared("catalog")
+                .wait(20 * SECOND)
+                .await
+                .unwrap();
             tokio::time::sleep(millis(50)).await;
             drop(reader);
         }
@@ -96,7 +138,10 @@ async fn a_waiting_writer_is_served_while_readers_come_and_go() {
     for redlock in managers {
         assert!(redlock.close(5 * SECOND).await);
     }
-    testkit::eventually(5 * SECOND, || async { lock_keys(&servers).await.is_empty() }).await;
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
 }
 
 /// The process has one queue, so a later task does not go first.
@@ -106,16 +151,26 @@ async fn tasks_of_a_process_keep_their_order() {
     let present = redlock.lock_shared("catalog").await.unwrap();
     let writer = tokio::spawn(redlock.lock("catalog"));
     tokio::time::sleep(millis(10)).await;
-    let late = redlock.lock_shared("catalog").wait(millis(500)).await.unwrap_err();
+    let late = redlock
+        .lock_shared("catalog")
+        .wait(millis(500))
+        .await
+        .unwrap_err();
     assert!(late.is_contended(), "{late}");
-    let late: Vec<_> = (0..3).map(|_| tokio::spawn(redlock.lock_shared("catalog"))).collect();
+    let late: Vec<_> = (0..3)
+        .map(|_| tokio::spawn(redlock.lock_shared("catalog")))
+        .collect();
     tokio::time::sleep(millis(10)).await;
     drop(present);
     let writer = writer.await.unwrap().unwrap();
     assert!(late.iter().all(|reader| !reader.is_finished()));
     drop(writer);
     let late = join_all(late).await;
-    assert!(late.into_iter().all(|reader| reader.unwrap().unwrap().is_valid()), "all of them at once");
+    assert!(
+        late.into_iter()
+            .all(|reader| reader.unwrap().unwrap().is_valid()),
+        "all of them at once"
+    );
 }
 
 #[tokio::test]
@@ -123,7 +178,21 @@ async fn a_reader_can_keep_its_place_for_a_time() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = over(&servers).build().unwrap();
     let start = Instant::now();
-    redlock.lock_shared("catalog").hold_at_least(millis(300)).await.unwrap().release().await.unwrap();
-    redlock.lock("catalog").wait(5 * SECOND).await.unwrap().release().await.unwrap();
+    redlock
+        .lock_shared("catalog")
+        .hold_at_least(millis(300))
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    redlock
+        .lock("catalog")
+        .wait(5 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     assert!(start.elapsed() >= millis(300));
 }

@@ -29,7 +29,10 @@ async fn preflight_forgives_two_late_answers_but_not_three() {
             link.set(network(millis(1)));
         };
         let (preflight, ()) = tokio::join!(redlock.preflight(), recover);
-        assert_eq!(preflight.nodes[0].ineligible, ineligible, "{late} late answers: {preflight}");
+        assert_eq!(
+            preflight.nodes[0].ineligible, ineligible,
+            "{late} late answers: {preflight}"
+        );
     }
 }
 
@@ -39,15 +42,30 @@ async fn preflight_warns_that_a_restarted_node_is_too_slow() {
     node.stop();
     node.start(false);
     let preflight = at_distance(&node, millis(100)).0.preflight().await;
-    assert!(matches!(preflight.nodes[0].ineligible, Some(Cause::Quarantined { .. })), "{preflight}");
-    assert!(preflight.warnings.iter().any(|warning| warning.contains("is too slow")), "{preflight}");
+    assert!(
+        matches!(
+            preflight.nodes[0].ineligible,
+            Some(Cause::Quarantined { .. })
+        ),
+        "{preflight}"
+    );
+    assert!(
+        preflight
+            .warnings
+            .iter()
+            .any(|warning| warning.contains("is too slow")),
+        "{preflight}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_timeout_after_a_slow_connect_names_the_whole_wait() {
     let (redlock, _) = at_distance(&SimNode::new("a"), millis(800));
     let error = redlock.try_lock("order:42").await.unwrap_err();
-    assert!(error.to_string().contains("no answer within 2050ms"), "{error}");
+    assert!(
+        error.to_string().contains("no answer within 2050ms"),
+        "{error}"
+    );
 }
 
 /// At some distances the connection comes up just before the node timeout, and the answer arrives just after it.
@@ -56,7 +74,13 @@ async fn the_first_try_lock_succeeds_at_every_distance_within_the_node_timeout()
     let mut refused = Vec::new();
     for one_way in (0..25).map(millis) {
         let (redlock, _) = at_distance(&SimNode::new("a"), one_way);
-        refused.extend(redlock.try_lock("order:42").await.err().map(|error| format!("{one_way:?}: {error}")));
+        refused.extend(
+            redlock
+                .try_lock("order:42")
+                .await
+                .err()
+                .map(|error| format!("{one_way:?}: {error}")),
+        );
     }
     assert!(refused.is_empty(), "{refused:#?}");
 }
@@ -82,7 +106,14 @@ async fn a_try_lock_succeeds_if_its_connection_breaks_while_the_token_is_written
     let nodes = ["a", "b"].map(SimNode::new);
     // Afterwards the two nodes grant different tokens.
     let (other, _) = at_distance(&nodes[0], millis(1));
-    other.lock("order:42").fence_floor(redlock::MAX_FENCE_FLOOR).await.unwrap().release().await.unwrap();
+    other
+        .lock("order:42")
+        .fence_floor(redlock::MAX_FENCE_FLOOR)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
     let [a, b] = nodes.map(|node| node.over(network(millis(20)), 1));
     let link = b.link();
     let redlock = Redlock::builder().node(a).node(b).build().unwrap();

@@ -41,7 +41,10 @@ async fn warmed_up(builder: Builder) -> Redlock {
 pub(crate) async fn warm_up(redlock: &Redlock) {
     testkit::eventually(5 * SECOND, || async {
         let inspection = redlock.inspect("warm-up").await;
-        inspection.nodes.iter().all(|node| node.state == redlock::NodeState::Free)
+        inspection
+            .nodes
+            .iter()
+            .all(|node| node.state == redlock::NodeState::Free)
     })
     .await;
 }
@@ -71,7 +74,10 @@ pub(crate) async fn scripts_run(server: &RedisServer) -> u64 {
 
 /// How often `server` has run this command, including calls by scripts.
 pub(crate) async fn commands_run(server: &RedisServer, name: &str) -> u64 {
-    let (stats, prefix) = (command(server, &["INFO", "commandstats"]).await, format!("cmdstat_{name}:calls="));
+    let (stats, prefix) = (
+        command(server, &["INFO", "commandstats"]).await,
+        format!("cmdstat_{name}:calls="),
+    );
     let calls = |line: &str| line.strip_prefix(&prefix)?.split(',').next()?.parse().ok();
     stats.text().unwrap().lines().find_map(calls).unwrap_or(0)
 }
@@ -79,7 +85,11 @@ pub(crate) async fn commands_run(server: &RedisServer, name: &str) -> u64 {
 /// The reason why the node called `name` does not vote, if there is one.
 pub(crate) fn status(redlock: &Redlock, name: &str) -> Option<Cause> {
     let nodes = redlock.node_status();
-    nodes.into_iter().find(|(node, _)| node == name).expect("a node of this manager").1
+    nodes
+        .into_iter()
+        .find(|(node, _)| node == name)
+        .expect("a node of this manager")
+        .1
 }
 
 /// Starts this program again in a new process that runs only `test`, such as `closing::a_test`.
@@ -103,5 +113,7 @@ pub(crate) fn median(mut values: Vec<Duration>) -> Duration {
 /// A server whose clock is this many seconds `ahead`.
 pub(crate) fn with_clock(ahead: i64) -> RedisBuilder {
     let builder = RedisServer::builder().env("LD_PRELOAD", testkit::libfaketime().unwrap());
-    builder.env("FAKETIME_NO_CACHE", "1").env("FAKETIME", format!("{ahead:+}s"))
+    builder
+        .env("FAKETIME_NO_CACHE", "1")
+        .env("FAKETIME", format!("{ahead:+}s"))
 }

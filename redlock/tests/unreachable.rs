@@ -13,13 +13,22 @@ use crate::support::{SECOND, millis, over, status};
 async fn keep_locking(redlock: &Redlock, time: Duration) {
     let started = Instant::now();
     while started.elapsed() < time {
-        redlock.lock("order:42").await.unwrap().release().await.unwrap();
+        redlock
+            .lock("order:42")
+            .await
+            .unwrap()
+            .release()
+            .await
+            .unwrap();
         tokio::time::sleep(millis(20)).await;
     }
 }
 
 fn levels(node: &str) -> Vec<Level> {
-    logs::about(node).into_iter().map(|(level, _)| level).collect()
+    logs::about(node)
+        .into_iter()
+        .map(|(level, _)| level)
+        .collect()
 }
 
 /// Waits until the log has the lines of `expected` about `node`. Then waits for several attempts to connect, in which
@@ -41,7 +50,11 @@ async fn each_outage_of_a_node_is_logged_once_and_so_is_its_end() {
     servers[2].kill().await.unwrap();
     let redlock = over(&servers).build().unwrap();
     logged(&redlock, &node, &[Level::WARN]).await;
-    assert!(logs::about(&node)[0].1.contains("cannot connect"), "{:?}", logs::about(&node));
+    assert!(
+        logs::about(&node)[0].1.contains("cannot connect"),
+        "{:?}",
+        logs::about(&node)
+    );
     assert_eq!(status(&redlock, &node), Some(Cause::Refused));
     assert_eq!(status(&redlock, &servers[0].url()), None);
 

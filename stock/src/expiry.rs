@@ -46,7 +46,11 @@ impl HoldExpiry {
     /// Unlocks expired holds through this repository.
     #[must_use]
     pub fn new(repository: Arc<dyn StockRepository>) -> Self {
-        Self { repository, every: Duration::from_secs(1), page: PageSize::default() }
+        Self {
+            repository,
+            every: Duration::from_secs(1),
+            page: PageSize::default(),
+        }
     }
 
     /// Runs one pass after another, also after errors.
@@ -66,7 +70,10 @@ impl HoldExpiry {
             counter!("stock_sweeps_total", "outcome" => name).increment(1);
             match &error {
                 Some(error) if !is_failing => {
-                    tracing::warn!(error = error as &dyn std::error::Error, "expired holds cannot be unlocked");
+                    tracing::warn!(
+                        error = error as &dyn std::error::Error,
+                        "expired holds cannot be unlocked"
+                    );
                 }
                 None if is_failing => tracing::info!("unlocking expired holds works again"),
                 _ => {}
@@ -86,7 +93,9 @@ impl HoldExpiry {
     ///
     /// As [`run`](Self::run).
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
-        let Some(turn) = self.repository.store().expiry_lock().await? else { return Ok(None) };
+        let Some(turn) = self.repository.store().expiry_lock().await? else {
+            return Ok(None);
+        };
         let report = self.all_pages().await;
         turn.end().await;
         report.map(Some)
@@ -95,8 +104,14 @@ impl HoldExpiry {
     async fn all_pages(&self) -> Result<ExpiryReport, StoreError> {
         let (mut report, mut after) = (ExpiryReport::default(), None);
         loop {
-            let page = self.repository.store().expired_holds(after, self.page).await?;
-            let mut ended = stream::iter(page.items).map(|hold| self.end(hold)).buffer_unordered(AT_ONCE);
+            let page = self
+                .repository
+                .store()
+                .expired_holds(after, self.page)
+                .await?;
+            let mut ended = stream::iter(page.items)
+                .map(|hold| self.end(hold))
+                .buffer_unordered(AT_ONCE);
             while let Some(outcome) = ended.next().await {
                 let (count, name) = match outcome {
                     Ok(true) => (&mut report.expired, "expired"),
@@ -115,10 +130,14 @@ impl HoldExpiry {
 
     /// Unlocks a hold. False if it has changed since it was listed.
     async fn end(&self, hold: Hold) -> Result<bool, RepositoryError> {
-        let Some(request) = hold.expire() else { return Ok(false) };
+        let Some(request) = hold.expire() else {
+            return Ok(false);
+        };
         match self.repository.apply(request).await {
             Ok(answer) => Ok(!answer.replayed),
-            Err(error) if [Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => Ok(false),
+            Err(error) if [Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => {
+                Ok(false)
+            }
             Err(error) => {
                 tracing::debug!(%error, order_id = %hold.order_id, key = %hold.key, "cannot unlock an expired hold");
                 Err(error)

@@ -27,7 +27,11 @@ pub(crate) fn reached(name: &str) {
 /// otherwise.
 pub(crate) fn plant() {
     #[cfg(feature = "failpoints")]
-    for bug in std::env::var("STOCK_BUGS").unwrap_or_default().split(',').filter(|bug| !bug.is_empty()) {
+    for bug in std::env::var("STOCK_BUGS")
+        .unwrap_or_default()
+        .split(',')
+        .filter(|bug| !bug.is_empty())
+    {
         // This action is always valid.
         let _ = fail::cfg(bug, "return");
     }

@@ -69,7 +69,11 @@ impl Instance {
             RepositoryKind::Redlock | RepositoryKind::Resident => Writers::HoldLeases,
             RepositoryKind::RowLock => Writers::Queue,
         };
-        let access = Access { lease: LEASE, writers, connections: settings.database_connections };
+        let access = Access {
+            lease: LEASE,
+            writers,
+            connections: settings.database_connections,
+        };
         let store = store::open_with(&database, access).await;
         let store = store.with_context(|| format!("{database} cannot be opened"))?;
         let opened = Self::over(settings, mode, store.clone(), locks).await;
@@ -79,7 +83,12 @@ impl Instance {
         opened
     }
 
-    async fn over(settings: &Settings, mode: Mode, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
+    async fn over(
+        settings: &Settings,
+        mode: Mode,
+        store: Arc<Store>,
+        locks: Locks,
+    ) -> anyhow::Result<Self> {
         let (kind, database) = (settings.repository, settings.database()?);
         prepare(settings, mode, store.as_ref(), &database).await?;
         let inner = Inner::open(settings, &store, &locks).await?;
@@ -90,8 +99,11 @@ impl Instance {
             capacity: settings.cache_capacity,
             ..cache::Settings::default()
         };
-        let cache = (kind != RepositoryKind::Resident).then(|| Cached::new(inner.repository(), &near));
-        let repository = cache.clone().map_or_else(|| inner.repository(), |cache| Arc::new(cache) as Arc<_>);
+        let cache =
+            (kind != RepositoryKind::Resident).then(|| Cached::new(inner.repository(), &near));
+        let repository = cache
+            .clone()
+            .map_or_else(|| inner.repository(), |cache| Arc::new(cache) as Arc<_>);
         if let Some(cache) = cache.clone().filter(|_| !settings.cache_warm.is_empty()) {
             tokio::spawn(warm_up(cache, settings.cache_warm.clone()));
         }
@@ -100,7 +112,15 @@ impl Instance {
         let expiry = tokio::spawn(async move {
             tokio::join!(expiry.run(), retention);
         });
-        Ok(Self { kind, store, repository, inner, cache, locks, expiry })
+        Ok(Self {
+            kind,
+            store,
+            repository,
+            inner,
+            cache,
+            locks,
+            expiry,
+        })
     }
 
     /// The repository with its cache.
@@ -145,7 +165,11 @@ impl Instance {
     /// Not cancel-safe: the remaining parts end with the process.
     pub async fn close(&self, within: Duration) -> bool {
         let until = Instant::now() + within;
-        let left = || until.saturating_duration_since(Instant::now()).max(Duration::from_millis(100));
+        let left = || {
+            until
+                .saturating_duration_since(Instant::now())
+                .max(Duration::from_millis(100))
+        };
         self.expiry.abort();
         let mut clean = true;
         let mut step = |name: &'static str, done: bool| {
@@ -162,8 +186,18 @@ impl Instance {
                 tracing::info!("some records were not written to the cache in Redis");
             }
         }
-        step("leases", self.locks.release_all(left().min(Duration::from_secs(2))).await);
-        step("database", tokio::time::timeout(left(), self.store.close()).await.is_ok());
+        step(
+            "leases",
+            self.locks
+                .release_all(left().min(Duration::from_secs(2)))
+                .await,
+        );
+        step(
+            "database",
+            tokio::time::timeout(left(), self.store.close())
+                .await
+                .is_ok(),
+        );
         clean
     }
 }
@@ -175,14 +209,27 @@ impl Inner {
             (RepositoryKind::Redlock, _) => {
                 // A request that has begun by then has another second. A later one never begins.
                 let timeout = settings.request_timeout;
-                let wait = timeout.saturating_sub(Duration::from_secs(1)).max(timeout / 2);
-                Self::Redlocked(Arc::new(Redlocked::new(store.clone(), locks.redlock.clone()).wait(wait)))
+                let wait = timeout
+                    .saturating_sub(Duration::from_secs(1))
+                    .max(timeout / 2);
+                Self::Redlocked(Arc::new(
+                    Redlocked::new(store.clone(), locks.redlock.clone()).wait(wait),
+                ))
             }
             (RepositoryKind::Resident, Some(address)) => {
-                let (database, lag) = (Some(settings.database()?.to_string()), settings.resident_lag);
-                let config = ResidentConfig { database, lag, ..ResidentConfig::new(address.clone()) };
+                let (database, lag) = (
+                    Some(settings.database()?.to_string()),
+                    settings.resident_lag,
+                );
+                let config = ResidentConfig {
+                    database,
+                    lag,
+                    ..ResidentConfig::new(address.clone())
+                };
                 let resident = Resident::open(store.clone(), locks.redlock.clone(), config).await;
-                Self::Resident(Arc::new(resident.with_context(|| format!("{address} cannot keep resident records"))?))
+                Self::Resident(Arc::new(
+                    resident.with_context(|| format!("{address} cannot keep resident records"))?,
+                ))
             }
             (RepositoryKind::Resident, None) => return Err(no_redis().into()),
         })
@@ -200,11 +247,16 @@ impl Inner {
     async fn close(&self, within: Duration) -> bool {
         match self {
             Self::RowLock(_) => true,
-            Self::Redlocked(repository) => tokio::time::timeout(within, repository.close()).await.is_ok(),
+            Self::Redlocked(repository) => tokio::time::timeout(within, repository.close())
+                .await
+                .is_ok(),
             Self::Resident(repository) => match repository.close(within).await {
                 Ok(()) => true,
                 Err(error) => {
-                    tracing::warn!(error = &error as &dyn std::error::Error, "some orders are still only in Redis");
+                    tracing::warn!(
+                        error = &error as &dyn std::error::Error,
+                        "some orders are still only in Redis"
+                    );
                     false
                 }
             },
@@ -214,7 +266,11 @@ impl Inner {
 
 /// The repository that unlocks expired holds. It uses row locks, so it needs no lock nodes. Resident records need their
 /// own repository. The cache learns of each change.
-fn unlocking(store: &Arc<Store>, inner: &Inner, cache: Option<&Cached>) -> Arc<dyn StockRepository> {
+fn unlocking(
+    store: &Arc<Store>,
+    inner: &Inner,
+    cache: Option<&Cached>,
+) -> Arc<dyn StockRepository> {
     if let Inner::Resident(resident) = inner {
         return resident.clone();
     }
@@ -234,21 +290,35 @@ fn check(settings: &Settings, database: &DatabaseUrl, mode: Mode) -> Result<(), 
     // A database server may have other instances on other machines.
     let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
     if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason =
-            "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
-        return Err(SettingsError::NotSet { variable: "REDLOCK_NODES", reason: reason.into() });
+        let reason = "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
+        return Err(SettingsError::NotSet {
+            variable: "REDLOCK_NODES",
+            reason: reason.into(),
+        });
     }
     Ok(())
 }
 
 fn no_redis() -> SettingsError {
     let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
-    SettingsError::NotSet { variable: "REDIS_HOST", reason }
+    SettingsError::NotSet {
+        variable: "REDIS_HOST",
+        reason,
+    }
 }
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
-async fn prepare(settings: &Settings, mode: Mode, store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
-    let tables = if settings.migrates() { store.migrate().await } else { store.check_schema().await.map(drop) };
+async fn prepare(
+    settings: &Settings,
+    mode: Mode,
+    store: &Store,
+    database: &DatabaseUrl,
+) -> anyhow::Result<()> {
+    let tables = if settings.migrates() {
+        store.migrate().await
+    } else {
+        store.check_schema().await.map(drop)
+    };
     tables.with_context(|| format!("the tables of {database} cannot be used"))?;
     if mode == Mode::Service {
         warn_of_forgetfulness(store, database).await;
@@ -263,7 +333,10 @@ async fn prepare(settings: &Settings, mode: Mode, store: &Store, database: &Data
 /// Refuses lock nodes that differ from those of the other instances.
 async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
-    let agreed = store.agree_on_lock_nodes(&mine).await.with_context(|| format!("cannot query {database}"))?;
+    let agreed = store
+        .agree_on_lock_nodes(&mine)
+        .await
+        .with_context(|| format!("cannot query {database}"))?;
     if agreed == mine {
         return Ok(());
     }
@@ -272,8 +345,17 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
          instances, wait {LEASE:?}, and run `stock locks adopt` with the new REDLOCK_NODES"
     );
     Err(match nodes {
-        [] => SettingsError::NotSet { variable: "REDLOCK_NODES", reason }.into(),
-        _ => SettingsError::new("REDLOCK_NODES", redlock::node::mask_urls(&nodes.join(",")), reason).into(),
+        [] => SettingsError::NotSet {
+            variable: "REDLOCK_NODES",
+            reason,
+        }
+        .into(),
+        _ => SettingsError::new(
+            "REDLOCK_NODES",
+            redlock::node::mask_urls(&nodes.join(",")),
+            reason,
+        )
+        .into(),
     })
 }
 
@@ -290,11 +372,20 @@ async fn warn_of_forgetfulness(store: &Store, database: &DatabaseUrl) {
 /// Loads hot records into the cache before the first requests.
 async fn warm_up(cache: Cached, keys: Vec<StockKey>) {
     if !cache.connected(WARM_UP).await {
-        return tracing::warn!("the cache is not warmed, because messages from other instances do not arrive");
+        return tracing::warn!(
+            "the cache is not warmed, because messages from other instances do not arrive"
+        );
     }
     match cache.warm(&keys).await {
-        Ok(Warmed { redis, database, missing }) => tracing::info!(redis, database, missing, "the cache is warm"),
-        Err(error) => tracing::warn!(error = &error as &dyn std::error::Error, "the cache is not warmed"),
+        Ok(Warmed {
+            redis,
+            database,
+            missing,
+        }) => tracing::info!(redis, database, missing, "the cache is warm"),
+        Err(error) => tracing::warn!(
+            error = &error as &dyn std::error::Error,
+            "the cache is not warmed"
+        ),
     }
 }
 
@@ -302,11 +393,18 @@ async fn warm_up(cache: Cached, keys: Vec<StockKey>) {
 /// that instances do not do this at the same time. It would be harmless.
 async fn prune(store: Arc<Store>, retention: Option<Duration>) {
     while let Some(retention) = retention {
-        let before = SystemTime::now().checked_sub(retention).unwrap_or(SystemTime::UNIX_EPOCH);
+        let before = SystemTime::now()
+            .checked_sub(retention)
+            .unwrap_or(SystemTime::UNIX_EPOCH);
         match store.prune(before).await {
             Ok((0, 0)) => {}
-            Ok((logs, holds)) => tracing::info!(logs, holds, "old log entries and closed holds were removed"),
-            Err(error) => tracing::warn!(error = &error as &dyn std::error::Error, "old log entries were not removed"),
+            Ok((logs, holds)) => {
+                tracing::info!(logs, holds, "old log entries and closed holds were removed")
+            }
+            Err(error) => tracing::warn!(
+                error = &error as &dyn std::error::Error,
+                "old log entries were not removed"
+            ),
         }
         tokio::time::sleep(Duration::from_secs(rand::random_range(1_800..5_400))).await;
     }

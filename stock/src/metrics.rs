@@ -12,11 +12,14 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 pub use self::figures::Figures;
 
 /// Upper bounds of times, in seconds.
-const SECONDS: [f64; 14] =
-    [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0];
+const SECONDS: [f64; 14] = [
+    0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 10.0,
+];
 
 /// Upper bounds of counts.
-const COUNTS: [f64; 11] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0];
+const COUNTS: [f64; 11] = [
+    1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0, 1024.0,
+];
 
 static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
@@ -24,8 +27,12 @@ static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 pub fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new();
-        let builder = builder.set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS).ok()?;
-        let builder = builder.set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNTS).ok()?;
+        let builder = builder
+            .set_buckets_for_metric(Matcher::Suffix("_seconds".into()), &SECONDS)
+            .ok()?;
+        let builder = builder
+            .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNTS)
+            .ok()?;
         builder.install_recorder().ok().inspect(|_| describe())
     });
 }
@@ -34,9 +41,15 @@ pub fn install() {
 fn describe() {
     for row in include_str!("../docs/metrics.md").lines() {
         match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
-            [_, name, "counter", _, help, _] => metrics::describe_counter!(name.trim_matches('`'), help),
-            [_, name, "gauge", _, help, _] => metrics::describe_gauge!(name.trim_matches('`'), help),
-            [_, name, "histogram", _, help, _] => metrics::describe_histogram!(name.trim_matches('`'), help),
+            [_, name, "counter", _, help, _] => {
+                metrics::describe_counter!(name.trim_matches('`'), help)
+            }
+            [_, name, "gauge", _, help, _] => {
+                metrics::describe_gauge!(name.trim_matches('`'), help)
+            }
+            [_, name, "histogram", _, help, _] => {
+                metrics::describe_histogram!(name.trim_matches('`'), help)
+            }
             _ => {}
         }
     }
@@ -45,7 +58,11 @@ fn describe() {
 /// All metrics in Prometheus' text format. Empty without a recorder.
 #[must_use]
 pub fn rendered() -> String {
-    RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default()
+    RECORDER
+        .get()
+        .and_then(Option::as_ref)
+        .map(PrometheusHandle::render)
+        .unwrap_or_default()
 }
 
 /// Aggregates new values. Must be called regularly, or memory grows with each value.

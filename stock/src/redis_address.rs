@@ -29,7 +29,12 @@ impl IntoConnectionInfo for RedisAddress {
         };
         let (host, port) = (self.host, self.port);
         let address = if self.tls {
-            ConnectionAddr::TcpTls { host, port, insecure: false, tls_params: None }
+            ConnectionAddr::TcpTls {
+                host,
+                port,
+                insecure: false,
+                tls_params: None,
+            }
         } else {
             ConnectionAddr::Tcp(host, port)
         };
@@ -45,6 +50,8 @@ impl fmt::Display for RedisAddress {
 
 impl fmt::Debug for RedisAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("RedisAddress").field(&self.to_string()).finish()
+        f.debug_tuple("RedisAddress")
+            .field(&self.to_string())
+            .finish()
     }
 }

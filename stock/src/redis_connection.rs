@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, ConnectionInfo, ProtocolVersion, PushInfo, PushKind, RedisError, RedisResult, Value,
+    AsyncConnectionConfig, Client, ConnectionInfo, ProtocolVersion, PushInfo, PushKind, RedisError,
+    RedisResult, Value,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -36,22 +37,34 @@ impl Connection {
     ) -> RedisResult<Self> {
         // Only with RESP3 the client notices the end of a connection, and can subscribe and send commands on the same
         // one.
-        let settings = info.redis_settings().clone().set_protocol(ProtocolVersion::RESP3);
+        let settings = info
+            .redis_settings()
+            .clone()
+            .set_protocol(ProtocolVersion::RESP3);
         let client = Client::open(info.clone().set_redis_settings(settings))?;
         let end = CancellationToken::new();
         let ended = end.clone();
         let pushed = move |push: PushInfo| {
             match (push.kind, push.data.last()) {
                 (PushKind::Disconnection, _) => ended.cancel(),
-                (PushKind::Message, Some(Value::BulkString(text))) => hear(&String::from_utf8_lossy(text)),
+                (PushKind::Message, Some(Value::BulkString(text))) => {
+                    hear(&String::from_utf8_lossy(text))
+                }
                 _ => {}
             }
             Ok::<(), Infallible>(())
         };
         let config = AsyncConnectionConfig::new().set_connection_timeout(Some(answer));
-        let config = config.set_response_timeout(Some(answer)).set_push_sender(pushed);
-        let commands = client.get_multiplexed_async_connection_with_config(&config).await;
-        Ok(Self { commands: commands.map_err(without_arguments)?, end })
+        let config = config
+            .set_response_timeout(Some(answer))
+            .set_push_sender(pushed);
+        let commands = client
+            .get_multiplexed_async_connection_with_config(&config)
+            .await;
+        Ok(Self {
+            commands: commands.map_err(without_arguments)?,
+            end,
+        })
     }
 
     /// Warns if the records in this Redis belong to another database. An empty Redis gets the name of this one.
@@ -59,7 +72,13 @@ impl Connection {
         // Instances may log in with different users.
         let database = database.rsplit('@').next().unwrap_or_default();
         let mut both = redis::pipe();
-        both.cmd("SET").arg(DATABASE).arg(database).arg("NX").ignore().cmd("GET").arg(DATABASE);
+        both.cmd("SET")
+            .arg(DATABASE)
+            .arg(database)
+            .arg("NX")
+            .ignore()
+            .cmd("GET")
+            .arg(DATABASE);
         match both.query_async::<(String,)>(&mut self.commands).await {
             Ok((other,)) if other != database => tracing::warn!(
                 database,
@@ -68,14 +87,19 @@ impl Connection {
                  its own; if the other name is an old one of the same database, run `stock cache clear`"
             ),
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "cannot check which database this Redis belongs to"),
+            Err(error) => {
+                tracing::debug!(%error, "cannot check which database this Redis belongs to")
+            }
         }
     }
 }
 
 /// A server that does not know a command repeats its arguments. Those of the login contain the password.
 fn without_arguments(error: RedisError) -> RedisError {
-    match error.detail().and_then(|detail| detail.split_once(", with args")) {
+    match error
+        .detail()
+        .and_then(|detail| detail.split_once(", with args"))
+    {
         Some((refusal, _)) => (error.kind(), "the login is refused", refusal.to_owned()).into(),
         None => error,
     }
@@ -109,11 +133,25 @@ mod tests {
 
     #[test]
     fn each_failure_is_followed_by_a_longer_pause() {
-        let (mut failures, error) = (Failures::default(), (ErrorKind::AuthenticationFailed, "no").into());
+        let (mut failures, error) = (
+            Failures::default(),
+            (ErrorKind::AuthenticationFailed, "no").into(),
+        );
         let redis = "redis://redis".into_connection_info().unwrap();
         let pauses: Vec<_> = (0..20).map(|_| failures.add(&redis, &error)).collect();
         assert!(pauses[0] < Duration::from_millis(101), "{pauses:?}");
-        assert!(pauses[..6].iter().zip(&pauses[1..]).all(|(before, after)| before < after), "{pauses:?}");
-        assert!(pauses[10..].iter().all(|pause| (3..7).contains(&pause.as_secs())), "{pauses:?}");
+        assert!(
+            pauses[..6]
+                .iter()
+                .zip(&pauses[1..])
+                .all(|(before, after)| before < after),
+            "{pauses:?}"
+        );
+        assert!(
+            pauses[10..]
+                .iter()
+                .all(|pause| (3..7).contains(&pause.as_secs())),
+            "{pauses:?}"
+        );
     }
 }

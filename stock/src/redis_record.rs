@@ -9,29 +9,54 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 
 /// The fields of a record, in the order in which they are read.
-pub(crate) const FIELDS: [&str; 7] =
-    ["id", "product_id", "stock", "available_stock", "locked_stock", "reserved_stock", "version"];
+pub(crate) const FIELDS: [&str; 7] = [
+    "id",
+    "product_id",
+    "stock",
+    "available_stock",
+    "locked_stock",
+    "reserved_stock",
+    "version",
+];
 
 /// The fields of a record with their values.
 pub(crate) fn fields(record: &StockRecord) -> [(&'static str, u64); 7] {
     let (levels, product) = (record.levels, record.product_id.get());
-    let values =
-        [record.id, product, levels.stock(), levels.available(), levels.locked(), levels.reserved(), record.version];
+    let values = [
+        record.id,
+        product,
+        levels.stock(),
+        levels.available(),
+        levels.locked(),
+        levels.reserved(),
+        record.version,
+    ];
     std::array::from_fn(|n| (FIELDS[n], values[n]))
 }
 
 /// Reads the values of [`FIELDS`]. `None` if one is missing or the levels do not add up.
 pub(crate) fn record(key: StockKey, values: &[Value]) -> Option<StockRecord> {
     let numbers: Result<Vec<u64>, _> = values.iter().map(redis::from_redis_value_ref).collect();
-    let [id, product, stock, available, locked, reserved, version] = numbers.ok()?.try_into().ok()?;
+    let [id, product, stock, available, locked, reserved, version] =
+        numbers.ok()?.try_into().ok()?;
     let levels = StockLevels::from_figures(stock, available, locked, reserved)?;
-    Some(StockRecord { id, product_id: Id::new(product).ok()?, key, levels, version })
+    Some(StockRecord {
+        id,
+        product_id: Id::new(product).ok()?,
+        key,
+        levels,
+        version,
+    })
 }
 
 /// The channel for messages between instances that use this database number. Channels have no database number of their
 /// own, so it is part of the name unless it is 0.
 pub(crate) fn channel(db: i64) -> String {
-    if db == 0 { "product_stock:changed".to_owned() } else { format!("product_stock:changed:{db}") }
+    if db == 0 {
+        "product_stock:changed".to_owned()
+    } else {
+        format!("product_stock:changed:{db}")
+    }
 }
 
 /// A message to the other instances.
@@ -64,7 +89,9 @@ impl Hint {
 impl fmt::Display for Hint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Changed(key, version) => write!(f, "{}:{}:{version}", key.variant_id, key.warehouse_id),
+            Self::Changed(key, version) => {
+                write!(f, "{}:{}:{version}", key.variant_id, key.warehouse_id)
+            }
             Self::Doubtful(key) => write!(f, "{}:{}:-", key.variant_id, key.warehouse_id),
             Self::Cleared => f.write_str("cleared"),
         }
@@ -93,21 +120,40 @@ mod tests {
         assert_eq!(record(stock, &hash), Some(written));
 
         hash[2] = field("7");
-        assert_eq!(record(stock, &hash), None, "levels that do not add up are refused");
-        for nothing in [vec![Value::Nil; 7], vec![], vec![field("1"); 6], vec![field("x"); 7]] {
+        assert_eq!(
+            record(stock, &hash),
+            None,
+            "levels that do not add up are refused"
+        );
+        for nothing in [
+            vec![Value::Nil; 7],
+            vec![],
+            vec![field("1"); 6],
+            vec![field("x"); 7],
+        ] {
             assert_eq!(record(stock, &nothing), None, "{nothing:?}");
         }
     }
 
     #[test]
     fn databases_of_one_redis_have_channels_of_their_own() {
-        assert_eq!((channel(0), channel(1)), ("product_stock:changed".into(), "product_stock:changed:1".into()));
+        assert_eq!(
+            (channel(0), channel(1)),
+            (
+                "product_stock:changed".into(),
+                "product_stock:changed:1".into()
+            )
+        );
     }
 
     #[test]
     fn hints_are_read_as_they_are_written() {
         let stock = StockKey::new(42, 7).unwrap();
-        for hint in [Hint::Changed(stock, 12), Hint::Doubtful(stock), Hint::Cleared] {
+        for hint in [
+            Hint::Changed(stock, 12),
+            Hint::Doubtful(stock),
+            Hint::Cleared,
+        ] {
             assert_eq!(Hint::parse(&hint.to_string()), Some(hint));
         }
         for nonsense in ["", "1", "1:2", "a:b:c", "1:2:x"] {

@@ -46,7 +46,11 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(async move {
             let key = change.key;
             let answer = self.apply(Request::one(change)).await?;
-            answer.records.first().copied().ok_or(Rejection::NotFound { key }.into())
+            answer
+                .records
+                .first()
+                .copied()
+                .ok_or(Rejection::NotFound { key }.into())
         })
     }
 
@@ -62,17 +66,32 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 
     /// The record after the last commit.
     fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
-        Box::pin(async move { Ok(self.store().read(key).await?.ok_or(Rejection::NotFound { key })?.record) })
+        Box::pin(async move {
+            Ok(self
+                .store()
+                .read(key)
+                .await?
+                .ok_or(Rejection::NotFound { key })?
+                .record)
+        })
     }
 
     /// The record after the last commit, and the cache level that had it. Without a cache, the level is the database.
     fn read(&self, key: StockKey) -> BoxFuture<'_, Result<Read, RepositoryError>> {
-        Box::pin(async move { Ok(Read { record: self.get(key).await?, level: Level::Database }) })
+        Box::pin(async move {
+            Ok(Read {
+                record: self.get(key).await?,
+                level: Level::Database,
+            })
+        })
     }
 
     /// Waits until the [store](Self::store) has all answered changes of these records, or of all records if none are
     /// given. Only the resident repository answers earlier than that.
-    fn write_back<'a>(&'a self, _keys: &'a [StockKey]) -> BoxFuture<'a, Result<(), RepositoryError>> {
+    fn write_back<'a>(
+        &'a self,
+        _keys: &'a [StockKey],
+    ) -> BoxFuture<'a, Result<(), RepositoryError>> {
         Box::pin(async { Ok(()) })
     }
 }

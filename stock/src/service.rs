@@ -53,7 +53,9 @@ pub struct BoundListener {
 
 impl fmt::Debug for BoundListener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("BoundListener").field("address", &self.address).finish_non_exhaustive()
+        f.debug_struct("BoundListener")
+            .field("address", &self.address)
+            .finish_non_exhaustive()
     }
 }
 
@@ -67,23 +69,47 @@ impl BoundListener {
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
         settings.check_exposure()?;
         let tls = settings.tls()?.as_ref().map(listen::acceptor).transpose()?;
-        let refused = || format!("cannot listen on {} (--bind or STOCK_BIND sets the address)", settings.bind);
-        let listener = TcpListener::bind(settings.bind).await.with_context(refused)?;
-        let address = listener.local_addr().context("cannot read the listening address")?;
-        Ok(Self { listener, address, tls, settings: settings.clone() })
+        let refused = || {
+            format!(
+                "cannot listen on {} (--bind or STOCK_BIND sets the address)",
+                settings.bind
+            )
+        };
+        let listener = TcpListener::bind(settings.bind)
+            .await
+            .with_context(refused)?;
+        let address = listener
+            .local_addr()
+            .context("cannot read the listening address")?;
+        Ok(Self {
+            listener,
+            address,
+            tls,
+            settings: settings.clone(),
+        })
     }
 
     /// Starts to answer requests.
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = CancellationToken::new();
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
-        let app = Arc::new(Shared::new(instance, self.settings.clone(), room, closing.clone()));
+        let app = Arc::new(Shared::new(
+            instance,
+            self.settings.clone(),
+            room,
+            closing.clone(),
+        ));
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", self.address);
         let (clients, grace) = (self.settings.clients, self.settings.shutdown_timeout);
         let connections = Connections::new(self.tls, router(app.clone()), &self.settings);
         let serving = tokio::spawn(connections.accept(self.listener, clients, closing, grace));
-        Service { url, address: self.address, app, serving }
+        Service {
+            url,
+            address: self.address,
+            app,
+            serving,
+        }
     }
 }
 
@@ -110,12 +136,25 @@ impl Service {
     /// Shows the state of the demo in the control room. Returns when visitors can see it.
     pub async fn show(&self, demo: serde_json::Value) {
         self.app.room.demo.send_replace(demo.clone());
-        let _ = self.app.room.seen.clone().wait_for(|snapshot| snapshot.demo == demo).await;
+        let _ = self
+            .app
+            .room
+            .seen
+            .clone()
+            .wait_for(|snapshot| snapshot.demo == demo)
+            .await;
     }
 
     /// Name and state of each lock node, as the control room shows them.
     pub fn nodes(&self) -> Vec<(String, &'static str)> {
-        self.app.room.seen.borrow().nodes.iter().map(|node| (node.name.clone(), node.state)).collect()
+        self.app
+            .room
+            .seen
+            .borrow()
+            .nodes
+            .iter()
+            .map(|node| (node.name.clone(), node.state))
+            .collect()
     }
 
     /// The address at which it listens.
@@ -137,26 +176,37 @@ impl Service {
         let until = Instant::now() + self.app.settings.shutdown_timeout;
         let answered = self.serving.await.unwrap_or(false);
         // Changes continue after their clients have disconnected.
-        let left = until.saturating_duration_since(Instant::now()).max(LAST_MOMENT);
+        let left = until
+            .saturating_duration_since(Instant::now())
+            .max(LAST_MOMENT);
         self.app.tasks.close();
-        let finished = tokio::time::timeout(left, self.app.tasks.wait()).await.is_ok();
+        let finished = tokio::time::timeout(left, self.app.tasks.wait())
+            .await
+            .is_ok();
         if !(answered && finished) {
-            tracing::warn!(answered, finished, "the shutdown did not wait for all requests");
+            tracing::warn!(
+                answered,
+                finished,
+                "the shutdown did not wait for all requests"
+            );
         }
         answered && finished
     }
 }
 
 fn router(app: App) -> Router {
-    let described = OpenApiRouter::with_openapi(docs::description(app.settings.api_token.is_some()))
-        .merge(stocks::router())
-        .merge(operations::router())
-        .merge(control_room::router(app.room.is_open))
-        .merge(health::router());
+    let described =
+        OpenApiRouter::with_openapi(docs::description(app.settings.api_token.is_some()))
+            .merge(stocks::router())
+            .merge(operations::router())
+            .merge(control_room::router(app.room.is_open))
+            .merge(health::router());
     let (router, mut description) = described.split_for_parts();
     problem::describe(&mut description);
     let paths = Arc::new(description.paths.clone());
-    let refuse = async move |route: MatchedPath| problem::method_not_allowed(paths.get_path_item(route.as_str()));
+    let refuse = async move |route: MatchedPath| {
+        problem::method_not_allowed(paths.get_path_item(route.as_str()))
+    };
     let router = router
         .merge(docs::pages(&description))
         .merge(page::router())
@@ -167,7 +217,11 @@ fn router(app: App) -> Router {
         .layer(middleware::map_response(problem::to_problem))
         .layer(CatchPanicLayer::custom(layers::panicked));
     let origins = &app.settings.origins;
-    let router = if origins.is_empty() { router } else { router.layer(guard::cross_origin(origins)) };
+    let router = if origins.is_empty() {
+        router
+    } else {
+        router.layer(guard::cross_origin(origins))
+    };
     router
         .layer(from_fn(layers::add_headers))
         .layer(from_fn(layers::observe))

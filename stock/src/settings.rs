@@ -3,7 +3,10 @@
 //! Values that may contain a password are plain text for clap, because clap quotes invalid values in its errors.
 //! [`Settings::check`] checks them after parsing, and masks them in its own errors.
 
-#![allow(clippy::missing_errors_doc, reason = "`SettingsError` says what is wrong and what is allowed")]
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "`SettingsError` says what is wrong and what is allowed"
+)]
 
 mod environment;
 mod error;
@@ -170,7 +173,10 @@ impl Settings {
 
     /// The URL of the database.
     pub fn database(&self) -> Result<DatabaseUrl, SettingsError> {
-        let url = self.database_url.as_ref().map_or(DEFAULT_DATABASE, Secret::reveal);
+        let url = self
+            .database_url
+            .as_ref()
+            .map_or(DEFAULT_DATABASE, Secret::reveal);
         let url: DatabaseUrl = url.parse().map_err(|error: InvalidDatabaseUrl| {
             let reason = format!("{}; expected {ALLOWED}", error.reason);
             SettingsError::new("DATABASE_URL", error.shown, reason)
@@ -183,36 +189,63 @@ impl Settings {
 
     /// The URLs of the lock nodes. Empty for in-process nodes.
     pub fn nodes(&self) -> Result<Vec<String>, SettingsError> {
-        let Some(urls) = self.redlock_nodes.as_ref().map(Secret::reveal) else { return Ok(Vec::new()) };
+        let Some(urls) = self.redlock_nodes.as_ref().map(Secret::reveal) else {
+            return Ok(Vec::new());
+        };
         let nodes: Vec<String> = split_urls(urls).into_iter().map(str::to_owned).collect();
         if nodes.iter().any(String::is_empty) {
-            return Err(SettingsError::of_nodes(&nodes, "it has a comma without a URL"));
+            return Err(SettingsError::of_nodes(
+                &nodes,
+                "it has a comma without a URL",
+            ));
         }
         Ok(nodes)
     }
 
     /// The Redis that instances share, if one is set.
     pub fn redis(&self) -> Result<Option<RedisAddress>, SettingsError> {
-        let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else { return Ok(None) };
+        let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else {
+            return Ok(None);
+        };
         if host.contains(['/', '@', ' ']) || host.matches(':').count() == 1 {
-            let reason = "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
+            let reason =
+                "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
             return Err(SettingsError::new("REDIS_HOST", mask(host), reason));
         }
-        let password = self.redis_password.as_ref().map(|password| password.reveal().to_owned());
-        let (host, port, db, tls) = (host.to_owned(), self.redis_port, self.redis_db, self.redis_tls);
-        Ok(Some(RedisAddress { host, port, password, db, tls }))
+        let password = self
+            .redis_password
+            .as_ref()
+            .map(|password| password.reveal().to_owned());
+        let (host, port, db, tls) = (
+            host.to_owned(),
+            self.redis_port,
+            self.redis_db,
+            self.redis_tls,
+        );
+        Ok(Some(RedisAddress {
+            host,
+            port,
+            password,
+            db,
+            tls,
+        }))
     }
 
     /// The files for HTTPS, if they are set.
     pub fn tls(&self) -> Result<Option<TlsFiles>, SettingsError> {
         let alone = |variable, path: &PathBuf, other| {
-            SettingsError::new(variable, path.display(), format!("{other} is not set; both are needed"))
+            SettingsError::new(
+                variable,
+                path.display(),
+                format!("{other} is not set; both are needed"),
+            )
         };
         match (&self.tls_cert, &self.tls_key) {
             (None, None) => Ok(None),
-            (Some(certificates), Some(key)) => {
-                Ok(Some(TlsFiles { certificates: certificates.clone(), key: key.clone() }))
-            }
+            (Some(certificates), Some(key)) => Ok(Some(TlsFiles {
+                certificates: certificates.clone(),
+                key: key.clone(),
+            })),
             (Some(path), None) => Err(alone("STOCK_TLS_CERT", path, "STOCK_TLS_KEY")),
             (None, Some(path)) => Err(alone("STOCK_TLS_KEY", path, "STOCK_TLS_CERT")),
         }
@@ -223,11 +256,14 @@ impl Settings {
         let wrong = match self.api_token.as_ref().map(|token| token.reveal().len()) {
             _ if self.bind.ip().is_loopback() => return Ok(()),
             Some(SHORTEST_TOKEN..) => return Ok(()),
-            Some(length) => format!("has {length} characters, of which {SHORTEST_TOKEN} are needed"),
+            Some(length) => {
+                format!("has {length} characters, of which {SHORTEST_TOKEN} are needed")
+            }
             None => "is not set".to_owned(),
         };
-        let reason =
-            format!("other machines can connect, and STOCK_API_TOKEN {wrong}; without it, use a loopback address");
+        let reason = format!(
+            "other machines can connect, and STOCK_API_TOKEN {wrong}; without it, use a loopback address"
+        );
         Err(SettingsError::new("STOCK_BIND", self.bind, reason))
     }
 }

@@ -3,7 +3,10 @@
 //! The store reads and writes rows in transactions. The rules for changes are elsewhere. One statement reads or writes
 //! any number of rows.
 
-#![allow(clippy::missing_errors_doc, reason = "`StoreError` says what each error means")]
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "`StoreError` says what each error means"
+)]
 
 pub(crate) mod changes;
 mod connection;
@@ -75,7 +78,11 @@ pub enum Writers {
 
 impl Default for Access {
     fn default() -> Self {
-        Self { lease: Duration::from_secs(10), writers: Writers::Queue, connections: 32 }
+        Self {
+            lease: Duration::from_secs(10),
+            writers: Writers::Queue,
+            connections: 32,
+        }
     }
 }
 
@@ -90,7 +97,11 @@ pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, 
         DatabaseUrl::MySql(url) => mysql::open(url, access).await?,
         DatabaseUrl::Sqlite(url) => sqlite::open(url).await?,
     };
-    Ok(Arc::new(Store { url: url.clone(), writers, readers }))
+    Ok(Arc::new(Store {
+        url: url.clone(),
+        writers,
+        readers,
+    }))
 }
 
 /// A record, and the sums of its log and its holds, at one moment. `None` if there is no such record.
@@ -103,7 +114,13 @@ pub async fn audit(store: &Store, key: StockKey) -> Result<Option<Audit>, StoreE
     let log = transaction.log_summary(row.record.id).await?;
     let holds = transaction.holds_sum(row.record.id).await?;
     transaction.rollback().await;
-    Ok(Some(Audit { record: row.record, pruned_version: row.pruned_version, held: row.held, holds, log }))
+    Ok(Some(Audit {
+        record: row.record,
+        pruned_version: row.pruned_version,
+        held: row.held,
+        holds,
+        log,
+    }))
 }
 
 /// The result of [`Store::create`].
@@ -159,29 +176,48 @@ impl Store {
         if let Pool::MySql(..) = &self.writers {
             // Uses a connection for reads, because those for writes may all wait for rows.
             let mut session = self.readers.session().await?;
-            session.execute(Statement::new(&statements::TRY_TO_WRITE, [])).await?;
+            session
+                .execute(Statement::new(&statements::TRY_TO_WRITE, []))
+                .await?;
             session.back();
         }
         Ok(is_newer)
     }
 
     async fn check_migrations(&self) -> Result<bool, StoreError> {
-        let migration =
-            |row: &Row| Ok((row.unsigned("version")?, row.string("description")?, row.unsigned("done")? != 0));
-        let found = self.find(Statement::new(&statements::MIGRATIONS, []), migration).await?;
+        let migration = |row: &Row| {
+            Ok((
+                row.unsigned("version")?,
+                row.string("description")?,
+                row.unsigned("done")? != 0,
+            ))
+        };
+        let found = self
+            .find(Statement::new(&statements::MIGRATIONS, []), migration)
+            .await?;
         let migrator: &Migrator = match &self.writers {
             Pool::MySql(..) => &migrations::MYSQL,
             Pool::Sqlite(_) => &migrations::SQLITE,
         };
-        let known: Vec<_> = migrator.iter().map(|migration| migration.version.cast_unsigned()).collect();
-        let breaks =
-            |(version, name, _): &(u64, String, bool)| !known.contains(version) && name.starts_with("breaking");
+        let known: Vec<_> = migrator
+            .iter()
+            .map(|migration| migration.version.cast_unsigned())
+            .collect();
+        let breaks = |(version, name, _): &(u64, String, bool)| {
+            !known.contains(version) && name.starts_with("breaking")
+        };
         if let Some((version, name, _)) = found.iter().find(|migration| breaks(migration)) {
-            return Err(StoreError::NewerSchema { migration: format!("{version} {name}") });
+            return Err(StoreError::NewerSchema {
+                migration: format!("{version} {name}"),
+            });
         }
         let is_newer = found.iter().any(|(version, ..)| !known.contains(version));
         gauge!("stock_schema_is_newer").set(f64::from(is_newer));
-        match known.iter().find(|version| !found.iter().any(|(found, _, is_done)| found == *version && *is_done)) {
+        match known.iter().find(|version| {
+            !found
+                .iter()
+                .any(|(found, _, is_done)| found == *version && *is_done)
+        }) {
             Some(&missing) => Err(StoreError::OlderSchema { missing }),
             None => Ok(is_newer),
         }
@@ -189,7 +225,9 @@ impl Store {
 
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
-        Ok(Transaction { session: self.writers.session().await?.begin().await? })
+        Ok(Transaction {
+            session: self.writers.session().await?.begin().await?,
+        })
     }
 
     /// Whether two transactions can be open at once.
@@ -224,17 +262,26 @@ impl Store {
 
     /// The rows of those records that exist, sorted by key. Locks nothing.
     pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(of_keys(&statements::READ, keys), rows::stock).await
+        self.find(of_keys(&statements::READ, keys), rows::stock)
+            .await
     }
 
     /// The log entries of these requests: those of one request together and in order. Locks nothing, so a request that is
     /// being carried out may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(transaction::by_request(self.find(transaction::of_requests(ids), rows::entry).await?))
+        Ok(transaction::by_request(
+            self.find(transaction::of_requests(ids), rows::entry)
+                .await?,
+        ))
     }
 
     /// Makes a record. All its units are available. A record that exists is left as it is.
-    pub async fn create(&self, product_id: Id, key: StockKey, stock: Quantity) -> Result<Creation, StoreError> {
+    pub async fn create(
+        &self,
+        product_id: Id,
+        key: StockKey,
+        stock: Quantity,
+    ) -> Result<Creation, StoreError> {
         if let Some(row) = self.read(key).await? {
             return Ok(Creation::Existing(row.record));
         }
@@ -243,7 +290,11 @@ impl Store {
             Ok(row) => row,
             Err(error) => {
                 transaction.rollback().await;
-                let row = if error.is_unique_violation() { self.read(key).await? } else { None };
+                let row = if error.is_unique_violation() {
+                    self.read(key).await?
+                } else {
+                    None
+                };
                 return row.map(|row| Creation::Existing(row.record)).ok_or(error);
             }
         };
@@ -274,20 +325,30 @@ impl Store {
     /// The lock nodes that the instances on this database have agreed on: `mine`, if there were none.
     pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
         self.execute(of_nodes(&statements::AGREE, mine)).await?;
-        let agreed = self.find(Statement::new(&statements::LOCK_NODES, []), rows::lock_nodes).await?.pop();
+        let agreed = self
+            .find(
+                Statement::new(&statements::LOCK_NODES, []),
+                rows::lock_nodes,
+            )
+            .await?
+            .pop();
         agreed.ok_or(StoreError::Conflict(None))
     }
 
     /// Replaces the lock nodes that the instances on this database have agreed on.
     pub async fn adopt_lock_nodes(&self, mine: &LockNodes) -> Result<(), StoreError> {
-        self.execute(of_nodes(&statements::ADOPT, mine)).await.map(drop)
+        self.execute(of_nodes(&statements::ADOPT, mine))
+            .await
+            .map(drop)
     }
 
     /// The turn to unlock expired holds, among all instances on this database. `None` while another instance has it. Always
     /// granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.url {
-            DatabaseUrl::MySql(url) => mysql::expiry_lock(url, [&self.writers, &self.readers]).await,
+            DatabaseUrl::MySql(url) => {
+                mysql::expiry_lock(url, [&self.writers, &self.readers]).await
+            }
             DatabaseUrl::Sqlite(_) => Ok(Some(DatabaseLock(None))),
         }
     }

@@ -30,7 +30,9 @@ const UNITS: u64 = 60;
 const WAIT: Duration = Duration::from_secs(5);
 
 fn basket(keys: &[StockKey]) -> Request {
-    let changes = keys.iter().map(|key| Change::new(*key, Operation::Lock, suite::quantity(1)));
+    let changes = keys
+        .iter()
+        .map(|key| Change::new(*key, Operation::Lock, suite::quantity(1)));
     Request::batch(changes.collect()).id(RequestId::make())
 }
 
@@ -43,7 +45,11 @@ async fn make(repository: &dyn StockRepository, records: usize, units: u64) -> V
 }
 
 /// Buys baskets of one to five random records until all records are sold out.
-async fn buy_out(repository: Arc<dyn StockRepository>, keys: Vec<StockKey>, sold: Arc<Mutex<Vec<(RequestId, usize)>>>) {
+async fn buy_out(
+    repository: Arc<dyn StockRepository>,
+    keys: Vec<StockKey>,
+    sold: Arc<Mutex<Vec<(RequestId, usize)>>>,
+) {
     let mut left = keys;
     while !left.is_empty() {
         let lines = rand::random_range(1..=5);
@@ -57,10 +63,16 @@ async fn buy_out(repository: Arc<dyn StockRepository>, keys: Vec<StockKey>, sold
             }
             // A smaller basket may still succeed.
             Err(error) if error.code() == "insufficient_stock" && keys.len() > 1 => {}
-            Err(error) if error.code() == "insufficient_stock" => left.retain(|key| *key != keys[0]),
+            Err(error) if error.code() == "insufficient_stock" => {
+                left.retain(|key| *key != keys[0])
+            }
             Err(error) => panic!("{error:?}"),
         }
-        assert!(asked.elapsed() < WAIT, "a request took {:?}", asked.elapsed());
+        assert!(
+            asked.elapsed() < WAIT,
+            "a request took {:?}",
+            asked.elapsed()
+        );
     }
 }
 
@@ -70,7 +82,9 @@ async fn instances_sell_out(backend: &Backend, beside_row_lock: bool) {
     let keys = make(backend.row_lock().as_ref(), RECORDS, UNITS).await;
     let mut instances: Vec<Arc<dyn StockRepository>> = Vec::new();
     for _ in 0..2 {
-        instances.push(Arc::new(Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(WAIT)));
+        instances.push(Arc::new(
+            Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(WAIT),
+        ));
     }
     if beside_row_lock {
         instances.push(Arc::new(RowLock::new(backend.store.clone())));
@@ -85,13 +99,24 @@ async fn instances_sell_out(backend: &Backend, beside_row_lock: bool) {
     for key in keys {
         let audit = suite::explained(backend.store.as_ref(), key).await;
         let levels = audit.record.levels;
-        assert_eq!((levels.available(), levels.locked(), audit.log.entries), (0, UNITS, UNITS), "all of it was sold");
+        assert_eq!(
+            (levels.available(), levels.locked(), audit.log.entries),
+            (0, UNITS, UNITS),
+            "all of it was sold"
+        );
     }
     let sold = std::mem::take(&mut *sold.lock().unwrap());
-    assert_eq!(sold.iter().map(|(_, lines)| *lines as u64).sum::<u64>(), RECORDS as u64 * UNITS);
+    assert_eq!(
+        sold.iter().map(|(_, lines)| *lines as u64).sum::<u64>(),
+        RECORDS as u64 * UNITS
+    );
     for (id, lines) in sold {
         let entries = backend.store.find_requests(&[id]).await.unwrap();
-        assert_eq!(entries.len(), lines, "an answered basket is in the log completely");
+        assert_eq!(
+            entries.len(),
+            lines,
+            "an answered basket is in the log completely"
+        );
     }
 }
 
@@ -122,17 +147,32 @@ struct Rush {
 impl Rush {
     /// Each basket has two random records.
     fn over(instances: &[Redlocked], clients: usize, keys: &[StockKey]) -> Self {
-        let (slowest, is_over) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
-        let mut rush = Self { slowest, is_over, clients: JoinSet::new() };
+        let (slowest, is_over) = (
+            Arc::new(AtomicU64::new(0)),
+            Arc::new(AtomicBool::new(false)),
+        );
+        let mut rush = Self {
+            slowest,
+            is_over,
+            clients: JoinSet::new(),
+        };
         for instance in instances.iter().cycle().take(clients * instances.len()) {
             let (instance, keys) = (instance.clone(), keys.to_vec());
             let (slowest, is_over) = (rush.slowest.clone(), rush.is_over.clone());
             rush.clients.spawn(async move {
                 let mut done = 0;
                 while !is_over.load(Ordering::SeqCst) {
-                    let (keys, asked) = (keys.sample(&mut rand::rng(), 2).copied().collect::<Vec<_>>(), Instant::now());
+                    let (keys, asked) = (
+                        keys.sample(&mut rand::rng(), 2)
+                            .copied()
+                            .collect::<Vec<_>>(),
+                        Instant::now(),
+                    );
                     instance.apply(basket(&keys)).await.unwrap();
-                    slowest.fetch_max(u64::try_from(asked.elapsed().as_millis()).unwrap(), Ordering::SeqCst);
+                    slowest.fetch_max(
+                        u64::try_from(asked.elapsed().as_millis()).unwrap(),
+                        Ordering::SeqCst,
+                    );
                     done += 1;
                 }
                 done
@@ -179,25 +219,49 @@ impl Stopped {
         let mut process = Worker::start(&backend.url, &urls(&nodes), None).await;
         process.lock(&own, BEFORE_COMMIT, 500).await;
         process.stopped().await;
-        Self { process, own, others, instances, _nodes: nodes }
+        Self {
+            process,
+            own,
+            others,
+            instances,
+            _nodes: nodes,
+        }
     }
 }
 
 async fn a_stopped_instance_delays_the_others_once(backend: &Backend) {
-    let Stopped { mut process, own, others, instances, _nodes } = Stopped::on(backend).await;
+    let Stopped {
+        mut process,
+        own,
+        others,
+        instances,
+        _nodes,
+    } = Stopped::on(backend).await;
     let began = Instant::now();
     let rush = Rush::over(&instances, 4, &others);
     let waiting = Rush::over(&instances, 1, &own);
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     let first = rush.slowest();
-    assert!(first < Duration::from_secs(2), "the others were delayed for {first:?}");
+    assert!(
+        first < Duration::from_secs(2),
+        "the others were delayed for {first:?}"
+    );
     tokio::time::sleep(Duration::from_secs(1)).await;
     let later = rush.slowest();
-    assert!(later < Duration::from_millis(700), "the others were delayed again for {later:?}");
+    assert!(
+        later < Duration::from_millis(700),
+        "the others were delayed again for {later:?}"
+    );
     // The server ends the session of the stopped process a second after the longest lease.
-    eventually(Duration::from_secs(20), async || waiting.slowest() > Duration::ZERO).await;
+    eventually(Duration::from_secs(20), async || {
+        waiting.slowest() > Duration::ZERO
+    })
+    .await;
     let took = began.elapsed();
-    assert!(took < TTL + Duration::from_secs(3), "its own records waited for {took:?}");
+    assert!(
+        took < TTL + Duration::from_secs(3),
+        "its own records waited for {took:?}"
+    );
     let baskets = waiting.end().await;
     rush.end().await;
 
@@ -209,7 +273,11 @@ async fn a_stopped_instance_delays_the_others_once(backend: &Backend) {
         entries += audit.log.entries;
         units += audit.record.levels.locked();
     }
-    assert_eq!((entries, units), (3 * locked + 2 * baskets, 3 * locked + 2 * baskets), "nothing was done twice");
+    assert_eq!(
+        (entries, units),
+        (3 * locked + 2 * baskets, 3 * locked + 2 * baskets),
+        "nothing was done twice"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,12 +294,21 @@ async fn alone_container_a_stopped_instance_delays_the_others_once_on_mysql9() {
 #[tokio::test(flavor = "multi_thread")]
 async fn alone_a_killed_instance_delays_no_other() {
     let backend = Backend::mariadb().await;
-    let Stopped { process, own, others, instances, _nodes } = Stopped::on(&backend).await;
+    let Stopped {
+        process,
+        own,
+        others,
+        instances,
+        _nodes,
+    } = Stopped::on(&backend).await;
     drop(process);
     let rush = Rush::over(&instances, 4, &[own, others].concat());
     tokio::time::sleep(Duration::from_secs(2)).await;
     let slowest = rush.slowest();
-    assert!(slowest < Duration::from_millis(700), "a basket took {slowest:?}");
+    assert!(
+        slowest < Duration::from_millis(700),
+        "a basket took {slowest:?}"
+    );
     rush.end().await;
 }
 
@@ -239,10 +316,12 @@ async fn alone_a_killed_instance_delays_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_was_given_up_is_never_carried_out() {
     let (backend, redlock) = (Backend::sqlite().await, sim_locks());
-    let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(Duration::from_millis(600));
+    let repository =
+        Redlocked::new(backend.leased.clone(), redlock.clone()).wait(Duration::from_millis(600));
     let key = suite::make(&repository, 10).await;
     let other = redlock.lock(key.lock_key()).await.unwrap();
-    let dropped = tokio::time::timeout(Duration::from_millis(200), repository.apply(basket(&[key])));
+    let dropped =
+        tokio::time::timeout(Duration::from_millis(200), repository.apply(basket(&[key])));
     assert!(dropped.await.is_err(), "another client has the lock");
     let error = repository.apply(basket(&[key])).await.unwrap_err();
     assert_eq!(error.code(), "lock_contended", "{error:?}");
@@ -257,18 +336,41 @@ async fn a_request_that_was_given_up_is_never_carried_out() {
 async fn a_request_that_timed_out_is_never_carried_out() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
-    let (key, urls) = (suite::make(backend.row_lock().as_ref(), 10).await, urls(&nodes));
-    let settings = [("DATABASE_URL", &*backend.url), ("REDLOCK_NODES", &*urls), ("REDLOCK_RESTART_GUARD", "off")];
-    let service = Service::start(&[&settings[..], &[("STOCK_REQUEST_TIMEOUT", "2")]].concat()).await;
+    let (key, urls) = (
+        suite::make(backend.row_lock().as_ref(), 10).await,
+        urls(&nodes),
+    );
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDLOCK_NODES", &*urls),
+        ("REDLOCK_RESTART_GUARD", "off"),
+    ];
+    let service =
+        Service::start(&[&settings[..], &[("STOCK_REQUEST_TIMEOUT", "2")]].concat()).await;
     let other = locks(&nodes).lock(key.lock_key()).await.unwrap();
     let asked = Instant::now();
-    let (path, body) = (format!("/v1/stocks/{}/0/lock", key.variant_id), json!({"quantity": 1, "request_id": "one"}));
+    let (path, body) = (
+        format!("/v1/stocks/{}/0/lock", key.variant_id),
+        json!({"quantity": 1, "request_id": "one"}),
+    );
     let answer = service.post(&path, &body).await;
     assert_eq!(answer.status(), 503);
-    assert_eq!(answer.json::<Value>().await.unwrap()["code"], "lock_contended");
-    assert!(asked.elapsed() < Duration::from_secs(2), "it took {:?}", asked.elapsed());
+    assert_eq!(
+        answer.json::<Value>().await.unwrap()["code"],
+        "lock_contended"
+    );
+    assert!(
+        asked.elapsed() < Duration::from_secs(2),
+        "it took {:?}",
+        asked.elapsed()
+    );
     other.release().await.unwrap();
-    let answer: Value = service.post(&path, &json!({"quantity": 1, "request_id": "two"})).await.json().await.unwrap();
+    let answer: Value = service
+        .post(&path, &json!({"quantity": 1, "request_id": "two"}))
+        .await
+        .json()
+        .await
+        .unwrap();
     assert_eq!(answer["version"], 1, "nothing was done before: {answer}");
 }
 
@@ -276,17 +378,25 @@ async fn a_request_that_timed_out_is_never_carried_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_basket_that_was_given_up_is_never_carried_out() {
     let backend = Backend::mariadb().await;
-    let repository = Redlocked::new(backend.leased.clone(), sim_locks()).wait(Duration::from_secs(1));
+    let repository =
+        Redlocked::new(backend.leased.clone(), sim_locks()).wait(Duration::from_secs(1));
     let keys = make(&repository, 2, 10).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();
     let asked = Instant::now();
     let error = repository.apply(basket(&keys)).await.unwrap_err();
     assert_eq!(error.code(), "store_conflict", "{error:?}");
-    assert!(asked.elapsed() < Duration::from_millis(1_900), "it took {:?}", asked.elapsed());
+    assert!(
+        asked.elapsed() < Duration::from_millis(1_900),
+        "it took {:?}",
+        asked.elapsed()
+    );
     holder.rollback().await;
     let answer = repository.apply(basket(&keys)).await.unwrap();
-    assert!(answer.records.iter().all(|record| record.version == 1), "nothing was done before: {answer:?}");
+    assert!(
+        answer.records.iter().all(|record| record.version == 1),
+        "nothing was done before: {answer:?}"
+    );
 }
 
 /// Single changes and baskets, callers that give up, lock nodes that fail and come back, and transactions that panic.
@@ -313,11 +423,20 @@ async fn each_request_is_answered_under_every_failure() {
     });
     let asked = clients.join_all().await.concat();
     outages.abort();
-    tokio::time::timeout(WAIT, repository.close()).await.expect("everything is answered and released");
+    tokio::time::timeout(WAIT, repository.close())
+        .await
+        .expect("everything is answered and released");
     for (id, lines, was_done) in asked {
         let entries = backend.store.find_requests(&[id]).await.unwrap().len();
-        let expected = if entries == 0 { [None, Some(false)] } else { [None, Some(true)] };
-        assert!([0, lines].contains(&entries) && expected.contains(&was_done), "{entries} of {lines}: {was_done:?}");
+        let expected = if entries == 0 {
+            [None, Some(false)]
+        } else {
+            [None, Some(true)]
+        };
+        assert!(
+            [0, lines].contains(&entries) && expected.contains(&was_done),
+            "{entries} of {lines}: {was_done:?}"
+        );
     }
     for key in keys {
         suite::explained(backend.store.as_ref(), key).await;
@@ -325,19 +444,36 @@ async fn each_request_is_answered_under_every_failure() {
 }
 
 /// Requests, the number of their records, and whether they were carried out, if that is known.
-async fn ask_at_random(repository: Redlocked, keys: Vec<StockKey>) -> Vec<(RequestId, usize, Option<bool>)> {
+async fn ask_at_random(
+    repository: Redlocked,
+    keys: Vec<StockKey>,
+) -> Vec<(RequestId, usize, Option<bool>)> {
     let mut asked = Vec::new();
     for _ in 0..40 {
         let lines = rand::random_range(1..=keys.len());
-        let request = basket(&keys.sample(&mut rand::rng(), lines).copied().collect::<Vec<_>>());
+        let request = basket(
+            &keys
+                .sample(&mut rand::rng(), lines)
+                .copied()
+                .collect::<Vec<_>>(),
+        );
         let id = request.request_id.clone();
         let gives_up = rand::random_ratio(1, 8);
-        let patience = if gives_up { Duration::from_millis(rand::random_range(0..20)) } else { 2 * WAIT };
+        let patience = if gives_up {
+            Duration::from_millis(rand::random_range(0..20))
+        } else {
+            2 * WAIT
+        };
         let was_done = match tokio::time::timeout(patience, repository.apply(request)).await {
             Ok(Ok(_)) => Some(true),
             Ok(Err(RepositoryError::OutcomeUnknown { .. })) => None,
             Ok(Err(error)) => {
-                let codes = ["lock_contended", "locks_unavailable", "lease_lost", "store_conflict"];
+                let codes = [
+                    "lock_contended",
+                    "locks_unavailable",
+                    "lease_lost",
+                    "store_conflict",
+                ];
                 assert!(codes.iter().any(|code| error.code() == *code), "{error:?}");
                 Some(false)
             }
@@ -356,7 +492,13 @@ async fn ask_at_random(repository: Redlocked, keys: Vec<StockKey>) -> Vec<(Reque
 async fn an_unknown_record_gets_no_lease() {
     let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
     let repository = backend.redlocked(&locks_on(&nodes));
-    let error = repository.apply(basket(&[suite::fresh_key()])).await.unwrap_err();
+    let error = repository
+        .apply(basket(&[suite::fresh_key()]))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), "not_found", "{error:?}");
-    assert!(nodes.iter().all(|node| node.counts().grants == 0), "its name was sent to the lock nodes");
+    assert!(
+        nodes.iter().all(|node| node.counts().grants == 0),
+        "its name was sent to the lock nodes"
+    );
 }

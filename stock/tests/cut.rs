@@ -19,7 +19,10 @@ const CLIENTS: usize = 8;
 const LASTS: Duration = Duration::from_secs(4);
 
 /// Locks units for a while. Returns the number of locked units, and the requests with an unknown outcome.
-async fn lock_for_a_while(repository: Arc<dyn StockRepository>, key: StockKey) -> (u64, Vec<RequestId>) {
+async fn lock_for_a_while(
+    repository: Arc<dyn StockRepository>,
+    key: StockKey,
+) -> (u64, Vec<RequestId>) {
     let (mut locked, mut unknown) = (0, Vec::new());
     let until = Instant::now() + LASTS;
     while Instant::now() < until {
@@ -29,9 +32,14 @@ async fn lock_for_a_while(repository: Arc<dyn StockRepository>, key: StockKey) -
                 assert!(!answer.replayed, "it was asked for once");
                 locked += 1;
             }
-            Err(stock::error::RepositoryError::OutcomeUnknown { request_id, .. }) => unknown.push(request_id),
+            Err(stock::error::RepositoryError::OutcomeUnknown { request_id, .. }) => {
+                unknown.push(request_id)
+            }
             // After these errors, nothing has changed.
-            Err(error) => assert!(["store_unavailable", "store_conflict"].contains(&error.code().name()), "{error:?}"),
+            Err(error) => assert!(
+                ["store_unavailable", "store_conflict"].contains(&error.code().name()),
+                "{error:?}"
+            ),
         }
     }
     (locked, unknown)
@@ -41,9 +49,18 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
     let backend = Backend::mariadb().await;
     let proxy = Proxy::start(backend.server().addr()).await;
     let direct = backend.server().port().to_string();
-    let url = backend.url.replace(&direct, &proxy.addr().port().to_string());
-    let access = Access { writers, ..Access::default() };
-    let repository = over(store::open_with(&url.parse().unwrap(), access).await.unwrap());
+    let url = backend
+        .url
+        .replace(&direct, &proxy.addr().port().to_string());
+    let access = Access {
+        writers,
+        ..Access::default()
+    };
+    let repository = over(
+        store::open_with(&url.parse().unwrap(), access)
+            .await
+            .unwrap(),
+    );
     let key = suite::make(repository.as_ref(), 1_000_000).await;
     let clients = (0..CLIENTS).map(|_| tokio::spawn(lock_for_a_while(repository.clone(), key)));
     let clients: Vec<_> = clients.collect();
@@ -62,11 +79,19 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
     // Repeated with the same id, these requests get a definite answer.
     for request_id in unknown {
         let lock = Change::new(key, Operation::Lock, suite::quantity(1));
-        backend.row_lock().apply(Request::one(lock).id(request_id)).await.unwrap();
+        backend
+            .row_lock()
+            .apply(Request::one(lock).id(request_id))
+            .await
+            .unwrap();
         locked += 1;
     }
     let audit = suite::explained(backend.store.as_ref(), key).await;
-    assert_eq!(audit.record.levels.locked(), locked, "what was answered is what happened");
+    assert_eq!(
+        audit.record.levels.locked(),
+        locked,
+        "what was answered is what happened"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,5 +101,8 @@ async fn row_lock_answers_hold() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn redlock_answers_hold() {
-    answers_hold(Writers::HoldLeases, |store| Arc::new(Redlocked::new(store, sim_locks()))).await;
+    answers_hold(Writers::HoldLeases, |store| {
+        Arc::new(Redlocked::new(store, sim_locks()))
+    })
+    .await;
 }

@@ -26,12 +26,20 @@ fn settings(database: &str, nodes: &[RedisServer]) -> Vec<(String, String)> {
         ("STOCK_DRAIN", "2"),
         ("RUST_LOG", "warn"),
     ];
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+    pairs
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into()
 }
 
 /// A migration of a newer version, with a column that this version does not know.
 async fn migrate_to_newer_version(database: &SqlServer) {
-    database.query("test", "ALTER TABLE product_stocks ADD COLUMN colour VARCHAR(20) NULL").await.unwrap();
+    database
+        .query(
+            "test",
+            "ALTER TABLE product_stocks ADD COLUMN colour VARCHAR(20) NULL",
+        )
+        .await
+        .unwrap();
     let migration = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                      VALUES (99999999999999, 'colours', TRUE, X'00', 1)";
     database.query("test", migration).await.unwrap();
@@ -67,8 +75,15 @@ async fn a_rolling_update_behind_a_proxy_fails_no_request() {
 /// A primary database and its replica.
 async fn primary_and_replica() -> (SqlServer, SqlServer) {
     let server = async |id: &str| {
-        let builder = SqlServer::builder().arg(format!("--server-id={id}")).arg("--log-bin=changes");
-        builder.arg("--binlog-format=ROW").arg("--log-slave-updates").start().await.unwrap()
+        let builder = SqlServer::builder()
+            .arg(format!("--server-id={id}"))
+            .arg("--log-bin=changes");
+        builder
+            .arg("--binlog-format=ROW")
+            .arg("--log-slave-updates")
+            .start()
+            .await
+            .unwrap()
     };
     let (primary, replica) = (server("1").await, server("2").await);
     for statement in [
@@ -84,7 +99,12 @@ async fn primary_and_replica() -> (SqlServer, SqlServer) {
         "CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT={port}, MASTER_USER='copy', MASTER_PASSWORD='', \
          MASTER_LOG_FILE='changes.000001', MASTER_LOG_POS=4"
     );
-    for statement in ["DROP DATABASE test", &follow, "SET GLOBAL read_only = ON", "START SLAVE"] {
+    for statement in [
+        "DROP DATABASE test",
+        &follow,
+        "SET GLOBAL read_only = ON",
+        "START SLAVE",
+    ] {
         replica.query("", statement).await.unwrap();
     }
     (primary, replica)
@@ -93,12 +113,27 @@ async fn primary_and_replica() -> (SqlServer, SqlServer) {
 /// Makes the replica the new primary, like a managed database. The old primary keeps its connections and refuses
 /// writes.
 async fn fail_over(primary: &SqlServer, replica: &SqlServer, address: &Proxy) {
-    primary.query("", "SET GLOBAL read_only = ON").await.unwrap();
+    primary
+        .query("", "SET GLOBAL read_only = ON")
+        .await
+        .unwrap();
     let position = primary.query("", "SHOW MASTER STATUS").await.unwrap();
-    let (file, offset) = (position[0][0].clone().unwrap(), position[0][1].clone().unwrap());
-    replica.query("", &format!("SELECT MASTER_POS_WAIT('{file}', {offset}, 10)")).await.unwrap();
+    let (file, offset) = (
+        position[0][0].clone().unwrap(),
+        position[0][1].clone().unwrap(),
+    );
+    replica
+        .query(
+            "",
+            &format!("SELECT MASTER_POS_WAIT('{file}', {offset}, 10)"),
+        )
+        .await
+        .unwrap();
     replica.query("", "STOP SLAVE").await.unwrap();
-    replica.query("", "SET GLOBAL read_only = OFF").await.unwrap();
+    replica
+        .query("", "SET GLOBAL read_only = OFF")
+        .await
+        .unwrap();
     address.lead_to(replica.addr());
 }
 
@@ -122,10 +157,17 @@ async fn a_lock_node_that_fails_over_behind_one_address_delays_no_change() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let replica = RedisServer::start().await.unwrap();
     let port = nodes[0].port().to_string();
-    replica.command(&["REPLICAOF", "127.0.0.1", &port]).await.unwrap();
+    replica
+        .command(&["REPLICAOF", "127.0.0.1", &port])
+        .await
+        .unwrap();
     let address = Proxy::start(nodes[0].addr()).await;
     let mut settings = settings(&database.url("test"), &nodes);
-    let urls = [format!("redis://{}", address.addr()), nodes[1].url(), nodes[2].url()];
+    let urls = [
+        format!("redis://{}", address.addr()),
+        nodes[1].url(),
+        nodes[2].url(),
+    ];
     settings.retain(|(name, _)| name != "REDLOCK_NODES");
     settings.push(("REDLOCK_NODES".to_owned(), urls.join(",")));
     let instance = Instance::start(&settings).await;
@@ -174,13 +216,20 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
     let http = http_client();
     for variant in 1..=5 {
         let record = json!({"product_id": 7, "stock": 0});
-        let made = http.put(format!("{}/v1/stocks/{variant}/0", urls[0])).json(&record).send().await.unwrap();
+        let made = http
+            .put(format!("{}/v1/stocks/{variant}/0", urls[0]))
+            .json(&record)
+            .send()
+            .await
+            .unwrap();
         assert_eq!(made.status(), 201);
     }
     let consumers = [false, true, false].map(|by_events| Consumer::start(urls.clone(), by_events));
     let work = tokio::spawn(make_changes(urls, CHANGES));
     for number in 0..6 {
-        consumers[0].until_received((number + 1) * CHANGES / 8).await;
+        consumers[0]
+            .until_received((number + 1) * CHANGES / 8)
+            .await;
         if number % 2 == 0 {
             instances[number / 2].kill().await;
             instances[number / 2].start_again(&settings).await;
@@ -189,20 +238,39 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
         }
     }
     work.await.unwrap();
-    let log =
-        database.query("test", "SELECT id, variant_id, version FROM product_stock_logs ORDER BY id").await.unwrap();
+    let log = database
+        .query(
+            "test",
+            "SELECT id, variant_id, version FROM product_stock_logs ORDER BY id",
+        )
+        .await
+        .unwrap();
     let number = |value: &Option<String>| value.as_ref().unwrap().parse::<u64>().unwrap();
-    let log: Vec<_> = log.iter().map(|row| [0, 1, 2].map(|column| number(&row[column]))).collect();
+    let log: Vec<_> = log
+        .iter()
+        .map(|row| [0, 1, 2].map(|column| number(&row[column])))
+        .collect();
     assert_eq!(log.len(), CHANGES + 5);
     for consumer in consumers {
         // If changes are missing, the comparison says so.
         let _ = tokio::time::timeout(20 * SECOND, consumer.until_received(log.len())).await;
         let mut received = consumer.end().await;
         for variant in 1..=5 {
-            let versions = received.iter().filter(|change| change[1] == variant).map(|change| change[2]);
-            assert!(versions.is_sorted(), "the changes of record {variant} are not in order");
+            let versions = received
+                .iter()
+                .filter(|change| change[1] == variant)
+                .map(|change| change[2]);
+            assert!(
+                versions.is_sorted(),
+                "the changes of record {variant} are not in order"
+            );
         }
         received.sort_unstable();
-        assert!(received == log, "{} changes were received, {} are in the log", received.len(), log.len());
+        assert!(
+            received == log,
+            "{} changes were received, {} are in the log",
+            received.len(),
+            log.len()
+        );
     }
 }

@@ -20,7 +20,9 @@ const SOON: Duration = Duration::from_secs(20);
 /// Locks two units for an order. The hold expires in a second.
 async fn hold(repository: &dyn StockRepository, key: StockKey) -> OrderId {
     let order = fresh_order();
-    let change = Change::new(key, Operation::Lock, quantity(2)).order(order.clone()).expires_in(seconds(1));
+    let change = Change::new(key, Operation::Lock, quantity(2))
+        .order(order.clone())
+        .expires_in(seconds(1));
     repository.change(change).await.unwrap();
     order
 }
@@ -28,11 +30,25 @@ async fn hold(repository: &dyn StockRepository, key: StockKey) -> OrderId {
 /// Waits until this many holds have expired.
 async fn expired(backend: &Backend, count: usize) {
     let size = PageSize::clamped(MAX_PAGE);
-    eventually(SOON, || async { backend.store.expired_holds(None, size).await.unwrap().items.len() == count }).await;
+    eventually(SOON, || async {
+        backend
+            .store
+            .expired_holds(None, size)
+            .await
+            .unwrap()
+            .items
+            .len()
+            == count
+    })
+    .await;
 }
 
 fn over(repository: Arc<dyn StockRepository>) -> HoldExpiry {
-    HoldExpiry { page: PageSize::clamped(3), every: Duration::from_millis(20), ..HoldExpiry::new(repository) }
+    HoldExpiry {
+        page: PageSize::clamped(3),
+        every: Duration::from_millis(20),
+        ..HoldExpiry::new(repository)
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -50,14 +66,29 @@ async fn page_by_page(backend: &Backend, repository: Arc<dyn StockRepository>) {
     for _ in 0..8 {
         hold(repository.as_ref(), key).await;
     }
-    let stays = Change::new(key, Operation::Lock, quantity(5)).order(fresh_order()).expires_in(seconds(600));
+    let stays = Change::new(key, Operation::Lock, quantity(5))
+        .order(fresh_order())
+        .expires_in(seconds(600));
     repository.change(stays).await.unwrap();
     expired(backend, 8).await;
     let expiry = over(repository);
-    assert_eq!(expiry.pass().await.unwrap(), Some(ExpiryReport { expired: 8, changed: 0, failed: 0 }));
+    assert_eq!(
+        expiry.pass().await.unwrap(),
+        Some(ExpiryReport {
+            expired: 8,
+            changed: 0,
+            failed: 0
+        })
+    );
     assert_eq!(expiry.pass().await.unwrap(), Some(ExpiryReport::default()));
     let audit = explained(backend.store.as_ref(), key).await;
-    assert_eq!((audit.record.levels.available(), audit.record.levels.locked()), (95, 5));
+    assert_eq!(
+        (
+            audit.record.levels.available(),
+            audit.record.levels.locked()
+        ),
+        (95, 5)
+    );
 }
 
 /// A named lock in the database decides which instance has the turn. It is free when the instance ends.
@@ -94,28 +125,52 @@ async fn two_services_take_turns(backend: &Backend, settings: &[(&str, &str)]) {
     futures_util::future::join_all((0..20).map(|_| hold(repository.as_ref(), key))).await;
     expired(backend, 20).await;
     for service in &services {
-        let elsewhere = service.figure("stock_sweeps_total{outcome=\"elsewhere\"}").await;
-        let more = async || service.figure("stock_sweeps_total{outcome=\"elsewhere\"}").await > elsewhere;
+        let elsewhere = service
+            .figure("stock_sweeps_total{outcome=\"elsewhere\"}")
+            .await;
+        let more = async || {
+            service
+                .figure("stock_sweeps_total{outcome=\"elsewhere\"}")
+                .await
+                > elsewhere
+        };
         eventually(SOON, more).await;
     }
     let levels = backend.row_lock().get(key).await.unwrap().levels;
-    assert_eq!(levels.locked(), 40, "an instance has unlocked them out of turn");
+    assert_eq!(
+        levels.locked(),
+        40,
+        "an instance has unlocked them out of turn"
+    );
     turn.end().await;
-    eventually(SOON, async || backend.row_lock().get(key).await.unwrap().levels.locked() == 0).await;
+    eventually(SOON, async || {
+        backend.row_lock().get(key).await.unwrap().levels.locked() == 0
+    })
+    .await;
     let ended = async || {
         let figure = "stock_swept_holds_total{outcome=\"expired\"}";
         services[0].figure(figure).await + services[1].figure(figure).await
     };
     // Services count a hold when they get the answer to COMMIT. Other sessions may see the change earlier.
     eventually(SOON, async || ended().await >= 20.0).await;
-    assert_eq!((ended().await, explained(backend.store.as_ref(), key).await.log.entries), (20.0, 40));
+    assert_eq!(
+        (
+            ended().await,
+            explained(backend.store.as_ref(), key).await.log.entries
+        ),
+        (20.0, 40)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_processes_take_turns() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
     let nodes = nodes.unwrap();
-    let urls = nodes.iter().map(RedisServer::url).collect::<Vec<_>>().join(",");
+    let urls = nodes
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",");
     for kind in ["redlock", "row-lock"] {
         let settings = [
             ("DATABASE_URL", &*backend.url),
@@ -134,11 +189,18 @@ async fn expired_holds_end_without_lock_nodes() {
     let key = make(backend.row_lock().as_ref(), 100).await;
     for kind in ["row-lock", "redlock"] {
         let nodes = "redis://127.0.0.1:1,redis://127.0.0.1:2,redis://127.0.0.1:3";
-        let settings = [("DATABASE_URL", &*backend.url), ("STOCK_REPOSITORY", kind), ("REDLOCK_NODES", nodes)];
+        let settings = [
+            ("DATABASE_URL", &*backend.url),
+            ("STOCK_REPOSITORY", kind),
+            ("REDLOCK_NODES", nodes),
+        ];
         hold(backend.row_lock().as_ref(), key).await;
         expired(&backend, 1).await;
         let _service = Service::start(&settings).await;
-        eventually(SOON, async || backend.row_lock().get(key).await.unwrap().levels.locked() == 0).await;
+        eventually(SOON, async || {
+            backend.row_lock().get(key).await.unwrap().levels.locked() == 0
+        })
+        .await;
     }
 }
 
@@ -167,27 +229,54 @@ async fn last_moments(backend: &Backend, repository: Arc<dyn StockRepository>) {
         for number in 0..40 {
             // Orders are placed one by one, so that they do not time out in the queue for a connection.
             let order = hold(repository.as_ref(), key).await;
-            payments.spawn(pay_after(repository.clone(), key, order, Duration::from_millis(first + number * step)));
+            payments.spawn(pay_after(
+                repository.clone(),
+                key,
+                order,
+                Duration::from_millis(first + number * step),
+            ));
             orders += 1;
         }
-        paid += payments.join_all().await.into_iter().filter(|paid| *paid).count() as u64;
+        paid += payments
+            .join_all()
+            .await
+            .into_iter()
+            .filter(|paid| *paid)
+            .count() as u64;
         if (1..orders).contains(&paid) {
             break;
         }
     }
     // Unpaid units are available again.
-    eventually(SOON, || async { repository.get(key).await.unwrap().levels.locked() == 0 }).await;
+    eventually(SOON, || async {
+        repository.get(key).await.unwrap().levels.locked() == 0
+    })
+    .await;
     tasks.iter().for_each(tokio::task::JoinHandle::abort);
     let levels = explained(backend.store.as_ref(), key).await.record.levels;
-    assert_eq!((levels.available(), levels.reserved()), (1_000 - 2 * paid, 2 * paid));
-    assert!((1..orders).contains(&paid), "{paid} of {orders} paid: the payments were all too early or too late");
+    assert_eq!(
+        (levels.available(), levels.reserved()),
+        (1_000 - 2 * paid, 2 * paid)
+    );
+    assert!(
+        (1..orders).contains(&paid),
+        "{paid} of {orders} paid: the payments were all too early or too late"
+    );
 }
 
 /// Pays for an order after `delay`. Returns false if its hold has expired.
-async fn pay_after(repository: Arc<dyn StockRepository>, key: StockKey, order: OrderId, delay: Duration) -> bool {
+async fn pay_after(
+    repository: Arc<dyn StockRepository>,
+    key: StockKey,
+    order: OrderId,
+    delay: Duration,
+) -> bool {
     tokio::time::sleep(delay).await;
-    let paid = repository.change(Change::new(key, Operation::Reserve, quantity(2)).order(order)).await;
-    paid.inspect_err(|error| assert_eq!(error.code(), "hold_expired", "{error}")).is_ok()
+    let paid = repository
+        .change(Change::new(key, Operation::Reserve, quantity(2)).order(order))
+        .await;
+    paid.inspect_err(|error| assert_eq!(error.code(), "hold_expired", "{error}"))
+        .is_ok()
 }
 
 /// An instance was paused in the middle of a pass, and continues with an old list.
@@ -196,10 +285,20 @@ async fn an_old_list_ends_nothing_that_has_changed() {
     let backend = Backend::sqlite().await;
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 100).await;
-    let (swept, prolonged) = (hold(repository.as_ref(), key).await, hold(repository.as_ref(), key).await);
+    let (swept, prolonged) = (
+        hold(repository.as_ref(), key).await,
+        hold(repository.as_ref(), key).await,
+    );
     expired(&backend, 2).await;
-    let list = backend.store.expired_holds(None, PageSize::default()).await.unwrap().items;
-    let more = Change::new(key, Operation::Lock, quantity(1)).order(prolonged).expires_in(seconds(600));
+    let list = backend
+        .store
+        .expired_holds(None, PageSize::default())
+        .await
+        .unwrap()
+        .items;
+    let more = Change::new(key, Operation::Lock, quantity(1))
+        .order(prolonged)
+        .expires_in(seconds(600));
     repository.change(more).await.unwrap();
     over(repository.clone()).pass().await.unwrap();
 
@@ -221,23 +320,76 @@ async fn closed_holds_are_pruned() {
     for backend in [Backend::sqlite().await, Backend::shared().await] {
         let repository = backend.row_lock();
         let key = make(repository.as_ref(), 100).await;
-        let change = |operation, order: &OrderId| Change::new(key, operation, quantity(2)).order(order.clone());
+        let change = |operation, order: &OrderId| {
+            Change::new(key, operation, quantity(2)).order(order.clone())
+        };
         let orders: Vec<_> = (0..5).map(|_| fresh_order()).collect();
         for order in &orders {
-            repository.change(change(Operation::Lock, order)).await.unwrap();
+            repository
+                .change(change(Operation::Lock, order))
+                .await
+                .unwrap();
         }
         for order in &orders[..4] {
-            repository.change(change(Operation::Unlock, order)).await.unwrap();
+            repository
+                .change(change(Operation::Unlock, order))
+                .await
+                .unwrap();
         }
-        repository.change(change(Operation::Lock, &orders[0])).await.unwrap();
-        let newest = repository.store().logs(key, None, PageSize::clamped(1)).await.unwrap().items.remove(0).created_at;
-        let prune = async |before| backend.store.prune_holds(before, PageSize::clamped(2)).await.unwrap();
-        assert_eq!(prune(newest - Duration::from_secs(3_600)).await, 0, "an hour ago none was closed");
+        repository
+            .change(change(Operation::Lock, &orders[0]))
+            .await
+            .unwrap();
+        let newest = repository
+            .store()
+            .logs(key, None, PageSize::clamped(1))
+            .await
+            .unwrap()
+            .items
+            .remove(0)
+            .created_at;
+        let prune = async |before| {
+            backend
+                .store
+                .prune_holds(before, PageSize::clamped(2))
+                .await
+                .unwrap()
+        };
+        assert_eq!(
+            prune(newest - Duration::from_secs(3_600)).await,
+            0,
+            "an hour ago none was closed"
+        );
         assert_eq!(prune(newest + Duration::from_secs(1)).await, 3);
-        let left = async |order| repository.store().holds(order, None, PageSize::default()).await.unwrap().items.len();
-        assert_eq!([left(&orders[0]).await, left(&orders[1]).await, left(&orders[4]).await], [1, 0, 1]);
+        let left = async |order| {
+            repository
+                .store()
+                .holds(order, None, PageSize::default())
+                .await
+                .unwrap()
+                .items
+                .len()
+        };
+        assert_eq!(
+            [
+                left(&orders[0]).await,
+                left(&orders[1]).await,
+                left(&orders[4]).await
+            ],
+            [1, 0, 1]
+        );
         // After its hold was removed, an order can open a new one.
-        repository.change(change(Operation::Lock, &orders[1])).await.unwrap();
-        assert_eq!(explained(backend.store.as_ref(), key).await.record.levels.locked(), 6);
+        repository
+            .change(change(Operation::Lock, &orders[1]))
+            .await
+            .unwrap();
+        assert_eq!(
+            explained(backend.store.as_ref(), key)
+                .await
+                .record
+                .levels
+                .locked(),
+            6
+        );
     }
 }

@@ -36,46 +36,104 @@ struct Scene {
 
 impl Scene {
     async fn new() -> Self {
-        let (backend, redis) = (Backend::mariadb().await, RedisServer::start().await.unwrap());
-        let place = Place { database: backend.url.clone(), redis: redis.url() };
+        let (backend, redis) = (
+            Backend::mariadb().await,
+            RedisServer::start().await.unwrap(),
+        );
+        let place = Place {
+            database: backend.url.clone(),
+            redis: redis.url(),
+        };
         let key = suite::make(backend.row_lock().as_ref(), 1_000_000).await;
         let mut first = Seller::start(&place).await;
         first.sell(key).await;
-        let written = async || backend.store.read(key).await.unwrap().unwrap().record.version > 0;
+        let written = async || {
+            backend
+                .store
+                .read(key)
+                .await
+                .unwrap()
+                .unwrap()
+                .record
+                .version
+                > 0
+        };
         eventually(SOON, written).await;
         let mut second = Seller::start(&place).await;
         second.sell(key).await;
-        Self { backend, _redis: redis, place, key, first, second }
+        Self {
+            backend,
+            _redis: redis,
+            place,
+            key,
+            first,
+            second,
+        }
     }
 
     async fn written(&self) -> u64 {
-        self.backend.store.read(self.key).await.unwrap().unwrap().record.version
+        self.backend
+            .store
+            .read(self.key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .version
     }
 
     /// Waits until the other instance has written more orders, soon after the end of the old lease.
     async fn is_taken_over(&self) {
         let (since, before) = (Instant::now(), self.written().await);
         eventually(SOON, async || self.written().await > before).await;
-        assert!(since.elapsed() < TTL + GRACE, "it took {:?}", since.elapsed());
+        assert!(
+            since.elapsed() < TTL + GRACE,
+            "it took {:?}",
+            since.elapsed()
+        );
     }
 
     /// Checks that the database has all answered orders. A killed seller may have had `in_flight` more.
     async fn adds_up(mut self, in_flight: usize) {
         let mut answered = self.first.end().await;
         answered.extend(self.second.end().await);
-        assert!(answered.len() > 100, "{} answers are not a sale", answered.len());
+        assert!(
+            answered.len() > 100,
+            "{} answers are not a sale",
+            answered.len()
+        );
         let resident = self.place.open().await;
         resident.settle(SOON).await.unwrap();
         let audit = suite::explained(self.backend.store.as_ref(), self.key).await;
         let entries = usize::try_from(audit.log.entries).unwrap();
-        assert_eq!(audit.record.levels.locked(), audit.log.entries, "one unit each");
+        assert_eq!(
+            audit.record.levels.locked(),
+            audit.log.entries,
+            "one unit each"
+        );
         let found = self.logged(&answered).await;
-        assert_eq!(found.len(), answered.len(), "each answer is in the log once");
-        assert_eq!(found.into_iter().collect::<HashSet<_>>().len(), answered.len());
-        let more = entries.checked_sub(answered.len()).expect("no answer is lost");
+        assert_eq!(
+            found.len(),
+            answered.len(),
+            "each answer is in the log once"
+        );
+        assert_eq!(
+            found.into_iter().collect::<HashSet<_>>().len(),
+            answered.len()
+        );
+        let more = entries
+            .checked_sub(answered.len())
+            .expect("no answer is lost");
         assert!(more <= in_flight, "{more} changes without an answer");
         assert_eq!(resident.get(self.key).await.unwrap(), audit.record);
-        assert!(resident.reconcile(self.key).await.unwrap().unwrap().agrees());
+        assert!(
+            resident
+                .reconcile(self.key)
+                .await
+                .unwrap()
+                .unwrap()
+                .agrees()
+        );
         assert!(resident.refused().await.unwrap().is_empty());
         resident.close(SOON).await.unwrap();
     }

@@ -41,7 +41,10 @@ async fn fills_up_on_mariadb(over: impl Fn(&Backend) -> Arc<dyn StockRepository>
     let key = suite::make(repository.as_ref(), 100_000).await;
     let answered = fill(repository.as_ref(), key, 200).await;
     let audit = suite::explained(backend.store.as_ref(), key).await;
-    assert_eq!((audit.record.version, audit.record.levels.locked()), (answered, answered));
+    assert_eq!(
+        (audit.record.version, audit.record.levels.locked()),
+        (answered, answered)
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -66,7 +69,10 @@ async fn a_full_file_works_again_when_there_is_room() {
     backend.by_hand(fill_it).await;
     let pages = u32::try_from(backend.by_hand("PRAGMA page_count").await[0].unwrap()).unwrap();
     let path = backend.url.strip_prefix("sqlite:").unwrap();
-    let url = DatabaseUrl::Sqlite(SqliteUrl { max_pages: Some(pages + 5), ..SqliteUrl::new(path) });
+    let url = DatabaseUrl::Sqlite(SqliteUrl {
+        max_pages: Some(pages + 5),
+        ..SqliteUrl::new(path)
+    });
     let store = store::open(&url).await.unwrap();
     let row_lock: Arc<dyn StockRepository> = Arc::new(RowLock::new(store.clone()));
     let redlocked: Arc<dyn StockRepository> = Arc::new(Redlocked::new(store.clone(), sim_locks()));
@@ -77,11 +83,17 @@ async fn a_full_file_works_again_when_there_is_room() {
     }
     backend.by_hand("DROP TABLE filler").await;
     for repository in [&row_lock, &redlocked] {
-        repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+        repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .await
+            .unwrap();
         answered += 1;
     }
     let audit = suite::explained(backend.store.as_ref(), key).await;
-    assert_eq!((audit.record.version, audit.record.levels.locked()), (answered, answered));
+    assert_eq!(
+        (audit.record.version, audit.record.levels.locked()),
+        (answered, answered)
+    );
 }
 
 /// The same with an error that a statement raises itself.
@@ -100,7 +112,16 @@ async fn a_transaction_that_sqlite_ended_by_itself_is_over() {
             assert!(format!("{error:?}").contains("out of luck"), "{error:?}");
         }
         backend.by_hand("DROP TRIGGER ends").await;
-        repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+        repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .await
+            .unwrap();
     }
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.version, 2);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
+        2
+    );
 }

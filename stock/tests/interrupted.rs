@@ -31,7 +31,10 @@ const CLAIMED: &str = "redlocked-claimed";
 
 /// Calls `act` when this point is first reached. Returns whether it has been called.
 fn once_at(moment: &str, act: impl Fn() + Send + Sync + 'static) -> Arc<AtomicBool> {
-    let (come, flag) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
+    let (come, flag) = (
+        Arc::new(AtomicBool::new(false)),
+        Arc::new(AtomicBool::new(false)),
+    );
     let told = come.clone();
     let act = move || {
         if !flag.swap(true, Ordering::SeqCst) {
@@ -55,12 +58,21 @@ impl Apart {
     async fn new(backend: Backend, moment: &'static str) -> Self {
         let proxy = Arc::new(Proxy::start(backend.server().addr()).await);
         let direct = format!(":{}/", backend.server().port());
-        let url = backend.url.replace(&direct, &format!(":{}/", proxy.addr().port()));
+        let url = backend
+            .url
+            .replace(&direct, &format!(":{}/", proxy.addr().port()));
         let repository: Arc<dyn StockRepository> = match moment {
-            ROW_LOCK => Arc::new(RowLock::new(store::open(&url.parse().unwrap()).await.unwrap())),
+            ROW_LOCK => Arc::new(RowLock::new(
+                store::open(&url.parse().unwrap()).await.unwrap(),
+            )),
             _ => Arc::new(Redlocked::new(leased(&url).await, sim_locks())),
         };
-        Self { backend, proxy, repository, moment }
+        Self {
+            backend,
+            proxy,
+            repository,
+            moment,
+        }
     }
 
     /// Changes the mode of the proxy when COMMIT is sent.
@@ -78,7 +90,10 @@ impl Apart {
     async fn entries(&self, key: StockKey) -> u64 {
         // The test's own connections were broken too.
         eventually(SOON, async || self.backend.store.read(key).await.is_ok()).await;
-        suite::explained(self.backend.store.as_ref(), key).await.log.entries
+        suite::explained(self.backend.store.as_ref(), key)
+            .await
+            .log
+            .entries
     }
 }
 
@@ -92,9 +107,18 @@ struct Case {
 }
 
 const CASES: [Case; 3] = [
-    Case { committed: true, away: false },
-    Case { committed: false, away: false },
-    Case { committed: true, away: true },
+    Case {
+        committed: true,
+        away: false,
+    },
+    Case {
+        committed: false,
+        away: false,
+    },
+    Case {
+        committed: true,
+        away: true,
+    },
 ];
 
 /// The server is killed just before or after it got COMMIT, so the answer never comes.
@@ -103,7 +127,11 @@ async fn killed_between_commit_and_its_answer(apart: &Apart, case: Case) {
     let key = suite::make(apart.repository.as_ref(), 10).await;
     apart.repository.change(lock(key)).await.unwrap();
     let request = Request::one(lock(key));
-    let come = apart.at_commit(if case.committed { Mode::BlackHoleReplies } else { Mode::BlackHoleRequests });
+    let come = apart.at_commit(if case.committed {
+        Mode::BlackHoleReplies
+    } else {
+        Mode::BlackHoleRequests
+    });
     let asked = tokio::spawn({
         let (repository, request) = (apart.repository.clone(), request.clone());
         async move { repository.apply(request).await }
@@ -137,7 +165,10 @@ async fn killed(apart: &Apart, case: Case, asked: JoinHandle<Outcome>) -> Outcom
     server.restart().await.unwrap();
     let is_back = killed.elapsed();
     let outcome = asked.await.unwrap();
-    assert!(outcome.is_ok() || is_back > Duration::from_secs(3), "{case:?}, back after {is_back:?}: {outcome:?}");
+    assert!(
+        outcome.is_ok() || is_back > Duration::from_secs(3),
+        "{case:?}, back after {is_back:?}: {outcome:?}"
+    );
     outcome
 }
 
@@ -172,7 +203,11 @@ async fn redlock_with_mariadb_killed_at_commit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn container_mysql9_killed_at_commit() {
     for moment in [ROW_LOCK, REDLOCK] {
-        let apart = Apart::new(Backend::on(SqlServer::container_mysql9().await.unwrap()).await, moment).await;
+        let apart = Apart::new(
+            Backend::on(SqlServer::container_mysql9().await.unwrap()).await,
+            moment,
+        )
+        .await;
         for case in &CASES[..2] {
             killed_between_commit_and_its_answer(&apart, *case).await;
         }
@@ -183,7 +218,10 @@ async fn container_mysql9_killed_at_commit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_does_not_hide_the_outcome() {
     let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
-    let mut keys = [suite::make(apart.repository.as_ref(), 10).await, suite::make(apart.repository.as_ref(), 10).await];
+    let mut keys = [
+        suite::make(apart.repository.as_ref(), 10).await,
+        suite::make(apart.repository.as_ref(), 10).await,
+    ];
     keys.sort_unstable();
     for (round, held) in (1..).zip(keys) {
         let changes = keys.map(|key| Change::new(key, Operation::Lock, suite::quantity(1)));
@@ -218,16 +256,25 @@ async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_othe
     }
     keys.sort_unstable();
     let lock = |key: &StockKey| Change::new(*key, Operation::Lock, suite::quantity(1));
-    let [repeated, other] = [&keys[..2], &keys[2..]].map(|keys| Request::batch(keys.iter().map(lock).collect()));
+    let [repeated, other] =
+        [&keys[..2], &keys[2..]].map(|keys| Request::batch(keys.iter().map(lock).collect()));
     let come = apart.at_commit(Mode::BlackHole);
     let repeat = async {
         eventually(SOON, async || come.load(Ordering::SeqCst)).await;
         apart.proxy.reset_connections();
-        apart.backend.row_lock().apply(repeated.clone()).await.unwrap();
+        apart
+            .backend
+            .row_lock()
+            .apply(repeated.clone())
+            .await
+            .unwrap();
         apart.cut();
     };
-    let (first, second, ()) =
-        tokio::join!(apart.repository.apply(repeated.clone()), apart.repository.apply(other.clone()), repeat);
+    let (first, second, ()) = tokio::join!(
+        apart.repository.apply(repeated.clone()),
+        apart.repository.apply(other.clone()),
+        repeat
+    );
     // On a busy machine, the search for the outcome may end before the proxy forwards again.
     for (outcome, request) in [(first, repeated), (second, other)] {
         if let Err(error) = outcome {
@@ -247,25 +294,45 @@ async fn a_repeat_is_answered_after_a_commit_of_its_own() {
     let backend = Backend::mariadb().await;
     for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
         let key = suite::make(repository.as_ref(), 10).await;
-        let request = Request::one(Change::new(key, Operation::Lock, suite::quantity(1))).id(RequestId::make());
+        let request = Request::one(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .id(RequestId::make());
         let first = repository.apply(request.clone()).await.unwrap();
         let commits = commits(&backend).await;
         let updated = updated_at(&backend, key).await;
         let again = repository.apply(request).await.unwrap();
-        assert_eq!(again, Answer { replayed: true, ..first });
-        assert!(self::commits(&backend).await > commits, "nothing was committed");
-        assert!(updated_at(&backend, key).await > updated, "what was committed was nothing");
+        assert_eq!(
+            again,
+            Answer {
+                replayed: true,
+                ..first
+            }
+        );
+        assert!(
+            self::commits(&backend).await > commits,
+            "nothing was committed"
+        );
+        assert!(
+            updated_at(&backend, key).await > updated,
+            "what was committed was nothing"
+        );
         let audit = suite::explained(backend.store.as_ref(), key).await;
         assert_eq!((audit.record.version, audit.log.entries), (1, 1));
         // A refusal does not depend on any commit.
         let commits = self::commits(&backend).await;
-        repository.change(Change::new(key, Operation::Lock, suite::quantity(10))).await.unwrap_err();
+        repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(10)))
+            .await
+            .unwrap_err();
         assert_eq!(self::commits(&backend).await, commits);
     }
 }
 
 async fn commits(backend: &Backend) -> u64 {
-    let rows = backend.server().query("", "SHOW GLOBAL STATUS LIKE 'Com_commit'").await.unwrap();
+    let rows = backend
+        .server()
+        .query("", "SHOW GLOBAL STATUS LIKE 'Com_commit'")
+        .await
+        .unwrap();
     rows[0][1].as_ref().unwrap().parse().unwrap()
 }
 
@@ -279,17 +346,31 @@ async fn updated_at(backend: &Backend, key: StockKey) -> i64 {
 async fn a_panic_in_a_transaction_ends_that_transaction() {
     let backend = Backend::sqlite().await;
     let repository = backend.redlocked(&sim_locks());
-    let keys = [suite::make(repository.as_ref(), 100).await, suite::make(repository.as_ref(), 100).await];
+    let keys = [
+        suite::make(repository.as_ref(), 100).await,
+        suite::make(repository.as_ref(), 100).await,
+    ];
     let lock = |key| Change::new(key, Operation::Lock, suite::quantity(1));
-    for changes in [vec![lock(keys[0])], vec![lock(keys[0]), lock(keys[1])], vec![lock(keys[1])]] {
+    for changes in [
+        vec![lock(keys[0])],
+        vec![lock(keys[0]), lock(keys[1])],
+        vec![lock(keys[1])],
+    ] {
         once_at(CLAIMED, || panic!("as it was told to"));
-        let outcome = tokio::time::timeout(SOON, repository.apply(Request::batch(changes.clone()))).await;
+        let outcome =
+            tokio::time::timeout(SOON, repository.apply(Request::batch(changes.clone()))).await;
         let error = outcome.expect("it is answered").unwrap_err();
         assert_eq!(error.code(), "outcome_unknown", "{error:?}");
         let outcome = tokio::time::timeout(SOON, repository.apply(Request::batch(changes))).await;
         outcome.expect("its records go on").unwrap();
     }
     for key in keys {
-        assert_eq!(suite::explained(backend.store.as_ref(), key).await.log.entries, 2);
+        assert_eq!(
+            suite::explained(backend.store.as_ref(), key)
+                .await
+                .log
+                .entries,
+            2
+        );
     }
 }

@@ -159,5 +159,8 @@ proptest! {
 #[test]
 fn figures_too_large_to_add_are_refused_without_wrapping_around() {
     assert!(StockLevels::from_figures(1, u64::MAX, 1, 1).is_none());
-    assert_eq!(StockLevels::new(u64::MAX, u64::MAX, 2).unwrap_err().code(), "overflow");
+    assert_eq!(
+        StockLevels::new(u64::MAX, u64::MAX, 2).unwrap_err().code(),
+        "overflow"
+    );
 }

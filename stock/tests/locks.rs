@@ -21,10 +21,16 @@ async fn a_lock_held_by_another_client_is_contention() {
     let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(SOON);
     let key = suite::make(&repository, 10).await;
     let held = redlock.lock(key.lock_key()).await.unwrap();
-    let error = repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap_err();
+    let error = repository
+        .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), "lock_contended", "{error:?}");
     held.release().await.unwrap();
-    let after = repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+    let after = repository
+        .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+        .await
+        .unwrap();
     assert_eq!(after.version, 1, "the refused one left nothing behind");
 }
 
@@ -34,21 +40,33 @@ async fn lock_nodes_that_are_down_are_no_contention() {
     let nodes = nodes.unwrap();
     let repository = Redlocked::new(backend.leased.clone(), locks(&nodes));
     let key = suite::make(&repository, 1_000_000).await;
-    repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+    repository
+        .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+        .await
+        .unwrap();
 
     nodes[0].kill().await.unwrap();
-    let after = repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+    let after = repository
+        .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+        .await
+        .unwrap();
     assert_eq!(after.version, 2, "a minority may be down");
 
     nodes[1].kill().await.unwrap();
     // The rest of a lease may still be used, but not for long.
     let (started, mut version) = (std::time::Instant::now(), 2);
     let error = loop {
-        match repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await {
+        match repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .await
+        {
             Ok(after) => version = after.version,
             Err(error) => break error,
         }
-        assert!(started.elapsed() < Duration::from_secs(10), "the lease is still used although the nodes are down");
+        assert!(
+            started.elapsed() < Duration::from_secs(10),
+            "the lease is still used although the nodes are down"
+        );
     };
     assert_eq!(error.code(), "locks_unavailable", "{error:?}");
     assert_eq!(repository.get(key).await.unwrap().version, version);
@@ -68,18 +86,32 @@ async fn a_lease_that_ran_out_before_the_commit_writes_nothing() {
         .build()
         .unwrap();
     let repository = Redlocked::new(backend.leased.clone(), short).wait(Duration::from_secs(5));
-    let (key, other) = (suite::make(&repository, 10).await, suite::make(&repository, 10).await);
-    let (id, lock) = (RequestId::make(), |key| Change::new(key, Operation::Lock, suite::quantity(1)));
+    let (key, other) = (
+        suite::make(&repository, 10).await,
+        suite::make(&repository, 10).await,
+    );
+    let (id, lock) = (RequestId::make(), |key| {
+        Change::new(key, Operation::Lock, suite::quantity(1))
+    });
     let mut holder = backend.store.begin().await.unwrap();
     let row = holder.lock_rows(&[other]).await.unwrap()[0];
-    holder.append(&[row.change(&lock(other), None, None, (&id, 0)).unwrap().entry]).await.unwrap();
+    holder
+        .append(&[row
+            .change(&lock(other), None, None, (&id, 0))
+            .unwrap()
+            .entry])
+        .await
+        .unwrap();
 
     let waiting = tokio::spawn({
         let repository = repository.clone();
         async move { repository.apply(Request::one(lock(key)).id(id)).await }
     });
     for node in &nodes {
-        testkit::eventually(Duration::from_secs(10), || async { !node.keys("lock:*").await.is_empty() }).await;
+        testkit::eventually(Duration::from_secs(10), || async {
+            !node.keys("lock:*").await.is_empty()
+        })
+        .await;
     }
     for node in &nodes {
         node.kill().await.unwrap();
@@ -89,8 +121,15 @@ async fn a_lease_that_ran_out_before_the_commit_writes_nothing() {
 
     let error = waiting.await.unwrap().unwrap_err();
     assert_eq!(error.code(), "locks_unavailable", "{error:?}");
-    assert!(figure("stock_leases_total{repository=\"redlock\",end=\"lost\"}") > 0, "the lease was never lost");
-    assert_eq!(repository.get(key).await.unwrap().version, 0, "nothing was written");
+    assert!(
+        figure("stock_leases_total{repository=\"redlock\",end=\"lost\"}") > 0,
+        "the lease was never lost"
+    );
+    assert_eq!(
+        repository.get(key).await.unwrap().version,
+        0,
+        "nothing was written"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +139,9 @@ async fn no_lock_outlives_its_operation() {
     let repository = backend.redlocked(&locks(&nodes));
     let key = suite::make(repository.as_ref(), 10).await;
     for units in [1, 100] {
-        let _ = repository.change(Change::new(key, Operation::Lock, suite::quantity(units))).await;
+        let _ = repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(units)))
+            .await;
     }
     // A majority has confirmed the release. The last node may get it later.
     testkit::eventually(Duration::from_secs(5), async || {

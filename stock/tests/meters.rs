@@ -31,17 +31,32 @@ struct Figures {
 
 impl Figures {
     fn of(handle: &PrometheusHandle, repository: &'static str) -> Self {
-        let figures = Self { handle: handle.clone(), repository, before: HashMap::new() };
-        Self { before: figures.all(), ..figures }
+        let figures = Self {
+            handle: handle.clone(),
+            repository,
+            before: HashMap::new(),
+        };
+        Self {
+            before: figures.all(),
+            ..figures
+        }
     }
 
     fn all(&self) -> HashMap<String, f64> {
         let label = format!("repository=\"{}\"", self.repository);
         let text = self.handle.render();
-        let lines = text.lines().filter(|line| line.contains(&label) && !line.contains("quantile="));
+        let lines = text
+            .lines()
+            .filter(|line| line.contains(&label) && !line.contains("quantile="));
         let figure = |line: &str| {
             let (name, value) = line.rsplit_once(' ').unwrap();
-            (name.replace(&label, "").replace("{,", "{").replace(",}", "}").replace("{}", ""), value.parse().unwrap())
+            (
+                name.replace(&label, "")
+                    .replace("{,", "{")
+                    .replace(",}", "}")
+                    .replace("{}", ""),
+                value.parse().unwrap(),
+            )
         };
         lines.map(figure).collect()
     }
@@ -49,7 +64,9 @@ impl Figures {
     /// The increase of a metric.
     fn grown(&self, name: &str) -> f64 {
         let all = self.all();
-        let now = all.get(name).unwrap_or_else(|| panic!("there is no {name} in {all:?}"));
+        let now = all
+            .get(name)
+            .unwrap_or_else(|| panic!("there is no {name} in {all:?}"));
         now - self.before.get(name).copied().unwrap_or_default()
     }
 }
@@ -73,9 +90,16 @@ async fn alone_row_locks_tell_waits_commits_and_conflicts() {
     assert!(figures.grown("stock_wait_seconds_sum") > HELD.as_secs_f64() / 2.0);
     assert_eq!(figures.grown("stock_wait_seconds_count"), 1.0);
     assert_eq!(figures.grown("stock_commit_seconds_count"), 1.0);
-    assert!(figures.grown("stock_commit_seconds_sum") < HELD.as_secs_f64() / 2.0, "a wait is no commit");
+    assert!(
+        figures.grown("stock_commit_seconds_sum") < HELD.as_secs_f64() / 2.0,
+        "a wait is no commit"
+    );
     repository.change(lock(key, 1_000)).await.unwrap_err();
-    assert_eq!(figures.grown("stock_commit_seconds_count"), 1.0, "what is refused is not committed");
+    assert_eq!(
+        figures.grown("stock_commit_seconds_count"),
+        1.0,
+        "what is refused is not committed"
+    );
     assert_eq!(figures.grown("stock_conflicts_total"), 0.0);
 
     let mut holder = backend.store.begin().await.unwrap();
@@ -96,15 +120,29 @@ async fn alone_redlock_tells_waits_batches_commits_and_what_becomes_of_leases() 
     rush(&repository, key).await;
     let requests = figures.grown("stock_batch_requests_sum");
     assert_eq!(requests, 1_600.0);
-    assert_eq!(figures.grown("stock_wait_seconds_count"), requests, "each of them has waited once");
+    assert_eq!(
+        figures.grown("stock_wait_seconds_count"),
+        requests,
+        "each of them has waited once"
+    );
     let commits = figures.grown("stock_commit_seconds_count");
     assert_eq!(figures.grown("stock_batch_requests_count"), commits);
-    assert!(commits * 4.0 < requests, "{commits} transactions for {requests} requests");
+    assert!(
+        commits * 4.0 < requests,
+        "{commits} transactions for {requests} requests"
+    );
     let hand_overs = figures.grown("stock_handovers_total");
-    assert!(hand_overs > 0.0 && hand_overs < commits, "{hand_overs} of {commits}: a new lease has handed nothing over");
+    assert!(
+        hand_overs > 0.0 && hand_overs < commits,
+        "{hand_overs} of {commits}: a new lease has handed nothing over"
+    );
 
     repository.change(lock(key, 1 << 50)).await.unwrap_err();
-    assert_eq!(figures.grown("stock_commit_seconds_count"), commits, "what is refused is not committed");
+    assert_eq!(
+        figures.grown("stock_commit_seconds_count"),
+        commits,
+        "what is refused is not committed"
+    );
     assert_eq!(figures.grown("stock_batch_requests_sum"), requests);
     held_row(&backend, &repository, key, &figures).await;
     stale_lease(&backend, &repository, key, &figures).await;
@@ -142,7 +180,10 @@ async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figu
     waiting.await.unwrap().unwrap();
     assert!(figures.grown("stock_conflicts_total") >= 1.0);
     assert_eq!(figures.grown("stock_commit_seconds_count"), 1.0);
-    assert!(figures.grown("stock_commit_seconds_sum") < HELD.as_secs_f64() / 2.0, "a wait is no commit");
+    assert!(
+        figures.grown("stock_commit_seconds_sum") < HELD.as_secs_f64() / 2.0,
+        "a wait is no commit"
+    );
     assert_eq!(figures.grown("stock_wait_seconds_count"), 1.0);
 }
 
@@ -150,8 +191,10 @@ async fn held_row(backend: &Backend, repository: &Redlocked, key: StockKey, figu
 async fn stale_lease(backend: &Backend, repository: &Redlocked, key: StockKey, figures: &Figures) {
     // An old lease and a known row must be gone first.
     eventually(SOON, async || {
-        let ahead =
-            format!("UPDATE product_stocks SET fence = fence + 100000000 WHERE variant_id = {}", key.variant_id);
+        let ahead = format!(
+            "UPDATE product_stocks SET fence = fence + 100000000 WHERE variant_id = {}",
+            key.variant_id
+        );
         backend.by_hand(&ahead).await;
         repository.change(lock(key, 1)).await.unwrap();
         figures.grown("stock_leases_total{end=\"stale\"}") >= 1.0

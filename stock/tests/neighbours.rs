@@ -43,7 +43,10 @@ struct Rush {
 
 impl Rush {
     fn on(repository: &Redlocked, keys: &[StockKey]) -> Self {
-        let (slowest, over) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicBool::new(false)));
+        let (slowest, over) = (
+            Arc::new(AtomicU64::new(0)),
+            Arc::new(AtomicBool::new(false)),
+        );
         let mut clients = JoinSet::new();
         for &key in keys {
             let (repository, slowest, over) = (repository.clone(), slowest.clone(), over.clone());
@@ -51,11 +54,18 @@ impl Rush {
                 while !over.load(Ordering::SeqCst) {
                     let began = Instant::now();
                     repository.change(lock(key)).await.unwrap();
-                    slowest.fetch_max(u64::try_from(began.elapsed().as_millis()).unwrap(), Ordering::SeqCst);
+                    slowest.fetch_max(
+                        u64::try_from(began.elapsed().as_millis()).unwrap(),
+                        Ordering::SeqCst,
+                    );
                 }
             });
         }
-        Self { slowest, over, clients }
+        Self {
+            slowest,
+            over,
+            clients,
+        }
     }
 
     /// The time of the slowest change since the last call.
@@ -97,14 +107,21 @@ async fn known_rows_that_get_stuck_delay_themselves_only(backend: &Backend) {
         tokio::time::sleep(Duration::from_millis(300)).await;
         let slowest = going.slowest();
         let bound = if number == 1 { FIRST } else { LATER };
-        assert!(slowest < bound, "stuck row {number} of {} held up others for {slowest:?}", stuck.len());
+        assert!(
+            slowest < bound,
+            "stuck row {number} of {} held up others for {slowest:?}",
+            stuck.len()
+        );
     }
     // A paused process keeps its rows for longer than a few timeouts.
     while began.elapsed() < Duration::from_secs(7) {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     let slowest = going.slowest();
-    assert!(slowest < LATER, "rows that stay stuck held up others for {slowest:?}");
+    assert!(
+        slowest < LATER,
+        "rows that stay stuck held up others for {slowest:?}"
+    );
     for holder in holders {
         holder.rollback().await;
     }
@@ -144,7 +161,10 @@ async fn alone_many_stuck_rows_do_not_fill_every_place() {
     eventually(SOON, async || figure(ALONE) >= stuck.len() as u64).await;
 
     let began = Instant::now();
-    let missing = repository.change(lock(suite::fresh_key())).await.unwrap_err();
+    let missing = repository
+        .change(lock(suite::fresh_key()))
+        .await
+        .unwrap_err();
     assert_eq!(missing.code(), "not_found", "{missing:?}");
     let took = began.elapsed();
     assert!(took < Duration::from_millis(1_500), "it took {took:?}");
@@ -168,7 +188,13 @@ async fn alone_many_stuck_rows_do_not_fill_every_place() {
         answer.unwrap().unwrap();
     }
     for key in stuck {
-        assert_eq!(suite::explained(backend.store.as_ref(), key).await.log.entries, 1);
+        assert_eq!(
+            suite::explained(backend.store.as_ref(), key)
+                .await
+                .log
+                .entries,
+            1
+        );
     }
 }
 
@@ -179,7 +205,12 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
     let backend = Backend::mariadb().await;
     let address = backend.server().addr();
     let proxy = Proxy::start(address).await;
-    let store = leased(&backend.url.replace(&address.to_string(), &proxy.addr().to_string())).await;
+    let store = leased(
+        &backend
+            .url
+            .replace(&address.to_string(), &proxy.addr().to_string()),
+    )
+    .await;
     let repository = Redlocked::new(store, sim_locks()).wait(SOON);
     let keys = make(&repository, 3).await;
     proxy.set(Mode::Delay(Duration::from_millis(10)));
@@ -203,18 +234,35 @@ async fn attempts_on_a_stuck_row_of_a_distant_database_leave_time_for_other_requ
 async fn a_stuck_row_does_not_occupy_the_only_write_connection() {
     stock::metrics::install();
     let backend = Backend::mariadb().await;
-    let store = leased_with(&backend.url, Access { connections: 2, ..Access::default() }).await;
+    let store = leased_with(
+        &backend.url,
+        Access {
+            connections: 2,
+            ..Access::default()
+        },
+    )
+    .await;
     let repository = Redlocked::new(store, sim_locks()).wait(2 * SOON);
     let keys = make(&repository, 2).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&keys[..1]).await.unwrap();
     let stuck = Rush::on(&repository, &keys[..1]);
     eventually(SOON, async || figure(ALONE) > 0).await;
-    let row_waits = async || backend.server().query("", "SHOW STATUS LIKE 'Innodb_row_lock_waits'").await.unwrap();
+    let row_waits = async || {
+        backend
+            .server()
+            .query("", "SHOW STATUS LIKE 'Innodb_row_lock_waits'")
+            .await
+            .unwrap()
+    };
     let before = row_waits().await;
     let other = Rush::on(&repository, &keys[1..]);
     eventually(SOON, async || figure(COMMITS) > 100).await;
-    assert_eq!(row_waits().await, before, "the connection has waited for the row again");
+    assert_eq!(
+        row_waits().await,
+        before,
+        "the connection has waited for the row again"
+    );
     holder.rollback().await;
     tokio::join!(stuck.end(), other.end());
 }

@@ -20,10 +20,15 @@ async fn a_database_that_forgets_is_told_at_the_start() {
     for (setting, is_forgetful) in [(1, false), (2, true)] {
         let arg = format!("--innodb-flush-log-at-trx-commit={setting}");
         let backend = Backend::on(SqlServer::builder().arg(arg).start().await.unwrap()).await;
-        let service = Service::start(&[("DATABASE_URL", &backend.url), ("STOCK_REPOSITORY", "row-lock")]).await;
+        let service = Service::start(&[
+            ("DATABASE_URL", &backend.url),
+            ("STOCK_REPOSITORY", "row-lock"),
+        ])
+        .await;
         let warns = async || {
             let said = service.said();
-            said.contains("COMMITS ARE NOT DURABLE") && said.contains("innodb_flush_log_at_trx_commit is 2")
+            said.contains("COMMITS ARE NOT DURABLE")
+                && said.contains("innodb_flush_log_at_trx_commit is 2")
         };
         // The log and the line `listening on` come through different pipes.
         if is_forgetful {
@@ -40,8 +45,18 @@ async fn a_database_whose_first_address_is_silent_is_reached_at_the_next() {
     let key = suite::make(backend.row_lock().as_ref(), 1).await;
     let host = SilentHost::new(backend.server().port()).await.unwrap();
     let url = backend.url.replace("127.0.0.1", SilentHost::NAME);
-    let service = Service::start_with_host(&host, &[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
-    assert_eq!(service.get(&format!("/v1/stocks/{}/0", key.variant_id)).await.status(), 200);
+    let service = Service::start_with_host(
+        &host,
+        &[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")],
+    )
+    .await;
+    assert_eq!(
+        service
+            .get(&format!("/v1/stocks/{}/0", key.variant_id))
+            .await
+            .status(),
+        200
+    );
 }
 
 /// The same for the binary log, which replicas and restores need.
@@ -60,14 +75,25 @@ async fn alone_hot_records_are_at_hand_from_the_beginning() {
     let redis = redis.unwrap();
     for variant in 1..=3 {
         let key = StockKey::new(variant, 0).unwrap();
-        backend.row_lock().create(Id::new(7).unwrap(), key, quantity(10)).await.unwrap();
+        backend
+            .row_lock()
+            .create(Id::new(7).unwrap(), key, quantity(10))
+            .await
+            .unwrap();
     }
     let port = redis.port().to_string();
-    let settings = [("DATABASE_URL", &*backend.url), ("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &*port)];
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+    ];
     let warmed = program::run(&["cache", "warm", "1/0", "2/0", "9/0"], &settings).await;
     assert!(warmed.status.success(), "{warmed:?}");
     let said = String::from_utf8(warmed.stdout).unwrap();
-    assert!(said.starts_with("2 records loaded into ") && said.contains("1 do not exist"), "{said}");
+    assert!(
+        said.starts_with("2 records loaded into ") && said.contains("1 do not exist"),
+        "{said}"
+    );
     let mut keys = redis.keys("product_stock:*:0").await;
     keys.sort_unstable();
     assert_eq!(keys, ["product_stock:1:0", "product_stock:2:0"]);
@@ -88,12 +114,23 @@ async fn alone_hot_records_are_at_hand_from_the_beginning() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_told_once_and_so_is_its_end() {
     let backend = Backend::mariadb().await;
-    let settings =
-        [("DATABASE_URL", &*backend.url), ("STOCK_REPOSITORY", "row-lock"), ("RUST_LOG", "stock::expiry=info")];
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("STOCK_REPOSITORY", "row-lock"),
+        ("RUST_LOG", "stock::expiry=info"),
+    ];
     let service = Service::start(&settings).await;
-    let (failed, done) = ("stock_sweeps_total{outcome=\"failed\"}", "stock_sweeps_total{outcome=\"done\"}");
+    let (failed, done) = (
+        "stock_sweeps_total{outcome=\"failed\"}",
+        "stock_sweeps_total{outcome=\"done\"}",
+    );
     let times = |text: &str| service.said().matches(text).count();
-    let told = || (times("expired holds cannot be unlocked"), times("unlocking expired holds works again"));
+    let told = || {
+        (
+            times("expired holds cannot be unlocked"),
+            times("unlocking expired holds works again"),
+        )
+    };
     eventually(SOON, async || service.figure(done).await > 0.0).await;
     let (outages, ends) = told();
     backend.server().kill().await.unwrap();

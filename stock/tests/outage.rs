@@ -27,7 +27,10 @@ struct Told {
 async fn lock_until_it_breaks(repository: Arc<dyn StockRepository>, key: StockKey) -> Told {
     let mut answered = 0;
     loop {
-        match repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await {
+        match repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .await
+        {
             Ok(_) => answered += 1,
             Err(last) => return Told { answered, last },
         }
@@ -57,16 +60,36 @@ impl Outage {
     }
 }
 
-async fn survives(outage: Outage, backend: &Backend, repository: Arc<dyn StockRepository>, buyers: usize) {
+async fn survives(
+    outage: Outage,
+    backend: &Backend,
+    repository: Arc<dyn StockRepository>,
+    buyers: usize,
+) {
     let key = suite::make(repository.as_ref(), 1_000_000).await;
-    let buyers: Vec<_> = (0..buyers).map(|_| tokio::spawn(lock_until_it_breaks(repository.clone(), key))).collect();
-    let sells = async || backend.store.read(key).await.unwrap().unwrap().record.version > 8;
+    let buyers: Vec<_> = (0..buyers)
+        .map(|_| tokio::spawn(lock_until_it_breaks(repository.clone(), key)))
+        .collect();
+    let sells = async || {
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .version
+            > 8
+    };
     testkit::eventually(PATIENCE, sells).await;
     outage.begin(backend).await;
 
     let (mut answered, mut unknown) = (0, 0);
     for buyer in buyers {
-        let told = tokio::time::timeout(PATIENCE, buyer).await.unwrap().unwrap();
+        let told = tokio::time::timeout(PATIENCE, buyer)
+            .await
+            .unwrap()
+            .unwrap();
         answered += told.answered;
         match told.last.code().name() {
             "store_unavailable" => {}
@@ -89,7 +112,10 @@ async fn survives(outage: Outage, backend: &Backend, repository: Arc<dyn StockRe
         "{answered} were answered, {unknown} are unknown, {locked} are there"
     );
     // The same repository works again, on new connections.
-    let after = repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+    let after = repository
+        .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+        .await
+        .unwrap();
     assert_eq!(after.levels.locked(), locked + 1);
 }
 
@@ -122,7 +148,10 @@ async fn redlock_survives_a_hung_database() {
 async fn only_a_commit_without_an_answer_is_unknown() {
     let backend = Backend::mariadb().await;
     let repository = backend.row_lock();
-    let (key, other) = (suite::make(repository.as_ref(), 10).await, suite::make(repository.as_ref(), 10).await);
+    let (key, other) = (
+        suite::make(repository.as_ref(), 10).await,
+        suite::make(repository.as_ref(), 10).await,
+    );
     let mut committing = backend.store.begin().await.unwrap();
     change(&mut committing, key).await.unwrap();
     let mut changing = backend.store.begin().await.unwrap();
@@ -131,7 +160,9 @@ async fn only_a_commit_without_an_answer_is_unknown() {
     let ends = async {
         let (committed, changed) = tokio::join!(committing.commit(), change(&mut changing, other));
         let rolled_back = tokio::time::timeout(Duration::from_secs(3), changing.rollback());
-        rolled_back.await.expect("a rollback takes at most twice as long as an answer");
+        rolled_back
+            .await
+            .expect("a rollback takes at most twice as long as an answer");
         (committed.unwrap_err(), changed.unwrap_err())
     };
     let (committed, changed) = tokio::time::timeout(PATIENCE, ends).await.unwrap();
@@ -142,7 +173,13 @@ async fn only_a_commit_without_an_answer_is_unknown() {
     // In both cases, the log must explain the record.
     let audit = suite::explained(backend.store.as_ref(), key).await;
     assert!(audit.record.version <= 1, "{audit:?}");
-    assert_eq!(suite::explained(backend.store.as_ref(), other).await.record.version, 0);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), other)
+            .await
+            .record
+            .version,
+        0
+    );
 }
 
 async fn change(transaction: &mut Transaction, key: StockKey) -> Result<(), StoreError> {

@@ -39,12 +39,20 @@ impl Running {
         stock::metrics::install();
         let folder = TempDir::new().unwrap();
         let database = format!("sqlite:{}", folder.path().join("stock.db").display());
-        let base = [("DATABASE_URL", &*database), ("STOCK_BIND", "127.0.0.1:0"), ("REDLOCK_RESTART_GUARD", "off")];
+        let base = [
+            ("DATABASE_URL", &*database),
+            ("STOCK_BIND", "127.0.0.1:0"),
+            ("REDLOCK_RESTART_GUARD", "off"),
+        ];
         let variables: Vec<_> = base.iter().chain(settings).copied().collect();
         let settings = Settings::from_variables(&variables).unwrap();
         let place = BoundListener::take(&settings).await.unwrap();
         let instance = Arc::new(Instance::open(&settings, mode).await.unwrap());
-        Self { service: place.open(instance.clone(), mode), _instance: instance, _folder: folder }
+        Self {
+            service: place.open(instance.clone(), mode),
+            _instance: instance,
+            _folder: folder,
+        }
     }
 
     fn url(&self, path: &str) -> String {
@@ -74,23 +82,62 @@ async fn alone_it_shows_what_the_service_says_and_follows_a_node_that_dies() {
     let nodes = RedisServer::fleet(5).await.unwrap();
     let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     let running = Running::start(Mode::Service, &[("REDLOCK_NODES", &urls.join(","))]).await;
-    running.ask(reqwest::Method::PUT, "/v1/stocks/4711/3", json!({"product_id": 7, "stock": 1_234})).await;
-    let record = running.ask(reqwest::Method::POST, "/v1/stocks/4711/3/lock", json!({"quantity": 34})).await;
+    running
+        .ask(
+            reqwest::Method::PUT,
+            "/v1/stocks/4711/3",
+            json!({"product_id": 7, "stock": 1_234}),
+        )
+        .await;
+    let record = running
+        .ask(
+            reqwest::Method::POST,
+            "/v1/stocks/4711/3/lock",
+            json!({"quantity": 34}),
+        )
+        .await;
 
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
     for number in 1..=5 {
         browser.becomes(SOON, &node(number, "up")).await;
     }
-    browser.becomes(SOON, "document.querySelectorAll('#records td').length === 8").await;
-    let cells =
-        browser.run("return [...document.querySelectorAll('#records td')].map((cell) => cell.textContent)").await;
-    let cells: Vec<_> = cells.as_array().unwrap().iter().map(|cell| cell.as_str().unwrap().replace(',', "")).collect();
+    browser
+        .becomes(
+            SOON,
+            "document.querySelectorAll('#records td').length === 8",
+        )
+        .await;
+    let cells = browser
+        .run("return [...document.querySelectorAll('#records td')].map((cell) => cell.textContent)")
+        .await;
+    let cells: Vec<_> = cells
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|cell| cell.as_str().unwrap().replace(',', ""))
+        .collect();
     let shown = |name: &str| record[name].to_string();
-    let expected =
-        ["variant_id", "warehouse_id", "", "available_stock", "locked_stock", "reserved_stock", "stock", "version"];
-    let expected: Vec<_> =
-        expected.iter().map(|name| if name.is_empty() { String::new() } else { shown(name) }).collect();
+    let expected = [
+        "variant_id",
+        "warehouse_id",
+        "",
+        "available_stock",
+        "locked_stock",
+        "reserved_stock",
+        "stock",
+        "version",
+    ];
+    let expected: Vec<_> = expected
+        .iter()
+        .map(|name| {
+            if name.is_empty() {
+                String::new()
+            } else {
+                shown(name)
+            }
+        })
+        .collect();
     assert_eq!(cells, expected);
 
     nodes[2].kill().await.unwrap();
@@ -99,7 +146,12 @@ async fn alone_it_shows_what_the_service_says_and_follows_a_node_that_dies() {
     nodes[3].pause().await.unwrap();
     browser.becomes(AT_ONCE, &node(4, "hung")).await;
     eprintln!("both were seen after {:?}", killed.elapsed());
-    browser.becomes(SOON, "document.querySelector('#quorum').textContent.startsWith('3 of 5')").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#quorum').textContent.startsWith('3 of 5')",
+        )
+        .await;
     browser.picture("desktop-two-nodes-away").await;
     nodes[3].resume().await.unwrap();
     browser.becomes(SOON, &node(4, "up")).await;
@@ -116,24 +168,59 @@ async fn it_fits_on_a_phone_in_the_light_and_in_the_dark_and_goes_by_keyboard() 
     let running = Running::start(Mode::Demo, &[]).await;
     for variant in 1..=12_u64 {
         let path = format!("/v1/stocks/{variant}/0");
-        running.ask(reqwest::Method::PUT, &path, json!({"product_id": 7, "stock": 9_007_199_254_740_000_u64})).await;
+        running
+            .ask(
+                reqwest::Method::PUT,
+                &path,
+                json!({"product_id": 7, "stock": 9_007_199_254_740_000_u64}),
+            )
+            .await;
         let path = format!("{path}/lock");
-        running.ask(reqwest::Method::POST, &path, json!({"quantity": variant})).await;
+        running
+            .ask(reqwest::Method::POST, &path, json!({"quantity": variant}))
+            .await;
     }
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
-    browser.becomes(SOON, "document.querySelectorAll('#records td').length === 96").await;
-    assert_eq!(browser.run("return window.innerWidth").await, json!(PHONE.0));
-    let overflow = "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
-    assert_eq!(browser.run(overflow).await, json!(0), "the page scrolls sideways");
+    browser
+        .becomes(
+            SOON,
+            "document.querySelectorAll('#records td').length === 96",
+        )
+        .await;
+    assert_eq!(
+        browser.run("return window.innerWidth").await,
+        json!(PHONE.0)
+    );
+    let overflow =
+        "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
+    assert_eq!(
+        browser.run(overflow).await,
+        json!(0),
+        "the page scrolls sideways"
+    );
 
     let ground = "return getComputedStyle(document.body).backgroundColor";
     let mut grounds = Vec::new();
     for theme in ["light", "dark"] {
         // Uses only the keyboard.
-        browser.run("document.querySelector('#theme').focus(); return null").await;
-        browser.page.active_element().await.unwrap().send_keys("\u{e007}").await.unwrap();
-        browser.becomes(SOON, &format!("document.documentElement.dataset.theme === '{theme}'")).await;
+        browser
+            .run("document.querySelector('#theme').focus(); return null")
+            .await;
+        browser
+            .page
+            .active_element()
+            .await
+            .unwrap()
+            .send_keys("\u{e007}")
+            .await
+            .unwrap();
+        browser
+            .becomes(
+                SOON,
+                &format!("document.documentElement.dataset.theme === '{theme}'"),
+            )
+            .await;
         grounds.push(browser.run(ground).await);
         browser.picture(&format!("phone-{theme}")).await;
     }
@@ -162,7 +249,14 @@ async fn alone_in_the_demo_nodes_are_hurt_and_helped_from_the_page() {
             "document.querySelector('[data-node=\"2\"] button[aria-label^=\"{action} \"]').focus(); return null"
         );
         browser.run(&find).await;
-        browser.page.active_element().await.unwrap().send_keys("\u{e007}").await.unwrap();
+        browser
+            .page
+            .active_element()
+            .await
+            .unwrap()
+            .send_keys("\u{e007}")
+            .await
+            .unwrap();
     };
     for (action, state) in [("freeze", "hung"), ("unfreeze", "up"), ("kill", "down")] {
         press(action).await;
@@ -171,7 +265,12 @@ async fn alone_in_the_demo_nodes_are_hurt_and_helped_from_the_page() {
     browser.picture("demo-a-node-is-down").await;
     press("restart").await;
     browser.becomes(SOON, &node(2, "up")).await;
-    assert_eq!(browser.run("return document.querySelector('#trouble').textContent").await, "");
+    assert_eq!(
+        browser
+            .run("return document.querySelector('#trouble').textContent")
+            .await,
+        ""
+    );
     assert_eq!(browser.complaints().await, Vec::<String>::new());
     browser.close().await;
 }
@@ -182,16 +281,43 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/")).await.unwrap();
     let log_in = async |token: &str| {
-        browser.becomes(SOON, "document.activeElement === document.querySelector('#token')").await;
-        browser.page.active_element().await.unwrap().send_keys(&format!("{token}\u{e007}")).await.unwrap();
+        browser
+            .becomes(
+                SOON,
+                "document.activeElement === document.querySelector('#token')",
+            )
+            .await;
+        browser
+            .page
+            .active_element()
+            .await
+            .unwrap()
+            .send_keys(&format!("{token}\u{e007}"))
+            .await
+            .unwrap();
     };
     log_in("something else").await;
-    browser.becomes(SOON, "document.querySelector('#refused').textContent !== ''").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#refused').textContent !== ''",
+        )
+        .await;
     log_in("open-sesame").await;
     browser.becomes(SOON, &node(5, "up")).await;
     assert!(running.service.close().await);
-    browser.becomes(SOON, "document.querySelector('#link').classList.contains('gone')").await;
-    browser.becomes(SOON, "document.querySelector('#room').classList.contains('stale')").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#link').classList.contains('gone')",
+        )
+        .await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#room').classList.contains('stale')",
+        )
+        .await;
     browser.close().await;
 }
 
@@ -199,17 +325,40 @@ async fn where_there_is_a_token_it_asks_for_it_and_says_when_the_service_is_away
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_sorted_by_article() {
     let running = Running::start(Mode::Service, &[]).await;
-    let mut room = running.ask(reqwest::Method::GET, "/v1/room", Value::Null).await;
+    let mut room = running
+        .ask(reqwest::Method::GET, "/v1/room", Value::Null)
+        .await;
     let mut records = Vec::new();
     for path in ["/v1/stocks/10/0", "/v1/stocks/9/0"] {
-        records.push(running.ask(reqwest::Method::PUT, path, json!({"product_id": 7, "stock": 1})).await);
+        records.push(
+            running
+                .ask(
+                    reqwest::Method::PUT,
+                    path,
+                    json!({"product_id": 7, "stock": 1}),
+                )
+                .await,
+        );
     }
     room["records"] = json!(records);
-    let (stub, browser) = (Stub::start().await, Browser::open(DESKTOP.0, DESKTOP.1).await);
+    let (stub, browser) = (
+        Stub::start().await,
+        Browser::open(DESKTOP.0, DESKTOP.1).await,
+    );
     browser.page.goto(&stub.url).await.unwrap();
     stub.say(&format!("event: room\ndata: {room}\n\n")).await;
-    browser.becomes(SOON, "document.querySelectorAll('#records td').length === 16").await;
-    assert_eq!(browser.run("return document.querySelector('#records td').textContent").await, "9");
+    browser
+        .becomes(
+            SOON,
+            "document.querySelectorAll('#records td').length === 16",
+        )
+        .await;
+    assert_eq!(
+        browser
+            .run("return document.querySelector('#records td').textContent")
+            .await,
+        "9"
+    );
     browser.close().await;
 }
 
@@ -217,7 +366,9 @@ async fn records_are_sorted_by_article() {
 #[tokio::test(flavor = "multi_thread")]
 async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_survived() {
     let running = Running::start(Mode::Service, &[]).await;
-    let room = running.ask(reqwest::Method::GET, "/v1/room", Value::Null).await;
+    let room = running
+        .ask(reqwest::Method::GET, "/v1/room", Value::Null)
+        .await;
     let event = |state: &str| {
         let mut room = room.clone();
         room["nodes"][1]["state"] = json!(state);
@@ -227,7 +378,12 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&stub.url).await.unwrap();
     let says = async |text: &str| {
-        browser.becomes(SOON, &format!("document.querySelector('#link').textContent === '{text}'")).await;
+        browser
+            .becomes(
+                SOON,
+                &format!("document.querySelector('#link').textContent === '{text}'"),
+            )
+            .await;
     };
     stub.say(&event("up")).await;
     browser.becomes(SOON, &node(2, "up")).await;
@@ -254,17 +410,37 @@ async fn news_that_cannot_be_read_a_stream_that_ends_and_a_lost_token_are_surviv
     // The stream ends, and the service is busy for a moment.
     stub.hang_up(503);
     says("busy, retrying").await;
-    browser.becomes(SOON, "document.querySelector('#room').classList.contains('stale')").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#room').classList.contains('stale')",
+        )
+        .await;
     stub.hang_up(200);
     stub.say(&event("up")).await;
     says("live").await;
-    browser.becomes(SOON, "!document.querySelector('#room').classList.contains('stale')").await;
+    browser
+        .becomes(
+            SOON,
+            "!document.querySelector('#room').classList.contains('stale')",
+        )
+        .await;
     stub.hang_up(401);
-    browser.becomes(SOON, "document.activeElement === document.querySelector('#token')").await;
+    browser
+        .becomes(
+            SOON,
+            "document.activeElement === document.querySelector('#token')",
+        )
+        .await;
     says("token needed").await;
     // The browser itself logs the answers 401 and 503. The page must log nothing else.
     let complaints = browser.complaints().await;
-    assert!(complaints.iter().all(|complaint| complaint.contains("Failed to load resource")), "{complaints:?}");
+    assert!(
+        complaints
+            .iter()
+            .all(|complaint| complaint.contains("Failed to load resource")),
+        "{complaints:?}"
+    );
     browser.close().await;
 }
 
@@ -273,13 +449,27 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
     let running = Running::start(Mode::Service, &[]).await;
     let browser = Browser::open(PHONE.0, PHONE.1).await;
     browser.page.goto(&running.url("/docs/")).await.unwrap();
-    browser.becomes(SOON, "document.querySelectorAll('.opblock').length >= 10").await;
-    browser.run("document.querySelector('.opblock-post .opblock-summary-control').click(); return null").await;
     browser
-        .becomes(SOON, "document.querySelector('.responses-wrapper')?.textContent.includes('available_stock')")
+        .becomes(SOON, "document.querySelectorAll('.opblock').length >= 10")
+        .await;
+    browser
+        .run(
+            "document.querySelector('.opblock-post .opblock-summary-control').click(); return null",
+        )
+        .await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('.responses-wrapper')?.textContent.includes('available_stock')",
+        )
         .await;
     browser.picture("docs").await;
-    assert_eq!(browser.run("return document.documentElement.scrollWidth").await, json!(PHONE.0));
+    assert_eq!(
+        browser
+            .run("return document.documentElement.scrollWidth")
+            .await,
+        json!(PHONE.0)
+    );
     let others = "return performance.getEntriesByType('resource').map((entry) => entry.name)\
                   .filter((name) => !name.startsWith('data:') && new URL(name).origin !== location.origin)";
     assert_eq!(browser.run(others).await, json!([]));
@@ -292,11 +482,18 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
 #[ignore = "draws a picture, and tests nothing"]
 async fn the_picture_of_the_front_page() {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
-    command.args(["demo", "--seconds", "3600", "--stock", "2000"]).stderr(Stdio::piped()).kill_on_drop(true);
+    command
+        .args(["demo", "--seconds", "3600", "--stock", "2000"])
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     let mut demo = command.env_clear().spawn().unwrap();
     let mut lines = BufReader::new(demo.stderr.take().unwrap()).lines();
     let url = loop {
-        let line = lines.next_line().await.unwrap().expect("it says where the control room is");
+        let line = lines
+            .next_line()
+            .await
+            .unwrap()
+            .expect("it says where the control room is");
         if let Some((_, url)) = line.split_once("Control room: ") {
             break url.to_owned();
         }
@@ -306,9 +503,20 @@ async fn the_picture_of_the_front_page() {
     let browser = Browser::open(1_200, 835).await;
     browser.page.goto(&url).await.unwrap();
     // Waits until both sales are shown, and the charts have enough data.
-    browser.becomes(Duration::from_secs(120), "document.querySelector('#throughput').dataset.seconds >= 60").await;
-    browser.becomes(SOON, "document.querySelector('.node.down')").await;
+    browser
+        .becomes(
+            Duration::from_secs(120),
+            "document.querySelector('#throughput').dataset.seconds >= 60",
+        )
+        .await;
+    browser
+        .becomes(SOON, "document.querySelector('.node.down')")
+        .await;
     let picture = browser.page.screenshot().await.unwrap();
-    std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png"), picture).unwrap();
+    std::fs::write(
+        concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png"),
+        picture,
+    )
+    .unwrap();
     browser.close().await;
 }

@@ -27,7 +27,10 @@ fn lock(key: StockKey) -> Change {
 /// Both repositories that write to the database, each with its own connections.
 async fn both(url: &str) -> [Arc<dyn StockRepository>; 2] {
     let store = store::open(&url.parse().unwrap()).await.unwrap();
-    [Arc::new(RowLock::new(store)), Arc::new(Redlocked::new(leased(url).await, sim_locks()))]
+    [
+        Arc::new(RowLock::new(store)),
+        Arc::new(Redlocked::new(leased(url).await, sim_locks())),
+    ]
 }
 
 /// Every session sets the variables that it needs. Otherwise changes would be answered and lost, for example with
@@ -48,22 +51,45 @@ async fn answered_changes_survive_with_any_defaults_of_the_server() {
         "max_join_size = 1",
         "unique_checks = 0",
     ] {
-        backend.server().query("", &format!("SET GLOBAL {setting}")).await.unwrap();
+        backend
+            .server()
+            .query("", &format!("SET GLOBAL {setting}"))
+            .await
+            .unwrap();
     }
     let repositories = both(&backend.url).await;
-    let keys = [suite::make(repositories[0].as_ref(), 10).await, suite::make(repositories[1].as_ref(), 10).await];
+    let keys = [
+        suite::make(repositories[0].as_ref(), 10).await,
+        suite::make(repositories[1].as_ref(), 10).await,
+    ];
     for repository in &repositories {
         for key in keys {
             repository.change(lock(key)).await.unwrap();
         }
-        repository.apply(Request::batch(keys.map(lock).into())).await.unwrap();
+        repository
+            .apply(Request::batch(keys.map(lock).into()))
+            .await
+            .unwrap();
     }
     // This statement has no explicit transaction.
     let nodes = LockNodes::new(["redis://10.0.0.1"], LEASE);
-    assert_eq!(repositories[0].store().agree_on_lock_nodes(&nodes).await.unwrap(), nodes);
+    assert_eq!(
+        repositories[0]
+            .store()
+            .agree_on_lock_nodes(&nodes)
+            .await
+            .unwrap(),
+        nodes
+    );
     backend.server().restart().await.unwrap();
     for key in keys {
-        assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.version, 4);
+        assert_eq!(
+            suite::explained(backend.store.as_ref(), key)
+                .await
+                .record
+                .version,
+            4
+        );
     }
 }
 
@@ -73,26 +99,49 @@ async fn a_request_for_a_record_that_is_not_there_delays_no_new_record() {
     let backend = Backend::shared().await;
     let mut open = backend.store.begin().await.unwrap();
     assert_eq!(open.lock_rows(&[suite::fresh_key()]).await.unwrap(), []);
-    backend.store.create(Id::new(1).unwrap(), suite::fresh_key(), suite::quantity(1)).await.unwrap();
+    backend
+        .store
+        .create(Id::new(1).unwrap(), suite::fresh_key(), suite::quantity(1))
+        .await
+        .unwrap();
     open.rollback().await;
 }
 
 /// With `unique_checks = 0` a server does not look for duplicates in those parts of an index that are not in its memory.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_request_is_recognised_with_any_defaults_of_the_server() {
-    let builder = SqlServer::builder().arg("--innodb-buffer-pool-size=8M").arg("--loose-innodb-change-buffering=all");
+    let builder = SqlServer::builder()
+        .arg("--innodb-buffer-pool-size=8M")
+        .arg("--loose-innodb-change-buffering=all");
     let backend = Backend::on(builder.start().await.unwrap()).await;
-    backend.server().query("", "SET GLOBAL unique_checks = 0").await.unwrap();
+    backend
+        .server()
+        .query("", "SET GLOBAL unique_checks = 0")
+        .await
+        .unwrap();
     let [_, repository] = both(&backend.url).await;
     let key = suite::make(repository.as_ref(), 10_000).await;
-    let requests: Vec<_> = (0..3_000).map(|_| Request::one(lock(key)).id(RequestId::make())).collect();
-    for answer in join_all(requests.iter().map(|request| repository.apply(request.clone()))).await {
+    let requests: Vec<_> = (0..3_000)
+        .map(|_| Request::one(lock(key)).id(RequestId::make()))
+        .collect();
+    for answer in join_all(
+        requests
+            .iter()
+            .map(|request| repository.apply(request.clone())),
+    )
+    .await
+    {
         answer.unwrap();
     }
     // Takes all of the server's memory.
-    backend.by_hand("CREATE TABLE others AS SELECT seq, REPEAT('x', 8000) FROM seq_1_to_2000").await;
+    backend
+        .by_hand("CREATE TABLE others AS SELECT seq, REPEAT('x', 8000) FROM seq_1_to_2000")
+        .await;
     for request in &requests[..20] {
-        assert!(repository.apply(request.clone()).await.unwrap().replayed, "it was carried out twice");
+        assert!(
+            repository.apply(request.clone()).await.unwrap().replayed,
+            "it was carried out twice"
+        );
     }
 }
 
@@ -100,11 +149,18 @@ async fn a_repeated_request_is_recognised_with_any_defaults_of_the_server() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_that_takes_too_long_is_tried_again_later() {
     let backend = Backend::mariadb().await;
-    backend.server().query("", "SET GLOBAL max_statement_time = 1").await.unwrap();
+    backend
+        .server()
+        .query("", "SET GLOBAL max_statement_time = 1")
+        .await
+        .unwrap();
     let key = suite::make(backend.row_lock().as_ref(), 10).await;
     let mut holder = backend.store.begin().await.unwrap();
     holder.lock_rows(&[key]).await.unwrap();
-    let error = both(&backend.url).await[0].change(lock(key)).await.unwrap_err();
+    let error = both(&backend.url).await[0]
+        .change(lock(key))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), "store_conflict", "{error:?}");
     holder.rollback().await;
 }
@@ -128,20 +184,38 @@ async fn balancer(writer: watch::Receiver<SocketAddr>) -> u16 {
 /// The old primary becomes read-only and keeps its connections. New connections lead to the new primary.
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_work_again_seconds_after_a_failover() {
-    let (old, new) = (SqlServer::start().await.unwrap(), SqlServer::start().await.unwrap());
+    let (old, new) = (
+        SqlServer::start().await.unwrap(),
+        SqlServer::start().await.unwrap(),
+    );
     let key = StockKey::new(1, 0).unwrap();
     for server in [&old, &new] {
-        server.query("", "CREATE USER clerk@'%' IDENTIFIED BY 'hush'").await.unwrap();
-        server.query("", "GRANT ALL ON test.* TO clerk@'%'").await.unwrap();
+        server
+            .query("", "CREATE USER clerk@'%' IDENTIFIED BY 'hush'")
+            .await
+            .unwrap();
+        server
+            .query("", "GRANT ALL ON test.* TO clerk@'%'")
+            .await
+            .unwrap();
         let store = migrated(&server.url("test")).await;
-        store.create(Id::new(1).unwrap(), key, suite::quantity(1_000)).await.unwrap();
+        store
+            .create(Id::new(1).unwrap(), key, suite::quantity(1_000))
+            .await
+            .unwrap();
     }
     let (writer, writers) = watch::channel(old.addr());
-    let url = format!("mysql://clerk:hush@127.0.0.1:{}/test", balancer(writers).await);
+    let url = format!(
+        "mysql://clerk:hush@127.0.0.1:{}/test",
+        balancer(writers).await
+    );
     let repositories = both(&url).await;
     for repository in &repositories {
         // Several connections. The first one finds out that the server is read-only.
-        let (first, second) = (repository.store().begin().await.unwrap(), repository.store().begin().await.unwrap());
+        let (first, second) = (
+            repository.store().begin().await.unwrap(),
+            repository.store().begin().await.unwrap(),
+        );
         first.rollback().await;
         second.rollback().await;
         repository.change(lock(key)).await.unwrap();
@@ -149,11 +223,18 @@ async fn writes_work_again_seconds_after_a_failover() {
     old.query("", "SET GLOBAL read_only = 1").await.unwrap();
     for repository in &repositories {
         let error = repository.store().check_schema().await.unwrap_err();
-        assert_eq!(error.code(), "store_read_only", "an instance that cannot write is not ready");
+        assert_eq!(
+            error.code(),
+            "store_read_only",
+            "an instance that cannot write is not ready"
+        );
     }
     writer.send(new.addr()).unwrap();
     for repository in &repositories {
-        eventually(Duration::from_secs(5), async || repository.change(lock(key)).await.is_ok()).await;
+        eventually(Duration::from_secs(5), async || {
+            repository.change(lock(key)).await.is_ok()
+        })
+        .await;
         repository.store().check_schema().await.unwrap();
     }
 }
@@ -166,10 +247,18 @@ async fn a_record_that_was_refused_during_a_backup_does_not_appear_later() {
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
     backup.execute("FLUSH TABLES WITH READ LOCK").await.unwrap();
     let key = suite::fresh_key();
-    let error = backend.store.create(Id::new(1).unwrap(), key, suite::quantity(1)).await.unwrap_err();
+    let error = backend
+        .store
+        .create(Id::new(1).unwrap(), key, suite::quantity(1))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), "store_conflict", "{error:?}");
     backup.execute("UNLOCK TABLES").await.unwrap();
-    backend.server().transactions_ended(Duration::from_secs(10)).await.unwrap();
+    backend
+        .server()
+        .transactions_ended(Duration::from_secs(10))
+        .await
+        .unwrap();
     assert_eq!(backend.store.read(key).await.unwrap(), None);
 }
 
@@ -178,16 +267,29 @@ async fn a_record_that_was_refused_during_a_backup_does_not_appear_later() {
 async fn a_record_that_may_have_been_made_is_called_unknown() {
     let backend = Backend::mariadb().await;
     let proxy = Proxy::start(backend.server().addr()).await;
-    let url = backend.url.replace(&backend.server().port().to_string(), &proxy.addr().port().to_string());
+    let url = backend.url.replace(
+        &backend.server().port().to_string(),
+        &proxy.addr().port().to_string(),
+    );
     let store = store::open(&url.parse().unwrap()).await.unwrap();
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
     for stage in ["START", "FLUSH", "BLOCK_DDL", "BLOCK_COMMIT"] {
-        backup.execute(sqlx::AssertSqlSafe(format!("BACKUP STAGE {stage}"))).await.unwrap();
+        backup
+            .execute(sqlx::AssertSqlSafe(format!("BACKUP STAGE {stage}")))
+            .await
+            .unwrap();
     }
     let key = suite::fresh_key();
-    let creating = tokio::spawn(async move { store.create(Id::new(1).unwrap(), key, suite::quantity(1)).await });
+    let creating = tokio::spawn(async move {
+        store
+            .create(Id::new(1).unwrap(), key, suite::quantity(1))
+            .await
+    });
     let commits = "SELECT 1 FROM information_schema.processlist WHERE info = 'COMMIT'";
-    eventually(Duration::from_secs(5), async || !backend.by_hand(commits).await.is_empty()).await;
+    eventually(Duration::from_secs(5), async || {
+        !backend.by_hand(commits).await.is_empty()
+    })
+    .await;
     // The store cannot search for the record either.
     proxy.set(testkit::Mode::BlackHole);
     proxy.reset_connections();
@@ -195,8 +297,15 @@ async fn a_record_that_may_have_been_made_is_called_unknown() {
     assert_eq!(error.code(), "outcome_unknown", "{error:?}");
     backup.execute("BACKUP STAGE END").await.unwrap();
     // The client repeats the request, and the record is there.
-    let created = backend.store.create(Id::new(1).unwrap(), key, suite::quantity(1)).await.unwrap();
-    assert!(matches!(created, Creation::Created(_) | Creation::Existing(_)));
+    let created = backend
+        .store
+        .create(Id::new(1).unwrap(), key, suite::quantity(1))
+        .await
+        .unwrap();
+    assert!(matches!(
+        created,
+        Creation::Created(_) | Creation::Existing(_)
+    ));
 }
 
 /// During an update the first new instance migrates the database, and old instances still work and start.
@@ -210,7 +319,9 @@ async fn older_instances_work_on_a_newer_schema() {
             )
         };
         assert!(!backend.store.check_schema().await.unwrap());
-        backend.by_hand("ALTER TABLE product_stocks ADD COLUMN colour INTEGER NULL").await;
+        backend
+            .by_hand("ALTER TABLE product_stocks ADD COLUMN colour INTEGER NULL")
+            .await;
         backend.by_hand(&migration(9_998, "colours")).await;
         assert!(backend.store.check_schema().await.unwrap(), "it is newer");
         let started = migrated(&backend.url).await;
@@ -219,10 +330,16 @@ async fn older_instances_work_on_a_newer_schema() {
         repository.change(lock(key)).await.unwrap();
 
         backend.by_hand(&migration(9_999, "breaking colours")).await;
-        for refused in [backend.store.check_schema().await.map(drop), backend.store.migrate().await] {
+        for refused in [
+            backend.store.check_schema().await.map(drop),
+            backend.store.migrate().await,
+        ] {
             let error = refused.unwrap_err();
             assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
-            assert!(error.to_string().contains("9999 breaking colours"), "{error}");
+            assert!(
+                error.to_string().contains("9999 breaking colours"),
+                "{error}"
+            );
         }
     }
 }
@@ -230,18 +347,36 @@ async fn older_instances_work_on_a_newer_schema() {
 /// InnoDB refuses all writes of these transactions with `binlog_format=STATEMENT`.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_binary_log_of_statements_is_avoided_or_named_at_the_start() {
-    let server = SqlServer::builder().arg("--log-bin=binlog").arg("--binlog-format=STATEMENT").start().await.unwrap();
+    let server = SqlServer::builder()
+        .arg("--log-bin=binlog")
+        .arg("--binlog-format=STATEMENT")
+        .start()
+        .await
+        .unwrap();
     let backend = Backend::on(server).await;
     let key = suite::make(backend.row_lock().as_ref(), 10).await;
     for repository in both(&backend.url).await {
         repository.change(lock(key)).await.unwrap();
     }
-    backend.server().query("", "CREATE USER clerk@'%' IDENTIFIED BY 'hush'").await.unwrap();
+    backend
+        .server()
+        .query("", "CREATE USER clerk@'%' IDENTIFIED BY 'hush'")
+        .await
+        .unwrap();
     let database = backend.url.rsplit('/').next().unwrap();
-    backend.server().query("", &format!("GRANT ALL ON {database}.* TO clerk@'%'")).await.unwrap();
-    let error = store::open(&backend.url.replace("root@", "clerk:hush@").parse().unwrap()).await.unwrap_err();
+    backend
+        .server()
+        .query("", &format!("GRANT ALL ON {database}.* TO clerk@'%'"))
+        .await
+        .unwrap();
+    let error = store::open(&backend.url.replace("root@", "clerk:hush@").parse().unwrap())
+        .await
+        .unwrap_err();
     let error = format!("{:#}", anyhow::Error::from(error));
-    assert!(error.contains("binlog_format is STATEMENT") && error.contains("ROW"), "{error}");
+    assert!(
+        error.contains("binlog_format is STATEMENT") && error.contains("ROW"),
+        "{error}"
+    );
 }
 
 /// In a URL, these characters would need percent-encoding.
@@ -249,11 +384,29 @@ async fn a_binary_log_of_statements_is_avoided_or_named_at_the_start() {
 async fn a_password_may_have_any_characters_in_a_variable_of_its_own() {
     let backend = Backend::mariadb().await;
     let password = "a/b?c#d%25@e:f";
-    backend.server().query("", &format!("CREATE USER clerk@'%' IDENTIFIED BY '{password}'")).await.unwrap();
-    backend.server().query("", "GRANT ALL ON *.* TO clerk@'%'").await.unwrap();
+    backend
+        .server()
+        .query(
+            "",
+            &format!("CREATE USER clerk@'%' IDENTIFIED BY '{password}'"),
+        )
+        .await
+        .unwrap();
+    backend
+        .server()
+        .query("", "GRANT ALL ON *.* TO clerk@'%'")
+        .await
+        .unwrap();
     let url = backend.url.replace("root@", "clerk@");
-    let settings = Settings::from_variables(&[("DATABASE_URL", &url), ("DATABASE_PASSWORD", password)]).unwrap();
-    store::open(&settings.database().unwrap()).await.unwrap().check_schema().await.unwrap();
+    let settings =
+        Settings::from_variables(&[("DATABASE_URL", &url), ("DATABASE_PASSWORD", password)])
+            .unwrap();
+    store::open(&settings.database().unwrap())
+        .await
+        .unwrap()
+        .check_schema()
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -261,13 +414,28 @@ async fn an_instance_removes_old_log_entries_and_closed_holds_by_itself() {
     let backend = Backend::sqlite().await;
     let key = suite::make(backend.row_lock().as_ref(), 10).await;
     let id = RequestId::make();
-    backend.row_lock().apply(Request::one(lock(key)).id(id.clone())).await.unwrap();
-    let variables = [("DATABASE_URL", backend.url.as_str()), ("STOCK_REPOSITORY", "row-lock")];
+    backend
+        .row_lock()
+        .apply(Request::one(lock(key)).id(id.clone()))
+        .await
+        .unwrap();
+    let variables = [
+        ("DATABASE_URL", backend.url.as_str()),
+        ("STOCK_REPOSITORY", "row-lock"),
+    ];
     let mut settings = Settings::from_variables(&variables).unwrap();
     settings.retention = Some(Duration::ZERO);
     let instance = Instance::open(&settings, Mode::Service).await.unwrap();
     let ids = [id];
-    eventually(Duration::from_secs(5), async || backend.store.find_requests(&ids).await.unwrap().is_empty()).await;
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.pruned_version, 1);
+    eventually(Duration::from_secs(5), async || {
+        backend.store.find_requests(&ids).await.unwrap().is_empty()
+    })
+    .await;
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .pruned_version,
+        1
+    );
     instance.close(Duration::from_secs(5)).await;
 }

@@ -24,22 +24,50 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
          SELECT 1, {first} + v, 2, 2 FROM n"
     );
     backend.by_hand(&many).await;
-    let keys: Vec<_> = (0..1_000).map(|number| StockKey::new(first + number * 7 % 1_000, 0).unwrap()).collect();
-    let changes: Vec<_> = keys.iter().map(|key| Change::new(*key, Operation::Lock, suite::quantity(1))).collect();
+    let keys: Vec<_> = (0..1_000)
+        .map(|number| StockKey::new(first + number * 7 % 1_000, 0).unwrap())
+        .collect();
+    let changes: Vec<_> = keys
+        .iter()
+        .map(|key| Change::new(*key, Operation::Lock, suite::quantity(1)))
+        .collect();
     let request = Request::batch(changes.clone()).id(RequestId::make());
     let answer = repository.apply(request.clone()).await.unwrap();
-    assert!(answer.records.iter().map(|record| record.key).eq(keys.iter().copied()));
+    assert!(
+        answer
+            .records
+            .iter()
+            .map(|record| record.key)
+            .eq(keys.iter().copied())
+    );
     assert!(repository.apply(request).await.unwrap().replayed);
     let mut too_many = changes;
     too_many[500].quantity = suite::quantity(2);
-    let refused = repository.apply(Request::batch(too_many)).await.unwrap_err();
+    let refused = repository
+        .apply(Request::batch(too_many))
+        .await
+        .unwrap_err();
     assert_eq!(refused.code(), "insufficient_stock", "{refused:?}");
     let range = format!("variant_id BETWEEN {first} AND {}", first + 999);
-    let right = format!("SELECT COUNT(*) FROM product_stocks WHERE {range} AND locked_stock = 1 AND version = 1");
+    let right = format!(
+        "SELECT COUNT(*) FROM product_stocks WHERE {range} AND locked_stock = 1 AND version = 1"
+    );
     let logged = format!("SELECT COUNT(DISTINCT variant_id) FROM product_stock_logs WHERE {range}");
-    assert_eq!((backend.by_hand(&right).await, backend.by_hand(&logged).await), (vec![Some(1_000)], vec![Some(1_000)]));
+    assert_eq!(
+        (
+            backend.by_hand(&right).await,
+            backend.by_hand(&logged).await
+        ),
+        (vec![Some(1_000)], vec![Some(1_000)])
+    );
     for key in keys.iter().step_by(50) {
-        assert_eq!(suite::explained(backend.store.as_ref(), *key).await.log.entries, 1);
+        assert_eq!(
+            suite::explained(backend.store.as_ref(), *key)
+                .await
+                .log
+                .entries,
+            1
+        );
     }
 }
 
@@ -92,7 +120,12 @@ async fn side_by_side(backend: &Backend, redlocks: [Redlock; 2]) -> [Arc<dyn Sto
     let [first, second] = redlocks;
     let other = Redlocked::new(leased(&backend.url).await, second);
     let row_lock = RowLock::new(migrated(&backend.url).await);
-    [backend.redlocked(&first), backend.row_lock(), Arc::new(other), Arc::new(row_lock)]
+    [
+        backend.redlocked(&first),
+        backend.row_lock(),
+        Arc::new(other),
+        Arc::new(row_lock),
+    ]
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,11 +45,18 @@ const GRACE: Duration = Duration::from_secs(3);
 const NO_STALL: Duration = Duration::from_secs(1);
 
 /// Changes another record again and again. Returns the time of the slowest change.
-async fn watch(repository: Arc<dyn StockRepository>, key: StockKey, over: Arc<AtomicBool>) -> Duration {
+async fn watch(
+    repository: Arc<dyn StockRepository>,
+    key: StockKey,
+    over: Arc<AtomicBool>,
+) -> Duration {
     let mut slowest = Duration::ZERO;
     while !over.load(Ordering::SeqCst) {
         let began = Instant::now();
-        repository.change(Change::new(key, Operation::Lock, suite::quantity(1))).await.unwrap();
+        repository
+            .change(Change::new(key, Operation::Lock, suite::quantity(1)))
+            .await
+            .unwrap();
         slowest = slowest.max(began.elapsed());
     }
     slowest
@@ -65,7 +72,14 @@ async fn stopped_with(backend: &Backend, moment: &str, records: usize) {
     let nodes = urls(&nodes);
     let other = worker::repository(&backend.url, &nodes).await;
     let holder = Worker::start(&backend.url, &nodes, None).await;
-    others_take_over(backend, holder, Arc::new(other.clone()), (moment, records), TTL).await;
+    others_take_over(
+        backend,
+        holder,
+        Arc::new(other.clone()),
+        (moment, records),
+        TTL,
+    )
+    .await;
     other.close().await;
 }
 
@@ -86,7 +100,10 @@ async fn others_take_over(
     let stopped = Instant::now();
     let over = Arc::new(AtomicBool::new(false));
     let watching = tokio::spawn(watch(other.clone(), elsewhere, over.clone()));
-    let changes = keys.iter().map(|key| Change::new(*key, Operation::Lock, suite::quantity(100))).collect();
+    let changes = keys
+        .iter()
+        .map(|key| Change::new(*key, Operation::Lock, suite::quantity(100)))
+        .collect();
     other.apply(Request::batch(changes)).await.unwrap();
     let took = stopped.elapsed();
     assert!(took < lease + GRACE, "it took {took:?} to take over");
@@ -98,13 +115,20 @@ async fn others_take_over(
     let locked = holder.locked().await;
     for key in keys {
         let audit = suite::explained(backend.store.as_ref(), key).await;
-        assert_eq!(audit.record.levels.locked(), locked + 100, "nothing is lost, nothing is doubled");
+        assert_eq!(
+            audit.record.levels.locked(),
+            locked + 100,
+            "nothing is lost, nothing is doubled"
+        );
         assert_eq!(audit.log.entries, locked + 1);
     }
 }
 
 /// The older holder writes between the newer one's read and its write.
-async fn the_older_comes_between(backend: &Backend, planted: Option<&str>) -> Result<(), Discrepancy> {
+async fn the_older_comes_between(
+    backend: &Backend,
+    planted: Option<&str>,
+) -> Result<(), Discrepancy> {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let nodes = urls(&nodes);
     let key = suite::make(backend.row_lock().as_ref(), 1_000).await;
@@ -126,7 +150,10 @@ async fn the_older_comes_between(backend: &Backend, planted: Option<&str>) -> Re
         Ok(first) => first,
         Err(_) => older.locked().await,
     };
-    let audit = store::audit(backend.store.as_ref(), key).await.unwrap().unwrap();
+    let audit = store::audit(backend.store.as_ref(), key)
+        .await
+        .unwrap()
+        .unwrap();
     audit.reconcile()?;
     assert_eq!(audit.record.levels.locked(), first + second);
     Ok(())
@@ -174,7 +201,14 @@ async fn alone_stopped_with_a_request_over_several_records_on_mariadb() {
 async fn alone_stopped_with_row_locks_as_in_production_on_mariadb() {
     let backend = Backend::mariadb().await;
     let holder = Worker::with_row_locks(&backend.url).await;
-    others_take_over(&backend, holder, backend.row_lock(), (ROW_LOCK_WRITTEN, 2), LEASE).await;
+    others_take_over(
+        &backend,
+        holder,
+        backend.row_lock(),
+        (ROW_LOCK_WRITTEN, 2),
+        LEASE,
+    )
+    .await;
 }
 
 /// A SQLite file has one writer at a time. So a process may be paused only outside of a transaction.
@@ -188,7 +222,9 @@ async fn alone_stopped_outside_of_transactions_on_sqlite() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_holder_between_reading_and_writing_is_turned_away() {
-    the_older_comes_between(&Backend::mariadb().await, None).await.unwrap();
+    the_older_comes_between(&Backend::mariadb().await, None)
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -196,7 +232,10 @@ async fn alone_comparing_the_fence_at_write_time_only_is_caught() {
     let backend = Backend::mariadb().await;
     // On a slow machine, the server may end the session of the paused process too early.
     for _ in 0..3 {
-        if the_older_comes_between(&backend, Some(FENCE_AT_WRITE_ONLY)).await.is_err() {
+        if the_older_comes_between(&backend, Some(FENCE_AT_WRITE_ONLY))
+            .await
+            .is_err()
+        {
             return;
         }
     }

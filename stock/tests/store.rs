@@ -22,11 +22,18 @@ async fn open(url: &str) -> Result<std::sync::Arc<store::Store>, StoreError> {
 async fn two_processes_that_start_at_once_migrate_once() {
     let folder = TempDir::new().unwrap();
     // Several files, because the conflict while WAL is turned on is rare.
-    let files = (0..20).map(|file| format!("sqlite:{}", folder.path().join(format!("{file}.db")).display()));
+    let files = (0..20).map(|file| {
+        format!(
+            "sqlite:{}",
+            folder.path().join(format!("{file}.db")).display()
+        )
+    });
     let server = SqlServer::start().await.unwrap();
     server.create_database("migrate").await.unwrap();
     for url in files.chain([server.url("migrate")]) {
-        let starts: Vec<_> = (0..4).map(|_| tokio::spawn(migrated_owned(url.clone()))).collect();
+        let starts: Vec<_> = (0..4)
+            .map(|_| tokio::spawn(migrated_owned(url.clone())))
+            .collect();
         for start in starts {
             start.await.unwrap();
         }
@@ -55,7 +62,10 @@ async fn a_database_without_tables_is_told_from_one_that_is_down() {
 
 #[tokio::test]
 async fn a_server_or_file_that_cannot_be_reached_is_unavailable() {
-    for url in ["mysql://root:hush@127.0.0.1:1/stock", "sqlite:/nowhere/stock.db"] {
+    for url in [
+        "mysql://root:hush@127.0.0.1:1/stock",
+        "sqlite:/nowhere/stock.db",
+    ] {
         let error = open(url).await.unwrap_err();
         assert!(matches!(error, StoreError::Unavailable(_)), "{error:?}");
         assert!(!format!("{error:?} {error}").contains("hush"));
@@ -77,10 +87,17 @@ async fn a_schema_that_needs_a_newer_version_is_refused() {
 #[tokio::test]
 async fn a_migration_that_the_server_has_refused_is_made_at_the_next_start() {
     let backend = Backend::mariadb().await;
-    backend.by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed").await;
-    backend.by_hand("DELETE FROM _sqlx_migrations WHERE version = 5").await;
+    backend
+        .by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed")
+        .await;
+    backend
+        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 5")
+        .await;
     let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
-    backup.execute("BEGIN; SELECT COUNT(*) FROM stock_holds").await.unwrap();
+    backup
+        .execute("BEGIN; SELECT COUNT(*) FROM stock_holds")
+        .await
+        .unwrap();
     backend.store.migrate().await.unwrap_err();
     backup.close().await.unwrap();
     backend.store.migrate().await.unwrap();
@@ -94,9 +111,14 @@ async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
                  VALUES (9999, 'later', FALSE, '', -1)";
     backend.by_hand(newer).await;
     backend.store.migrate().await.unwrap();
-    backend.by_hand("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5").await;
+    backend
+        .by_hand("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5")
+        .await;
     let error = backend.store.check_schema().await.unwrap_err();
-    assert!(matches!(error, StoreError::OlderSchema { missing: 5 }), "{error:?}");
+    assert!(
+        matches!(error, StoreError::OlderSchema { missing: 5 }),
+        "{error:?}"
+    );
     backend.store.migrate().await.unwrap_err();
 }
 
@@ -113,8 +135,16 @@ async fn the_tables_refuse_levels_that_cannot_be() {
         "available_stock = 9007199254740992, stock = 9007199254740992",
         "version = -1",
     ] {
-        let sql = format!("UPDATE product_stocks SET {wrong} WHERE variant_id = {}", key.variant_id);
-        let refused = backend.server().query(database, &sql).await.unwrap_err().to_string();
+        let sql = format!(
+            "UPDATE product_stocks SET {wrong} WHERE variant_id = {}",
+            key.variant_id
+        );
+        let refused = backend
+            .server()
+            .query(database, &sql)
+            .await
+            .unwrap_err()
+            .to_string();
         assert!(refused.contains("CONSTRAINT"), "{wrong}: {refused}");
     }
 }
@@ -133,7 +163,10 @@ async fn a_read_only_server_is_told_from_a_broken_one() {
     let url = backend.url.replace("root@", "clerk:hush@");
     let repository = RowLock::new(open(&url).await.unwrap());
     let product = stock::operation::Id::new(1).unwrap();
-    let error = repository.create(product, fresh_key(), quantity(1)).await.unwrap_err();
+    let error = repository
+        .create(product, fresh_key(), quantity(1))
+        .await
+        .unwrap_err();
     assert_eq!(error.code(), "store_read_only", "{error:?}");
     assert!(!format!("{error:?} {error}").contains("hush"));
 }
@@ -174,7 +207,10 @@ async fn a_stale_version_or_fence_is_never_written() {
         let repository = backend.row_lock();
         let key = make(repository.as_ref(), 10).await;
         let old = backend.store.read(key).await.unwrap().unwrap();
-        repository.change(Change::new(key, Operation::Lock, quantity(1))).await.unwrap();
+        repository
+            .change(Change::new(key, Operation::Lock, quantity(1)))
+            .await
+            .unwrap();
 
         let stale = locked(&old, 5, None);
         let mut transaction = backend.store.begin().await.unwrap();
@@ -200,14 +236,22 @@ async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all() {
     for backend in [Backend::sqlite().await, Backend::shared().await] {
         let repository = RowLock::new(backend.store.clone());
         let key = make(&repository, 100).await;
-        let row = backend.store.begin().await.unwrap().lock_rows(&[key]).await.unwrap()[0];
+        let row = backend
+            .store
+            .begin()
+            .await
+            .unwrap()
+            .lock_rows(&[key])
+            .await
+            .unwrap()[0];
         let odd = [r"';_DROP_TABLE_stock_holds;--", r#"\"\\'"#, "%_?", "X'00'"];
         let ids = odd.map(|id| RequestId::new(&format!("{id}{}", key.variant_id)).unwrap());
         let writes = || {
             let mut work = UnitOfWork::default();
             work.put_row(row, None);
             for id in &ids {
-                let change = Change::new(key, Operation::Lock, quantity(1)).order(OrderId::new(r"'?\").unwrap());
+                let change = Change::new(key, Operation::Lock, quantity(1))
+                    .order(OrderId::new(r"'?\").unwrap());
                 let request = Request::one(change).id(id.clone());
                 work.apply(&request).unwrap();
             }
@@ -217,19 +261,32 @@ async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all() {
         first.put(&writes()).await.unwrap();
         first.commit().await.unwrap();
         for id in &ids {
-            assert!(backend.store.find_requests(std::slice::from_ref(id)).await.unwrap()[0].request_id == *id);
+            assert!(
+                backend
+                    .store
+                    .find_requests(std::slice::from_ref(id))
+                    .await
+                    .unwrap()[0]
+                    .request_id
+                    == *id
+            );
         }
         let mut late = backend.store.begin().await.unwrap();
         let error = late.put(&writes()).await.unwrap_err();
         assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
         late.rollback().await;
-        assert_eq!(explained(backend.store.as_ref(), key).await.record.version, 4);
+        assert_eq!(
+            explained(backend.store.as_ref(), key).await.record.version,
+            4
+        );
     }
 }
 
 fn locked(row: &StockRow, units: u64, fence: Option<u64>) -> RowWrite {
     let change = Change::new(row.record.key, Operation::Lock, quantity(units));
-    let changed = row.change(&change, None, fence, (&RequestId::make(), 0)).unwrap();
+    let changed = row
+        .change(&change, None, fence, (&RequestId::make(), 0))
+        .unwrap();
     RowWrite::new(row, changed.row)
 }
 
@@ -244,7 +301,10 @@ async fn a_dropped_transaction_leaves_neither_changes_nor_locks() {
         transaction.write(&[locked(&row, 5, None)]).await.unwrap();
         drop(transaction);
 
-        let after = repository.change(Change::new(key, Operation::Lock, quantity(1))).await.unwrap();
+        let after = repository
+            .change(Change::new(key, Operation::Lock, quantity(1)))
+            .await
+            .unwrap();
         assert_eq!((after.version, after.levels.locked()), (1, 1));
     }
 }
@@ -259,6 +319,9 @@ async fn looking_for_a_missing_record_locks_nothing() {
     assert_eq!(looking.lock_rows(&[key]).await.unwrap(), []);
     let product = stock::operation::Id::new(1).unwrap();
     let creating = backend.store.create(product, key, quantity(1));
-    tokio::time::timeout(std::time::Duration::from_secs(2), creating).await.unwrap().unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(2), creating)
+        .await
+        .unwrap()
+        .unwrap();
     looking.rollback().await;
 }

@@ -2,7 +2,10 @@
 //!
 //! Each file is a subject. Tests of the HTTP service are in `service/`.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 
 #[path = "support/backends.rs"]
 mod backends;

@@ -23,7 +23,10 @@ fn lock(key: StockKey, units: u64) -> Change {
 fn what_cannot_be_asked_for_is_named() {
     assert!(Quantity::new(1 << 53).is_err() && Id::new(1 << 53).is_err());
     let large = "x".repeat(100_000);
-    for error in [RequestId::new(&large).unwrap_err(), OrderId::new(&large).unwrap_err()] {
+    for error in [
+        RequestId::new(&large).unwrap_err(),
+        OrderId::new(&large).unwrap_err(),
+    ] {
         assert_eq!(error.code(), "invalid_request");
         assert!(format!("{error} {error:?}").len() < 300);
     }
@@ -34,19 +37,28 @@ fn what_cannot_be_asked_for_is_named() {
 async fn tables_of_another_version_are_named() {
     for backend in [Backend::sqlite().await, Backend::mariadb().await] {
         backend.store.check_schema().await.unwrap();
-        let (repositories, key) = (both(&backend), suite::make(backend.row_lock().as_ref(), 1).await);
-        backend.by_hand("DELETE FROM _sqlx_migrations WHERE version = 4").await;
+        let (repositories, key) = (
+            both(&backend),
+            suite::make(backend.row_lock().as_ref(), 1).await,
+        );
+        backend
+            .by_hand("DELETE FROM _sqlx_migrations WHERE version = 4")
+            .await;
         let error = backend.store.check_schema().await.unwrap_err();
-        assert!(matches!(error, StoreError::OlderSchema { missing: 4 }), "{error:?}");
+        assert!(
+            matches!(error, StoreError::OlderSchema { missing: 4 }),
+            "{error:?}"
+        );
         let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
                      VALUES (9999, 'breaking later', TRUE, '', 0)";
         backend.by_hand(newer).await;
         let error = backend.store.check_schema().await.unwrap_err();
         assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
 
-        for missing in
-            ["ALTER TABLE product_stock_logs RENAME COLUMN position TO place", "DROP TABLE product_stock_logs"]
-        {
+        for missing in [
+            "ALTER TABLE product_stock_logs RENAME COLUMN position TO place",
+            "DROP TABLE product_stock_logs",
+        ] {
             backend.by_hand(missing).await;
             for repository in &repositories {
                 let error = repository.change(lock(key, 1)).await.unwrap_err();
@@ -66,17 +78,26 @@ fn both(backend: &Backend) -> [Arc<dyn StockRepository>; 2] {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_that_was_dropped_is_named() {
     let backend = Backend::mariadb().await;
-    let (repositories, key) = (both(&backend), suite::make(backend.row_lock().as_ref(), 10).await);
+    let (repositories, key) = (
+        both(&backend),
+        suite::make(backend.row_lock().as_ref(), 10).await,
+    );
     for repository in &repositories {
         repository.change(lock(key, 1)).await.unwrap();
     }
     let name = backend.url.rsplit('/').next().unwrap();
-    backend.server().query("", &format!("DROP DATABASE {name}")).await.unwrap();
+    backend
+        .server()
+        .query("", &format!("DROP DATABASE {name}"))
+        .await
+        .unwrap();
     for repository in &repositories {
         let error = repository.change(lock(key, 1)).await.unwrap_err();
         assert_eq!(error.code(), "store_schema", "{error:?}");
     }
-    let error = store::open(&backend.url.parse().unwrap()).await.unwrap_err();
+    let error = store::open(&backend.url.parse().unwrap())
+        .await
+        .unwrap_err();
     assert!(matches!(error, StoreError::MissingDatabase(_)), "{error:?}");
     assert!(error.to_string().contains("does not exist"), "{error}");
 }
@@ -85,7 +106,10 @@ async fn a_database_that_was_dropped_is_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_turns_read_only_is_named() {
     let backend = Backend::mariadb().await;
-    for sql in ["CREATE USER clerk@'%' IDENTIFIED BY 'hush'", "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'"] {
+    for sql in [
+        "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",
+        "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'",
+    ] {
         backend.server().query("", sql).await.unwrap();
     }
     let url = backend.url.replace("root@", "clerk:hush@");
@@ -96,12 +120,22 @@ async fn a_server_that_turns_read_only_is_named() {
     for repository in repositories {
         repository.change(lock(key, 1)).await.unwrap();
     }
-    backend.server().query("", "SET GLOBAL read_only = 1").await.unwrap();
+    backend
+        .server()
+        .query("", "SET GLOBAL read_only = 1")
+        .await
+        .unwrap();
     for repository in repositories {
         let error = repository.change(lock(key, 1)).await.unwrap_err();
         assert_eq!(error.code(), "store_read_only", "{error:?}");
     }
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.version, 2);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
+        2
+    );
 }
 
 /// A file without write access. Root may write to any file, so this one needs a newer SQLite for writes.
@@ -110,7 +144,10 @@ async fn a_file_that_is_read_only_is_named() {
     let backend = Backend::sqlite().await;
     let key = suite::make(backend.row_lock().as_ref(), 10).await;
     backend.store.close().await;
-    let mut file = std::fs::OpenOptions::new().write(true).open(backend.url.strip_prefix("sqlite:").unwrap()).unwrap();
+    let mut file = std::fs::OpenOptions::new()
+        .write(true)
+        .open(backend.url.strip_prefix("sqlite:").unwrap())
+        .unwrap();
     file.seek(SeekFrom::Start(18)).unwrap();
     file.write_all(&[3]).unwrap();
     drop(file);
@@ -128,10 +165,25 @@ async fn a_file_that_is_read_only_is_named() {
 /// A server that is too old is refused at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_is_too_old_is_named() {
-    let server = SqlServer::builder().arg("--version=10.5.29-MariaDB").start().await.unwrap();
-    for access in [Access::default(), Access { writers: Writers::HoldLeases, ..Access::default() }] {
-        let error = store::open_with(&server.url("test").parse().unwrap(), access).await.unwrap_err();
-        assert!(matches!(&error, StoreError::TooOld { found, .. } if found.contains("10.5.29")), "{error:?}");
+    let server = SqlServer::builder()
+        .arg("--version=10.5.29-MariaDB")
+        .start()
+        .await
+        .unwrap();
+    for access in [
+        Access::default(),
+        Access {
+            writers: Writers::HoldLeases,
+            ..Access::default()
+        },
+    ] {
+        let error = store::open_with(&server.url("test").parse().unwrap(), access)
+            .await
+            .unwrap_err();
+        assert!(
+            matches!(&error, StoreError::TooOld { found, .. } if found.contains("10.5.29")),
+            "{error:?}"
+        );
         assert_eq!(error.code(), "store_too_old");
     }
 }
@@ -146,15 +198,25 @@ async fn levels_in_redis_are_left_alone() {
 
 async fn check_residents(backend: &Backend) {
     let repository = backend.row_lock();
-    let (key, other) = (suite::make(repository.as_ref(), 10).await, suite::make(repository.as_ref(), 10).await);
-    let sql = "UPDATE product_stocks SET resident_epoch = 1, resident_sequence = 0 WHERE variant_id = ";
+    let (key, other) = (
+        suite::make(repository.as_ref(), 10).await,
+        suite::make(repository.as_ref(), 10).await,
+    );
+    let sql =
+        "UPDATE product_stocks SET resident_epoch = 1, resident_sequence = 0 WHERE variant_id = ";
     backend.by_hand(&format!("{sql}{}", key.variant_id)).await;
     for changes in [vec![lock(key, 1)], vec![lock(other, 1), lock(key, 1)]] {
         let error = repository.apply(Request::batch(changes)).await.unwrap_err();
         assert_eq!(error.code(), "resident", "{error:?}");
     }
     for key in [key, other] {
-        assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.version, 0);
+        assert_eq!(
+            suite::explained(backend.store.as_ref(), key)
+                .await
+                .record
+                .version,
+            0
+        );
     }
 }
 
@@ -176,15 +238,21 @@ async fn check_skipping(backend: &Backend) {
 
     let mut skipping = other.begin().await.unwrap();
     let free = skipping.lock_free_rows(&keys).await.unwrap();
-    assert_eq!(free.iter().map(|row| row.record.key).collect::<Vec<_>>(), [keys[0], keys[2]]);
+    assert_eq!(
+        free.iter().map(|row| row.record.key).collect::<Vec<_>>(),
+        [keys[0], keys[2]]
+    );
     skipping.rollback().await;
     // Rows are found by an index, so only the requested ones are locked.
     let mut waiting = other.begin().await.unwrap();
     let claim = [keys[0], keys[2]];
-    let claimed = tokio::time::timeout(std::time::Duration::from_secs(3), waiting.lock_rows(&claim));
+    let claimed =
+        tokio::time::timeout(std::time::Duration::from_secs(3), waiting.lock_rows(&claim));
     let rows = claimed.await.expect("these rows are free").unwrap();
     let change = Change::new(keys[0], Operation::Lock, suite::quantity(1));
-    let changed = rows[0].change(&change, None, None, (&RequestId::make(), 0)).unwrap();
+    let changed = rows[0]
+        .change(&change, None, None, (&RequestId::make(), 0))
+        .unwrap();
     let write = [stock::record::RowWrite::new(&rows[0], changed.row)];
     let written = tokio::time::timeout(std::time::Duration::from_secs(3), waiting.write(&write));
     written.await.expect("the row is free").unwrap();
@@ -202,17 +270,31 @@ async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else() {
 
 async fn check_pruning(backend: &Backend) {
     let repository = backend.row_lock();
-    let keys = [suite::make(repository.as_ref(), 10).await, suite::make(repository.as_ref(), 10).await];
+    let keys = [
+        suite::make(repository.as_ref(), 10).await,
+        suite::make(repository.as_ref(), 10).await,
+    ];
     let request = Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make());
     repository.apply(request.clone()).await.unwrap();
     tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     repository.change(lock(keys[0], 1)).await.unwrap();
-    let newest = repository.store().logs(keys[0], None, PageSize::clamped(1)).await.unwrap().items.remove(0);
+    let newest = repository
+        .store()
+        .logs(keys[0], None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0);
 
     // With pages of one entry, a request could be pruned in part. The rest would look like another request.
     let mut last = 0;
     loop {
-        match backend.store.prune_logs(newest.created_at, PageSize::clamped(1)).await.unwrap() {
+        match backend
+            .store
+            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .await
+            .unwrap()
+        {
             0 => break,
             removed => last = removed,
         }
@@ -222,7 +304,10 @@ async fn check_pruning(backend: &Backend) {
         let audit = suite::explained(backend.store.as_ref(), key).await;
         assert_eq!((audit.pruned_version, audit.log.entries), (1, entries));
     }
-    assert!(!repository.apply(request).await.unwrap().replayed, "its log entries are gone");
+    assert!(
+        !repository.apply(request).await.unwrap().replayed,
+        "its log entries are gone"
+    );
     suite::explained(backend.store.as_ref(), keys[0]).await;
 }
 
@@ -239,20 +324,39 @@ async fn no_request_is_pruned_in_parts() {
         let mut requests = Vec::new();
         for _ in 0..5 {
             let both = [[keys[0], keys[2]], [keys[1], keys[3]]];
-            let both = both.map(|keys| Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make()));
+            let both = both.map(|keys| {
+                Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make())
+            });
             together(backend.store.as_ref(), &keys, &both).await;
             requests.extend(both);
         }
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         backend.row_lock().change(lock(keys[0], 1)).await.unwrap();
-        let newest =
-            backend.row_lock().store().logs(keys[0], None, PageSize::clamped(1)).await.unwrap().items.remove(0);
+        let newest = backend
+            .row_lock()
+            .store()
+            .logs(keys[0], None, PageSize::clamped(1))
+            .await
+            .unwrap()
+            .items
+            .remove(0);
 
         for _creation in &keys {
-            assert_eq!(backend.store.prune_logs(newest.created_at, PageSize::clamped(1)).await.unwrap(), 1);
+            assert_eq!(
+                backend
+                    .store
+                    .prune_logs(newest.created_at, PageSize::clamped(1))
+                    .await
+                    .unwrap(),
+                1
+            );
         }
         for pages in 1..=5 {
-            let page = backend.store.prune_logs(newest.created_at, PageSize::clamped(1)).await.unwrap();
+            let page = backend
+                .store
+                .prune_logs(newest.created_at, PageSize::clamped(1))
+                .await
+                .unwrap();
             assert_eq!(page, 4, "the whole of page {pages}");
             for key in &keys {
                 suite::explained(backend.store.as_ref(), *key).await;
@@ -263,14 +367,26 @@ async fn no_request_is_pruned_in_parts() {
                 assert_eq!(left, if number < pages * 2 { 0 } else { 2 });
             }
         }
-        assert_eq!(backend.store.prune_logs(newest.created_at, PageSize::clamped(1)).await.unwrap(), 0);
+        assert_eq!(
+            backend
+                .store
+                .prune_logs(newest.created_at, PageSize::clamped(1))
+                .await
+                .unwrap(),
+            0
+        );
     }
 }
 
 /// Carries requests out in one transaction.
 async fn together(store: &store::Store, keys: &[StockKey], requests: &[Request]) {
     let (mut transaction, mut bench) = (store.begin().await.unwrap(), UnitOfWork::default());
-    transaction.lock_rows(keys).await.unwrap().into_iter().for_each(|row| bench.put_row(row, None));
+    transaction
+        .lock_rows(keys)
+        .await
+        .unwrap()
+        .into_iter()
+        .for_each(|row| bench.put_row(row, None));
     for request in requests {
         bench.apply(request).unwrap();
     }
@@ -290,11 +406,23 @@ async fn the_first_set_of_lock_nodes_stays_until_another_is_adopted() {
 
 async fn check_agreeing(backend: &Backend) {
     let ttl = std::time::Duration::from_secs(10);
-    let (mine, other) = (store::LockNodes::new(["a", "b"], ttl), store::LockNodes::new(["a", "c"], ttl));
-    assert_eq!(backend.store.agree_on_lock_nodes(&mine).await.unwrap(), mine);
-    assert_eq!(backend.store.agree_on_lock_nodes(&other).await.unwrap(), mine);
+    let (mine, other) = (
+        store::LockNodes::new(["a", "b"], ttl),
+        store::LockNodes::new(["a", "c"], ttl),
+    );
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&mine).await.unwrap(),
+        mine
+    );
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&other).await.unwrap(),
+        mine
+    );
     backend.store.adopt_lock_nodes(&other).await.unwrap();
-    assert_eq!(backend.store.agree_on_lock_nodes(&mine).await.unwrap(), other);
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&mine).await.unwrap(),
+        other
+    );
 }
 
 /// Records by variant, by product, and by variants in a warehouse, page by page.
@@ -312,7 +440,10 @@ async fn check_listing(backend: &Backend) {
     let mut made = Vec::new();
     for (variant, warehouse) in [(1, 0), (1, 1), (2, 0), (3, 0)] {
         let key = StockKey::new(variant, warehouse).unwrap();
-        let creation = repository.create(product, key, suite::quantity(1)).await.unwrap();
+        let creation = repository
+            .create(product, key, suite::quantity(1))
+            .await
+            .unwrap();
         let (Creation::Created(record) | Creation::Existing(record)) = creation;
         made.push(record);
     }
@@ -320,12 +451,22 @@ async fn check_listing(backend: &Backend) {
     for (filter, expected) in [
         (Filter::Variant(Id::new(1).unwrap()), vec![made[0], made[1]]),
         (Filter::Product(product), made.clone()),
-        (Filter::Variants { variant_ids: variants, warehouse_id: Id::new(0).unwrap() }, vec![made[2], made[3]]),
+        (
+            Filter::Variants {
+                variant_ids: variants,
+                warehouse_id: Id::new(0).unwrap(),
+            },
+            vec![made[2], made[3]],
+        ),
         (Filter::Product(Id::new(6).unwrap()), vec![]),
     ] {
         let (mut found, mut after) = (Vec::new(), None);
         loop {
-            let page = repository.store().list(&filter, after, PageSize::clamped(1)).await.unwrap();
+            let page = repository
+                .store()
+                .list(&filter, after, PageSize::clamped(1))
+                .await
+                .unwrap();
             found.extend(page.items);
             after = page.next;
             if after.is_none() {

@@ -37,7 +37,10 @@ async fn rush(repositories: &[Redlocked], key: StockKey) -> Vec<u64> {
         }
     }
     clients.join_all().await;
-    counts.iter().map(|count| count.load(Ordering::Relaxed)).collect()
+    counts
+        .iter()
+        .map(|count| count.load(Ordering::Relaxed))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -52,7 +55,16 @@ async fn alone_no_instance_starves() {
     let key = suite::make(&repositories[0], 10_000_000).await;
     let counts = rush(&repositories, key).await;
     let all: u64 = counts.iter().sum();
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.log.entries, all);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .log
+            .entries,
+        all
+    );
     let least = counts.iter().min().unwrap();
-    assert!(least * INSTANCES * 2 >= all, "less than half of an even share: {counts:?}");
+    assert!(
+        least * INSTANCES * 2 >= all,
+        "less than half of an even share: {counts:?}"
+    );
 }

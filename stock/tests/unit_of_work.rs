@@ -51,13 +51,20 @@ struct Shelf {
 impl Shelf {
     fn new() -> Self {
         let rows = (0..3).map(|number| (key(number), row(number, 10)));
-        Self { rows: rows.collect(), ..Self::default() }
+        Self {
+            rows: rows.collect(),
+            ..Self::default()
+        }
     }
 
     fn unit_of_work(&self) -> UnitOfWork {
         let mut work = UnitOfWork::default();
-        self.rows.values().for_each(|row| work.put_row(*row, Some(7)));
-        self.holds.values().for_each(|hold| work.put_hold(hold.clone()));
+        self.rows
+            .values()
+            .for_each(|row| work.put_row(*row, Some(7)));
+        self.holds
+            .values()
+            .for_each(|hold| work.put_hold(hold.clone()));
         let mut log = self.log.clone();
         log.sort_by(|a, b| (&a.request_id, a.position).cmp(&(&b.request_id, b.position)));
         work.put_known(log);
@@ -67,7 +74,10 @@ impl Shelf {
     fn write(&mut self, writes: Writes) {
         for write in writes.rows {
             let before = self.rows.insert(write.row.record.key, write.row).unwrap();
-            assert_eq!((before.record.version, before.fence), (write.version, write.fence));
+            assert_eq!(
+                (before.record.version, before.fence),
+                (write.version, write.fence)
+            );
         }
         for mut hold in writes.holds {
             hold.id.get_or_insert(1);
@@ -79,16 +89,27 @@ impl Shelf {
     /// Log and holds must add up to the rows.
     fn check(&self) {
         for row in self.rows.values() {
-            let entries: Vec<_> = self.log.iter().filter(|entry| entry.key == row.record.key).collect();
+            let entries: Vec<_> = self
+                .log
+                .iter()
+                .filter(|entry| entry.key == row.record.key)
+                .collect();
             assert_eq!(entries.len() as u64, row.record.version);
             let mut levels = StockLevels::new(10, 0, 0).unwrap();
             for (version, entry) in (1..).zip(entries) {
-                assert_eq!((entry.version, entry.before), (version, levels), "{entry:?}");
+                assert_eq!(
+                    (entry.version, entry.before),
+                    (version, levels),
+                    "{entry:?}"
+                );
                 levels = levels.apply(entry.action, entry.quantity).unwrap();
                 assert_eq!(entry.after, levels);
             }
             assert_eq!(levels, row.record.levels);
-            let holds = self.holds.values().filter(|hold| hold.key == row.record.key);
+            let holds = self
+                .holds
+                .values()
+                .filter(|hold| hold.key == row.record.key);
             let held = holds.fold(Held::default(), |sum, hold| Held {
                 locked: sum.locked + hold.held.locked,
                 reserved: sum.reserved + hold.held.reserved,
@@ -101,7 +122,13 @@ impl Shelf {
 
 fn changes() -> impl Strategy<Value = Vec<Change>> {
     let operation = proptest::sample::select(Operation::ALL.to_vec());
-    let one = (0..3_u64, operation, 1..6_u64, proptest::option::of(0..3_u64), proptest::bool::ANY);
+    let one = (
+        0..3_u64,
+        operation,
+        1..6_u64,
+        proptest::option::of(0..3_u64),
+        proptest::bool::ANY,
+    );
     let one = one.prop_map(|(number, operation, units, of_order, expires)| {
         let mut change = change(number, operation, units);
         change.order_id = of_order.map(order);
@@ -147,7 +174,10 @@ proptest! {
 #[test]
 fn a_request_that_comes_twice_in_one_batch_is_carried_out_once() {
     let mut work = Shelf::new().unit_of_work();
-    let request = Request::batch(vec![change(0, Operation::Lock, 10), change(1, Operation::Add, 1)]);
+    let request = Request::batch(vec![
+        change(0, Operation::Lock, 10),
+        change(1, Operation::Add, 1),
+    ]);
     let first = work.apply(&request).unwrap();
     assert!(!first.replayed);
     let second = work.apply(&request).unwrap();
@@ -166,29 +196,57 @@ fn what_is_written_is_sorted_by_record() {
     }
     let writes = work.into_writes();
     assert!(writes.rows.is_sorted_by_key(|write| write.row.record.key));
-    assert!(writes.entries.is_sorted_by_key(|entry| (entry.key, entry.version)));
+    assert!(
+        writes
+            .entries
+            .is_sorted_by_key(|entry| (entry.key, entry.version))
+    );
     assert!(writes.holds.is_sorted_by_key(|hold| hold.key));
-    assert_eq!((writes.rows.len(), writes.entries.len(), writes.holds.len()), (3, 4, 3));
-    assert!(writes.rows.iter().all(|write| (write.fence, write.row.fence) == (3, 7)), "{:?}", writes.rows);
+    assert_eq!(
+        (writes.rows.len(), writes.entries.len(), writes.holds.len()),
+        (3, 4, 3)
+    );
+    assert!(
+        writes
+            .rows
+            .iter()
+            .all(|write| (write.fence, write.row.fence) == (3, 7)),
+        "{:?}",
+        writes.rows
+    );
 }
 
 #[test]
 fn a_resident_row_is_refused() {
     let mut work = UnitOfWork::default();
-    work.put_row(StockRow { resident_epoch: Some(1), ..row(0, 10) }, None);
-    let rejection = work.apply(&Request::batch(vec![change(0, Operation::Add, 1)])).unwrap_err();
+    work.put_row(
+        StockRow {
+            resident_epoch: Some(1),
+            ..row(0, 10)
+        },
+        None,
+    );
+    let rejection = work
+        .apply(&Request::batch(vec![change(0, Operation::Add, 1)]))
+        .unwrap_err();
     assert_eq!(rejection, Rejection::Resident { key: key(0) });
 }
 
 #[test]
 fn an_entry_under_the_id_of_a_pruned_request_is_not_taken_for_all_of_it() {
-    let request = Request::batch(vec![change(0, Operation::Add, 1), change(1, Operation::Add, 1)]);
+    let request = Request::batch(vec![
+        change(0, Operation::Add, 1),
+        change(1, Operation::Add, 1),
+    ]);
     let mut shelf = Shelf::new();
     let mut work = shelf.unit_of_work();
     work.apply(&request).unwrap();
     shelf.write(work.into_writes());
     shelf.log.remove(0);
-    assert_eq!(shelf.unit_of_work().apply(&request).unwrap_err().code(), "request_conflict");
+    assert_eq!(
+        shelf.unit_of_work().apply(&request).unwrap_err().code(),
+        "request_conflict"
+    );
 }
 
 /// Prints the memory for each request, without checking it.
@@ -196,8 +254,9 @@ fn an_entry_under_the_id_of_a_pruned_request_is_not_taken_for_all_of_it() {
 fn thousands_of_requests_fit_on_it() {
     let mut work = UnitOfWork::default();
     (0..100).for_each(|number| work.put_row(row(number, 1_000_000), None));
-    let requests: Vec<_> =
-        (0..20_000).map(|number| Request::batch(vec![change(number % 100, Operation::Lock, 1)])).collect();
+    let requests: Vec<_> = (0..20_000)
+        .map(|number| Request::batch(vec![change(number % 100, Operation::Lock, 1)]))
+        .collect();
     let started = std::time::Instant::now();
     requests.iter().for_each(|request| {
         work.apply(request).unwrap();

@@ -50,11 +50,17 @@ impl Document {
     #[must_use]
     pub fn read(path: &str) -> Self {
         let path = root().join(path);
-        let file = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let file =
+            fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let (mut text, mut blocks, mut inside) = (String::new(), Vec::new(), None::<Block>);
         for line in file.lines() {
             match (line.strip_prefix("```"), &mut inside) {
-                (Some(language), None) => inside = Some(Block { language: language.to_owned(), text: String::new() }),
+                (Some(language), None) => {
+                    inside = Some(Block {
+                        language: language.to_owned(),
+                        text: String::new(),
+                    })
+                }
                 (Some(_), Some(_)) => blocks.extend(inside.take()),
                 (None, Some(block)) => block.text += &format!("{line}\n"),
                 (None, None) => text += &format!("{line}\n"),
@@ -66,12 +72,18 @@ impl Document {
     /// The commands of this program in the text.
     pub fn commands_of(&self, program: &str) -> impl Iterator<Item = &str> {
         let quoted = self.text.split('`').skip(1).step_by(2);
-        quoted.filter(move |code| code.strip_prefix(program).is_some_and(|rest| rest.starts_with(' ')))
+        quoted.filter(move |code| {
+            code.strip_prefix(program)
+                .is_some_and(|rest| rest.starts_with(' '))
+        })
     }
 
     /// The first line of each command in a block.
     pub fn block_commands(&self) -> impl Iterator<Item = &str> {
-        self.blocks.iter().flat_map(|block| block.text.lines()).filter_map(|line| line.strip_prefix("$ "))
+        self.blocks
+            .iter()
+            .flat_map(|block| block.text.lines())
+            .filter_map(|line| line.strip_prefix("$ "))
     }
 
     /// The arguments of each `cargo` command, from blocks and sentences.
@@ -85,13 +97,19 @@ impl Document {
     /// The arguments after `--` of each command `cargo bench -p PACKAGE`.
     #[must_use]
     pub fn bench_arguments(&self, package: &str) -> Vec<Vec<String>> {
-        let benches = self.cargo_commands().filter(|words| words.iter().take(3).eq(["bench", "-p", package]));
-        benches.map(|words| words.into_iter().skip(4).collect()).collect()
+        let benches = self
+            .cargo_commands()
+            .filter(|words| words.iter().take(3).eq(["bench", "-p", package]));
+        benches
+            .map(|words| words.into_iter().skip(4).collect())
+            .collect()
     }
 
     /// The blocks in this language.
     pub fn in_language(&self, language: &str) -> impl Iterator<Item = &Block> {
-        self.blocks.iter().filter(move |block| block.language == language)
+        self.blocks
+            .iter()
+            .filter(move |block| block.language == language)
     }
 
     /// Runs the commands of all `console` blocks in one shell, after `before`. Each must succeed, and print what the
@@ -105,21 +123,41 @@ impl Document {
         let steps: Vec<_> = steps.iter().filter(|step| step.is_for_us()).collect();
         let mut script = format!("{UNSET_SETTINGS}\n{before}");
         for step in &steps {
-            script += &format!("\nprintf '\\0'\n{}\nprintf '\\0%s' $?\n", translated(&step.command, here));
+            script += &format!(
+                "\nprintf '\\0'\n{}\nprintf '\\0%s' $?\n",
+                translated(&step.command, here)
+            );
         }
         let folder = crate::folder::Folder::create().expect("a folder");
         let mut shell = Command::new("timeout");
-        shell.args(["120", "bash", "-c", &script]).current_dir(folder.path()).stdin(Stdio::null());
-        let output = shell.stderr(Stdio::inherit()).output().expect("bash and timeout are there");
+        shell
+            .args(["120", "bash", "-c", &script])
+            .current_dir(folder.path())
+            .stdin(Stdio::null());
+        let output = shell
+            .stderr(Stdio::inherit())
+            .output()
+            .expect("bash and timeout are there");
         let said = String::from_utf8_lossy(&output.stdout).into_owned();
         let mut said = said.split('\0').skip(1);
         for Step { command, answer } in steps {
-            let (answered, status) = (said.next().unwrap_or_default(), said.next().unwrap_or("none, it did not end"));
+            let (answered, status) = (
+                said.next().unwrap_or_default(),
+                said.next().unwrap_or("none, it did not end"),
+            );
             println!("$ {command}\n{answered}");
-            assert_eq!(status.trim(), "0", "the status of `{command}` in {}", self.path.display());
+            assert_eq!(
+                status.trim(),
+                "0",
+                "the status of `{command}` in {}",
+                self.path.display()
+            );
             let answer = translated(answer, here);
             let is_shown = !answer.is_empty();
-            assert!(!is_shown || is_like(answered.trim(), answer.trim()), "`{command}` does not answer\n{answer}");
+            assert!(
+                !is_shown || is_like(answered.trim(), answer.trim()),
+                "`{command}` does not answer\n{answer}"
+            );
         }
     }
 }
@@ -130,7 +168,10 @@ impl Block {
         let mut steps: Vec<Step> = Vec::new();
         for line in self.text.lines() {
             match (line.strip_prefix("$ "), steps.last_mut()) {
-                (Some(command), _) => steps.push(Step { command: command.to_owned(), answer: String::new() }),
+                (Some(command), _) => steps.push(Step {
+                    command: command.to_owned(),
+                    answer: String::new(),
+                }),
                 (None, Some(step)) if step.continues() => step.command += &format!("\n{line}"),
                 (None, Some(step)) => step.answer += &format!("{line}\n"),
                 (None, None) => panic!("a console block begins with `$`, not with {line}"),
@@ -148,7 +189,9 @@ impl Step {
     }
 
     fn is_for_us(&self) -> bool {
-        let left_out = ELSEWHERE.iter().find(|(start, _)| self.command.starts_with(start));
+        let left_out = ELSEWHERE
+            .iter()
+            .find(|(start, _)| self.command.starts_with(start));
         if let Some((_, test)) = left_out {
             println!("NOT RUN {}: see {test}", self.command);
         }
@@ -171,11 +214,17 @@ pub fn files(ending: &str) -> Vec<String> {
     let (mut folders, mut files) = (vec![root.clone()], Vec::new());
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+            let (path, name) = (
+                entry.path(),
+                entry.file_name().to_string_lossy().into_owned(),
+            );
             if path.is_dir() && name != "target" && !name.starts_with('.') {
                 folders.push(path);
             } else if name.ends_with(ending) {
-                files.extend(path.strip_prefix(&root).map(|path| path.display().to_string()));
+                files.extend(
+                    path.strip_prefix(&root)
+                        .map(|path| path.display().to_string()),
+                );
             }
         }
     }
@@ -186,17 +235,26 @@ pub fn files(ending: &str) -> Vec<String> {
 /// The root of the workspace.
 #[must_use]
 pub fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().map(Path::to_owned).unwrap_or_default()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .map(Path::to_owned)
+        .unwrap_or_default()
 }
 
 fn translated(text: &str, here: &[(&str, &str)]) -> String {
-    here.iter().fold(text.to_owned(), |text, (theirs, ours)| text.replace(theirs, ours))
+    here.iter().fold(text.to_owned(), |text, (theirs, ours)| {
+        text.replace(theirs, ours)
+    })
 }
 
 /// Whether a text is as expected. In `expected`, `…` stands for any text.
 fn is_like(text: &str, expected: &str) -> bool {
-    let Some((start, others)) = expected.split_once('…') else { return text == expected };
-    let Some(rest) = text.strip_prefix(start) else { return false };
+    let Some((start, others)) = expected.split_once('…') else {
+        return text == expected;
+    };
+    let Some(rest) = text.strip_prefix(start) else {
+        return false;
+    };
     (0..=rest.len()).any(|place| rest.get(place..).is_some_and(|rest| is_like(rest, others)))
 }
 

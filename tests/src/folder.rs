@@ -21,7 +21,10 @@ impl Folder {
         let parent = std::env::temp_dir().canonicalize().map_err(failed())?;
         let path = parent.join(format!("testkit-{:016x}", rand::random::<u64>()));
         Reaper::get()?.watch_folder(&path)?;
-        DirBuilder::new().mode(0o700).create(&path).map_err(failed())?;
+        DirBuilder::new()
+            .mode(0o700)
+            .create(&path)
+            .map_err(failed())?;
         Ok(Self { path })
     }
 

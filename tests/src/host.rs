@@ -129,7 +129,10 @@ impl Host {
             if let Self::Container(host) = self
                 && host.has_ended().await
             {
-                return Err(StartError::Exited { program: host.image(), log: host.log().await });
+                return Err(StartError::Exited {
+                    program: host.image(),
+                    log: host.log().await,
+                });
             }
             if started.elapsed() > READY_WITHIN {
                 return Err(self.not_ready().await);
@@ -144,6 +147,10 @@ impl Host {
             Self::Container(host) => (host.image(), host.log().await),
             Self::Elsewhere(addr) => (addr.to_string(), String::new()),
         };
-        StartError::NotReady { program, after: READY_WITHIN, log }
+        StartError::NotReady {
+            program,
+            after: READY_WITHIN,
+            log,
+        }
     }
 }

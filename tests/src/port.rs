@@ -24,7 +24,9 @@ impl Port {
     ///
     /// [`StartError::NoPort`] if hundreds of ports in a row are taken.
     pub fn draw() -> Result<Self, StartError> {
-        (0..500).find_map(|_| Self::claim(rand::rng().random_range(10_000..=30_000))).ok_or(StartError::NoPort)
+        (0..500)
+            .find_map(|_| Self::claim(rand::rng().random_range(10_000..=30_000)))
+            .ok_or(StartError::NoPort)
     }
 
     fn claim(number: u16) -> Option<Self> {
@@ -32,7 +34,10 @@ impl Port {
         // Checks both addresses, because another program may listen on either one.
         TcpListener::bind((Ipv4Addr::UNSPECIFIED, number)).ok()?;
         TcpListener::bind((Ipv4Addr::LOCALHOST, number)).ok()?;
-        Some(Self { number, _claim: claim })
+        Some(Self {
+            number,
+            _claim: claim,
+        })
     }
 
     /// The number.

@@ -24,7 +24,9 @@ impl Process {
     pub fn spawn(command: &mut Command) -> Result<Self, StartError> {
         let reaper = Reaper::get()?;
         let name = command.get_program().to_string_lossy().into_owned();
-        let child = command.spawn().map_err(StartError::io(format!("cannot start {name}")))?;
+        let child = command
+            .spawn()
+            .map_err(StartError::io(format!("cannot start {name}")))?;
         let process = Self { child };
         reaper.watch_process(process.id())?;
         Ok(process)
@@ -66,7 +68,10 @@ impl Process {
         let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         while waitid(WaitId::Pid(self.pid()), options)?.is_none() {
             if Instant::now() > deadline {
-                return Err(io::Error::new(io::ErrorKind::TimedOut, "the process does not stop"));
+                return Err(io::Error::new(
+                    io::ErrorKind::TimedOut,
+                    "the process does not stop",
+                ));
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }

@@ -55,11 +55,23 @@ impl Proxy {
     ///
     /// If no port is free.
     pub async fn start(upstream: SocketAddr) -> Self {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port on the loopback");
-        let addr = listener.local_addr().expect("the address of a bound socket");
-        let (order, orders) = watch::channel(Order { upstream, mode: Mode::Forward, resets: 0 });
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+            .await
+            .expect("a free port on the loopback");
+        let addr = listener
+            .local_addr()
+            .expect("the address of a bound socket");
+        let (order, orders) = watch::channel(Order {
+            upstream,
+            mode: Mode::Forward,
+            resets: 0,
+        });
         let accepting = tokio::spawn(accept(listener, orders));
-        Self { addr, order, accepting }
+        Self {
+            addr,
+            order,
+            accepting,
+        }
     }
 
     /// The address for clients.

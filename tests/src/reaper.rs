@@ -20,10 +20,13 @@ impl Reaper {
     /// Returns the reaper, and starts it at the first call.
     pub(crate) fn get() -> Result<&'static Self, StartError> {
         static REAPER: OnceLock<io::Result<Reaper>> = OnceLock::new();
-        REAPER.get_or_init(Self::start).as_ref().map_err(|error| StartError::Io {
-            what: "cannot start the shell that cleans up".to_owned(),
-            source: error.kind().into(),
-        })
+        REAPER
+            .get_or_init(Self::start)
+            .as_ref()
+            .map_err(|error| StartError::Io {
+                what: "cannot start the shell that cleans up".to_owned(),
+                source: error.kind().into(),
+            })
     }
 
     fn start() -> io::Result<Self> {
@@ -40,22 +43,27 @@ impl Reaper {
             .process_group(0)
             .spawn()?;
         let pipe = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
-        Ok(Self { pipe: Mutex::new(pipe) })
+        Ok(Self {
+            pipe: Mutex::new(pipe),
+        })
     }
 
     /// Adds a process that is killed at the end.
     pub(crate) fn watch_process(&self, id: u32) -> Result<(), StartError> {
-        self.say(&format!("pid {id}")).map_err(StartError::io("cannot tell the reaper of a process"))
+        self.say(&format!("pid {id}"))
+            .map_err(StartError::io("cannot tell the reaper of a process"))
     }
 
     /// Adds a folder that is removed at the end. Every process with this working folder is killed.
     pub(crate) fn watch_folder(&self, path: &Path) -> Result<(), StartError> {
-        self.say(&format!("dir {}", path.display())).map_err(StartError::io("cannot tell the reaper of a folder"))
+        self.say(&format!("dir {}", path.display()))
+            .map_err(StartError::io("cannot tell the reaper of a folder"))
     }
 
     /// Adds a container that is removed at the end.
     pub(crate) fn watch_container(&self, name: &str) -> Result<(), StartError> {
-        self.say(&format!("container {name}")).map_err(StartError::io("cannot tell the reaper of a container"))
+        self.say(&format!("container {name}"))
+            .map_err(StartError::io("cannot tell the reaper of a container"))
     }
 
     /// Removes a process id or a path from the list.

@@ -136,5 +136,8 @@ async fn read_list(stream: &mut BufReader<TcpStream>, length: usize) -> io::Resu
 }
 
 fn invalid(line: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("not a Redis answer: {line:?}"))
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("not a Redis answer: {line:?}"),
+    )
 }

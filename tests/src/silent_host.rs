@@ -34,18 +34,31 @@ impl SilentHost {
     /// If another program listens there, or nss_wrapper is not installed.
     pub async fn new(port: u16) -> Result<Self, StartError> {
         let failed = || StartError::io("cannot make an address silent");
-        let (wrapper, folder) = (library("libnss_wrapper.so", "libnss-wrapper")?, Folder::create()?);
-        let hosts = Self::ADDRESSES.map(|address| format!("{address} {}\n", Self::NAME)).concat();
+        let (wrapper, folder) = (
+            library("libnss_wrapper.so", "libnss-wrapper")?,
+            Folder::create()?,
+        );
+        let hosts = Self::ADDRESSES
+            .map(|address| format!("{address} {}\n", Self::NAME))
+            .concat();
         std::fs::write(folder.path().join("hosts"), hosts).map_err(failed())?;
         let (listener, waiting) = silence(Self::ADDRESSES[0], port).await.map_err(failed())?;
-        Ok(Self { folder, wrapper, _listener: listener, _waiting: waiting })
+        Ok(Self {
+            folder,
+            wrapper,
+            _listener: listener,
+            _waiting: waiting,
+        })
     }
 
     /// A command that knows the host name, also after `env_clear`. Linux only.
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let hosts = format!("NSS_WRAPPER_HOSTS={}/hosts", self.folder.path().display());
         let mut command = Command::new("env");
-        command.arg(format!("LD_PRELOAD={}", self.wrapper)).arg(hosts).arg(program);
+        command
+            .arg(format!("LD_PRELOAD={}", self.wrapper))
+            .arg(hosts)
+            .arg(program);
         command
     }
 }
@@ -55,7 +68,9 @@ async fn silence(address: &str, port: u16) -> io::Result<(TcpListener, Vec<TcpSt
     let address = std::net::SocketAddr::new(address.parse().map_err(io::Error::other)?, port);
     socket.bind(address)?;
     let (listener, mut waiting) = (socket.listen(0)?, Vec::new());
-    while let Ok(connected) = tokio::time::timeout(Duration::from_millis(300), TcpStream::connect(address)).await {
+    while let Ok(connected) =
+        tokio::time::timeout(Duration::from_millis(300), TcpStream::connect(address)).await
+    {
         waiting.push(connected?);
     }
     Ok((listener, waiting))

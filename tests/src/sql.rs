@@ -77,7 +77,10 @@ impl SqlServer {
     /// If the container engine fails.
     pub async fn direct_url(&self, database: &str) -> Result<String, FaultError> {
         match &self.host {
-            Host::Container(host) => Ok(format!("mysql://root@{}/{database}", host.direct_addr().await?)),
+            Host::Container(host) => Ok(format!(
+                "mysql://root@{}/{database}",
+                host.direct_addr().await?
+            )),
             _ => Ok(self.url(database)),
         }
     }
@@ -101,7 +104,9 @@ impl SqlServer {
     /// If the server does not answer, or refuses the name.
     pub async fn create_database(&self, name: &str) -> io::Result<()> {
         let name = name.replace('`', "``");
-        self.query("", &format!("CREATE DATABASE IF NOT EXISTS `{name}`")).await.map(drop)
+        self.query("", &format!("CREATE DATABASE IF NOT EXISTS `{name}`"))
+            .await
+            .map(drop)
     }
 
     /// Runs a statement over a new connection, in the given database (none if empty).
@@ -203,8 +208,13 @@ impl SqlServer {
     }
 
     async fn answers(&self) -> bool {
-        let Ok(rows) = self.query("test", "SELECT @@datadir").await else { return false };
-        let folder = rows.first().and_then(|row| row.first().cloned().flatten()).unwrap_or_default();
+        let Ok(rows) = self.query("test", "SELECT @@datadir").await else {
+            return false;
+        };
+        let folder = rows
+            .first()
+            .and_then(|row| row.first().cloned().flatten())
+            .unwrap_or_default();
         match &self.host {
             Host::Local(host) => folder.starts_with(&*host.folder().to_string_lossy()),
             _ => true,

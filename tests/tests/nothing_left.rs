@@ -30,7 +30,10 @@ async fn after_a_drop() {
 fn after_a_panic() {
     let (sender, receiver) = std::sync::mpsc::channel();
     let panicked = std::thread::spawn(move || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap();
         runtime.block_on(async move {
             let server = RedisServer::start().await.unwrap();
             sender.send(serving(server.port())).unwrap();
@@ -79,11 +82,20 @@ fn after_the_owner_is_killed_while_it_starts_servers() {
 
 #[test]
 fn container_after_the_owner_is_killed() {
-    assert!(testkit::containers_available(), "needs an engine with redis:7 and mysql:9");
+    assert!(
+        testkit::containers_available(),
+        "needs an engine with redis:7 and mysql:9"
+    );
     let owner = Owner::start("container");
     let containers = || {
         let mut command = Command::new("docker");
-        command.args(["ps", "--all", "--quiet", "--filter", &format!("name=testkit-{}-", owner.child.id())]);
+        command.args([
+            "ps",
+            "--all",
+            "--quiet",
+            "--filter",
+            &format!("name=testkit-{}-", owner.child.id()),
+        ]);
         String::from_utf8(command.output().unwrap().stdout).unwrap()
     };
     assert!(!containers().is_empty());
@@ -110,7 +122,10 @@ impl Owner {
             .spawn()
             .unwrap();
         let output = BufReader::new(child.stdout.take().unwrap());
-        assert!(output.lines().any(|line| line.unwrap() == "ready"), "the owner did not start");
+        assert!(
+            output.lines().any(|line| line.unwrap() == "ready"),
+            "the owner did not start"
+        );
         Self { child, folder }
     }
 
@@ -123,7 +138,11 @@ impl Owner {
         let folder = self.folder.path().canonicalize().unwrap();
         let left = || {
             let mut left = working_in(&folder);
-            left.extend(fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()));
+            left.extend(
+                fs::read_dir(&folder)
+                    .unwrap()
+                    .map(|entry| entry.unwrap().path()),
+            );
             left
         };
         within_seconds(20, "processes and folders are gone", || left().is_empty());
@@ -153,10 +172,18 @@ fn serving(port: u16) -> Traces {
     let processes = working_in(&std::env::temp_dir().canonicalize().unwrap());
     let ours = |process: &PathBuf| {
         let line = fs::read(process.join("cmdline")).unwrap_or_default();
-        String::from_utf8_lossy(&line).split('\0').any(|arg| arg.ends_with(&redis) || arg == sql)
+        String::from_utf8_lossy(&line)
+            .split('\0')
+            .any(|arg| arg.ends_with(&redis) || arg == sql)
     };
-    let process = processes.into_iter().find(ours).expect("a process with this port");
-    Traces { folder: fs::read_link(process.join("cwd")).unwrap(), process }
+    let process = processes
+        .into_iter()
+        .find(ours)
+        .expect("a process with this port");
+    Traces {
+        folder: fs::read_link(process.join("cwd")).unwrap(),
+        process,
+    }
 }
 
 /// The processes whose working folder is below this one.
@@ -165,7 +192,11 @@ fn working_in(folder: &Path) -> Vec<PathBuf> {
         let works_in = fs::read_link(process.join("cwd")).unwrap_or_default();
         works_in != folder && works_in.starts_with(folder)
     };
-    fs::read_dir("/proc").unwrap().map(|entry| entry.unwrap().path()).filter(works_here).collect()
+    fs::read_dir("/proc")
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .filter(works_here)
+        .collect()
 }
 
 fn within_seconds(seconds: u64, what: &str, mut condition: impl FnMut() -> bool) {

@@ -9,20 +9,38 @@ use testkit::{FaultError, SqlServer};
 
 async fn with_a_row() -> SqlServer {
     let server = SqlServer::start().await.unwrap();
-    server.query("test", "CREATE TABLE t (a INT PRIMARY KEY, b TEXT)").await.unwrap();
-    server.query("test", "INSERT INTO t VALUES (1, 'one'), (2, NULL)").await.unwrap();
+    server
+        .query("test", "CREATE TABLE t (a INT PRIMARY KEY, b TEXT)")
+        .await
+        .unwrap();
+    server
+        .query("test", "INSERT INTO t VALUES (1, 'one'), (2, NULL)")
+        .await
+        .unwrap();
     server
 }
 
 async fn assert_has_the_row(server: &SqlServer) {
-    let rows = server.query("test", "SELECT a, b FROM t ORDER BY a").await.unwrap();
-    assert_eq!(rows, [[Some("1".to_owned()), Some("one".to_owned())], [Some("2".to_owned()), None]]);
+    let rows = server
+        .query("test", "SELECT a, b FROM t ORDER BY a")
+        .await
+        .unwrap();
+    assert_eq!(
+        rows,
+        [
+            [Some("1".to_owned()), Some("one".to_owned())],
+            [Some("2".to_owned()), None]
+        ]
+    );
 }
 
 #[tokio::test]
 async fn a_server_answers_and_makes_databases() {
     let server = SqlServer::start().await.unwrap();
-    assert_eq!(server.url("test"), format!("mysql://root@127.0.0.1:{}/test", server.port()));
+    assert_eq!(
+        server.url("test"),
+        format!("mysql://root@127.0.0.1:{}/test", server.port())
+    );
     server.create_database("a`b").await.unwrap();
     server.create_database("a`b").await.unwrap();
     assert!(server.query("a`b", "SELECT 1").await.is_ok());
@@ -38,7 +56,10 @@ async fn restarted_it_has_its_rows_also_from_killed_and_paused() {
     server.restart().await.unwrap();
     assert_has_the_row(&server).await;
     server.kill().await.unwrap();
-    assert_eq!(server.query("test", "SELECT 1").await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+    assert_eq!(
+        server.query("test", "SELECT 1").await.unwrap_err().kind(),
+        ErrorKind::ConnectionRefused
+    );
     assert!(matches!(server.pause().await, Err(FaultError::NotRunning)));
     server.restart().await.unwrap();
     assert_has_the_row(&server).await;

@@ -37,21 +37,31 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     command.args(options.arguments());
     if !options.list {
         setup::install(&setup::packages_to_install(containers::check().is_ok())?)?;
-        command.env("TESTKIT_PYTHON", python::environment()?).arg("--reports").arg(target().join("chaos"));
+        command
+            .env("TESTKIT_PYTHON", python::environment()?)
+            .arg("--reports")
+            .arg(target().join("chaos"));
         // `chaos` also starts the program `stock`, with the bugs that can be planted.
         run_to_its_end(&mut cargo(&["build", "--quiet", "-p", "chaos", "--bins"]))?;
     }
     let status = command.status().context("cargo cannot be started")?;
     // A program that was ended by a signal has no exit code. This is a failure too.
-    let code = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1);
+    let code = status
+        .code()
+        .and_then(|code| u8::try_from(code).ok())
+        .unwrap_or(1);
     Ok(ExitCode::from(code))
 }
 
 impl Options {
     /// The arguments of the program `chaos`.
     fn arguments(&self) -> Vec<String> {
-        let Some(scenario) = self.scenario.as_ref().filter(|_| !self.list) else { return vec!["list".to_owned()] };
-        let mut arguments: Vec<_> = ["run", "--scenario", scenario, "--seed"].map(str::to_owned).into();
+        let Some(scenario) = self.scenario.as_ref().filter(|_| !self.list) else {
+            return vec!["list".to_owned()];
+        };
+        let mut arguments: Vec<_> = ["run", "--scenario", scenario, "--seed"]
+            .map(str::to_owned)
+            .into();
         arguments.push(self.seed.to_string());
         arguments.extend(self.minutes.map(|minutes| format!("--minutes={minutes}")));
         arguments.extend(self.bug.as_ref().map(|bug| format!("--bug={bug}")));
@@ -73,22 +83,44 @@ mod tests {
 
     fn arguments(line: &str) -> Result<Vec<String>, clap::error::ErrorKind> {
         let parsed = Line::try_parse_from(line.split(' '));
-        parsed.map(|line| line.options.arguments()).map_err(|error| error.kind())
+        parsed
+            .map(|line| line.options.arguments())
+            .map_err(|error| error.kind())
     }
 
     #[test]
     fn what_a_report_says_is_what_the_program_is_told() {
-        let said = arguments("chaos --scenario lock-slow --seed 7 --minutes 0.5 --bug validity-from-reply").unwrap();
-        let told = ["run", "--scenario", "lock-slow", "--seed", "7", "--minutes=0.5", "--bug=validity-from-reply"];
+        let said = arguments(
+            "chaos --scenario lock-slow --seed 7 --minutes 0.5 --bug validity-from-reply",
+        )
+        .unwrap();
+        let told = [
+            "run",
+            "--scenario",
+            "lock-slow",
+            "--seed",
+            "7",
+            "--minutes=0.5",
+            "--bug=validity-from-reply",
+        ];
         assert_eq!(said, told);
-        assert_eq!(arguments("chaos --scenario load").unwrap(), ["run", "--scenario", "load", "--seed", "1"]);
+        assert_eq!(
+            arguments("chaos --scenario load").unwrap(),
+            ["run", "--scenario", "load", "--seed", "1"]
+        );
         assert_eq!(arguments("chaos --list").unwrap(), ["list"]);
         assert_eq!(arguments("chaos --list --scenario load").unwrap(), ["list"]);
     }
 
     #[test]
     fn to_say_nothing_is_an_error() {
-        assert_eq!(arguments("chaos"), Err(clap::error::ErrorKind::MissingRequiredArgument));
-        assert_eq!(arguments("chaos --scenario load --seed many"), Err(clap::error::ErrorKind::ValueValidation));
+        assert_eq!(
+            arguments("chaos"),
+            Err(clap::error::ErrorKind::MissingRequiredArgument)
+        );
+        assert_eq!(
+            arguments("chaos --scenario load --seed many"),
+            Err(clap::error::ErrorKind::ValueValidation)
+        );
     }
 }

@@ -18,8 +18,11 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // `cargo run` sets variables that describe this package. Some build scripts run again when they change, and everything
     // that depends on them is compiled again.
-    let describes_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package)) {
+    let describes_package =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package))
+    {
         command.env_remove(name);
     }
     command.args(args).current_dir(root());
@@ -34,7 +37,9 @@ pub(crate) fn cargo(args: &[&str]) -> Command {
 pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
     let line = line(command);
     eprintln!("  $ {line}");
-    let status = command.status().with_context(|| format!("cannot start `{line}`"))?;
+    let status = command
+        .status()
+        .with_context(|| format!("cannot start `{line}`"))?;
     if !status.success() {
         bail!("`{line}` failed ({status})");
     }
@@ -70,14 +75,21 @@ pub(crate) fn install_while_building<T: Send>(
     std::thread::scope(|scope| {
         let installation = scope.spawn(install);
         build()?;
-        installation.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        installation
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }
 
 /// Whether a command can be started and succeeds within the given time. Its output is not shown.
 pub(crate) fn succeeds(command: &mut Command, within: Duration) -> bool {
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let Ok(mut child) = command.spawn() else { return false };
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let Ok(mut child) = command.spawn() else {
+        return false;
+    };
     let deadline = Instant::now() + within;
     while Instant::now() < deadline {
         match child.try_wait() {
@@ -99,7 +111,8 @@ pub(crate) fn root() -> PathBuf {
 
 /// The folder for build results.
 pub(crate) fn target() -> PathBuf {
-    let chosen = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from);
+    let chosen =
+        std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| "target".into(), PathBuf::from);
     root().join(chosen)
 }
 

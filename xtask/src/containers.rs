@@ -6,7 +6,13 @@ use std::time::Duration;
 use crate::command::succeeds;
 
 /// The images of the container tests.
-const IMAGES: [&str; 5] = ["redis:7", "redis:8", "valkey/valkey:9", "mysql:9", "debian:bookworm-slim"];
+const IMAGES: [&str; 5] = [
+    "redis:7",
+    "redis:8",
+    "valkey/valkey:9",
+    "mysql:9",
+    "debian:bookworm-slim",
+];
 
 /// `Err` with the reason if the tests cannot run. Missing images are pulled.
 pub(crate) fn check() -> Result<(), String> {
@@ -20,7 +26,9 @@ pub(crate) fn check() -> Result<(), String> {
         }
         eprintln!("  pulling {image}");
         if !docker(&["pull", "--quiet", image], Duration::from_secs(300)) {
-            return Err(format!("the engine neither has nor can pull the image {image}"));
+            return Err(format!(
+                "the engine neither has nor can pull the image {image}"
+            ));
         }
     }
     Ok(())

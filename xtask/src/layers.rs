@@ -41,7 +41,12 @@ const STOCK: House = House {
         &["repository"],
         &["settings"],
         &["store"],
-        &["metrics", "redis_address", "redis_connection", "redis_record"],
+        &[
+            "metrics",
+            "redis_address",
+            "redis_connection",
+            "redis_record",
+        ],
         &["domain"],
         &["failpoint"],
     ],
@@ -56,8 +61,14 @@ pub(crate) fn check(root: &Path) -> anyhow::Result<()> {
     let mut wrong = Vec::new();
     for house in HOUSES {
         for (path, module) in house.files(root)? {
-            let text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-            wrong.extend(house.judge(&module, &text).into_iter().map(|reason| format!("{}: {reason}", path.display())));
+            let text =
+                std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+            wrong.extend(
+                house
+                    .judge(&module, &text)
+                    .into_iter()
+                    .map(|reason| format!("{}: {reason}", path.display())),
+            );
         }
     }
     if !wrong.is_empty() {
@@ -75,16 +86,30 @@ impl House {
         while let Some(folder) = folders.pop() {
             for entry in std::fs::read_dir(&folder).with_context(|| folder.display().to_string())? {
                 let path = entry?.path();
-                let module = path.strip_prefix(&source)?.components().next().context("an entry without a name")?;
-                let module = module.as_os_str().to_string_lossy().trim_end_matches(".rs").to_owned();
+                let module = path
+                    .strip_prefix(&source)?
+                    .components()
+                    .next()
+                    .context("an entry without a name")?;
+                let module = module
+                    .as_os_str()
+                    .to_string_lossy()
+                    .trim_end_matches(".rs")
+                    .to_owned();
                 if path.is_dir() && module != "bin" {
                     folders.push(path);
-                } else if path.extension().is_some_and(|extension| extension == "rs") && module != "lib" {
+                } else if path.extension().is_some_and(|extension| extension == "rs")
+                    && module != "lib"
+                {
                     files.push((path, module));
                 }
             }
         }
-        ensure!(!files.is_empty(), "{} has no source files", source.display());
+        ensure!(
+            !files.is_empty(),
+            "{} has no source files",
+            source.display()
+        );
         files.sort();
         Ok(files)
     }
@@ -95,14 +120,21 @@ impl House {
         let Some(own) = layer_of(module) else {
             return vec![format!("`{module}` belongs to no layer")];
         };
-        let higher = imports(text).into_iter().filter(|name| layer_of(name).is_some_and(|layer| layer < own));
-        higher.map(|name| format!("`{module}` imports from `{name}`, which is a higher layer")).collect()
+        let higher = imports(text)
+            .into_iter()
+            .filter(|name| layer_of(name).is_some_and(|layer| layer < own));
+        higher
+            .map(|name| format!("`{module}` imports from `{name}`, which is a higher layer"))
+            .collect()
     }
 }
 
 /// The modules that a file names after `crate::`, without those in comments.
 fn imports(text: &str) -> BTreeSet<String> {
-    let code: String = text.lines().map(|line| line.split("//").next().unwrap_or_default().to_owned() + "\n").collect();
+    let code: String = text
+        .lines()
+        .map(|line| line.split("//").next().unwrap_or_default().to_owned() + "\n")
+        .collect();
     let mut names = BTreeSet::new();
     for (place, path) in code.match_indices("crate::") {
         let rest = &code[place + path.len()..];
@@ -137,7 +169,9 @@ fn members(group: &str) -> Vec<&str> {
 
 fn first_name(path: &str) -> Option<String> {
     let path = path.trim_start();
-    let end = path.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(path.len());
+    let end = path
+        .find(|character: char| !character.is_alphanumeric() && character != '_')
+        .unwrap_or(path.len());
     (end > 0).then(|| path[..end].to_owned())
 }
 
@@ -145,16 +179,30 @@ fn first_name(path: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    const HOUSE: House = House { source: "", layers: &[&["top"], &["middle", "beside"], &["bottom"]] };
+    const HOUSE: House = House {
+        source: "",
+        layers: &[&["top"], &["middle", "beside"], &["bottom"]],
+    };
 
     #[test]
     fn a_file_imports_from_its_own_layer_and_lower_ones_only() {
-        for allowed in ["use crate::beside::A;", "use crate::{bottom::{top, B}, middle};", "// see crate::top::C", ""] {
-            assert_eq!(HOUSE.judge("middle", allowed), Vec::<String>::new(), "{allowed}");
+        for allowed in [
+            "use crate::beside::A;",
+            "use crate::{bottom::{top, B}, middle};",
+            "// see crate::top::C",
+            "",
+        ] {
+            assert_eq!(
+                HOUSE.judge("middle", allowed),
+                Vec::<String>::new(),
+                "{allowed}"
+            );
         }
-        for wrong in
-            ["use crate::top::C;", "let c = crate::top::c();", "use crate::{\n    bottom::{A, B},\n    top::C,\n};"]
-        {
+        for wrong in [
+            "use crate::top::C;",
+            "let c = crate::top::c();",
+            "use crate::{\n    bottom::{A, B},\n    top::C,\n};",
+        ] {
             assert_eq!(HOUSE.judge("middle", wrong).len(), 1, "{wrong}");
         }
         assert_eq!(HOUSE.judge("new", ""), ["`new` belongs to no layer"]);

@@ -30,16 +30,34 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.
     let deny = python.with_file_name("cargo-deny");
-    run(Command::new(deny).args(["check", "licenses", "bans", "sources"]).current_dir(root()))
+    run(Command::new(deny)
+        .args(["check", "licenses", "bans", "sources"])
+        .current_dir(root()))
 }
 
 /// Checks packages, clippy and documentation.
 fn check_crates() -> anyhow::Result<()> {
     announce("packages");
     // Packages without a build. Warnings about tests that are left out are expected.
-    run_quietly(&mut cargo(&["package", "--no-verify", "--allow-dirty", "-p", "redlock", "-p", "stock"]))?;
+    run_quietly(&mut cargo(&[
+        "package",
+        "--no-verify",
+        "--allow-dirty",
+        "-p",
+        "redlock",
+        "-p",
+        "stock",
+    ]))?;
     announce("clippy");
-    run(&mut cargo(&["clippy", "--workspace", "--all-targets", "--all-features", "--", "-D", "warnings"]))?;
+    run(&mut cargo(&[
+        "clippy",
+        "--workspace",
+        "--all-targets",
+        "--all-features",
+        "--",
+        "-D",
+        "warnings",
+    ]))?;
     announce("documentation");
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
@@ -47,11 +65,15 @@ fn check_crates() -> anyhow::Result<()> {
     for published in ["redlock", "stock"] {
         // A build of the workspace unifies features. This would hide features that a crate forgot to enable.
         announce(&format!("{published} on its own"));
-        run(&mut cargo(&["clippy", "-p", published, "--", "-D", "warnings"]))?;
+        run(&mut cargo(&[
+            "clippy", "-p", published, "--", "-D", "warnings",
+        ]))?;
     }
     for combination in COMBINATIONS {
         announce(&format!("redlock with {}", combination.join(" ")));
-        run(cargo(&["clippy", "-p", "redlock"]).args(combination).args(["--", "-D", "warnings"]))?;
+        run(cargo(&["clippy", "-p", "redlock"])
+            .args(combination)
+            .args(["--", "-D", "warnings"]))?;
     }
     Ok(())
 }

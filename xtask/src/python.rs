@@ -24,10 +24,20 @@ pub(crate) fn environment() -> anyhow::Result<PathBuf> {
         eprintln!("  {} is there", folder.display());
         return Ok(python);
     }
-    run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&folder))?;
+    run(Command::new("python3")
+        .args(["-m", "venv", "--clear"])
+        .arg(&folder))?;
     let wanted = folder.join("wanted.txt");
     fs::write(&wanted, PACKAGES).context("cannot write into the new environment")?;
-    let quiet = ["-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check", "--requirement"];
+    let quiet = [
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--no-compile",
+        "--disable-pip-version-check",
+        "--requirement",
+    ];
     run(Command::new(&python).args(quiet).arg(&wanted))?;
     // The last step, so that an incomplete environment is created again.
     fs::rename(&wanted, &stamp).context("cannot finish the new environment")?;

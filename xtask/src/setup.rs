@@ -38,17 +38,42 @@ struct Need {
 
 const NEEDS: [Need; 7] = [
     // Tests of Sentinel and of wrong clocks cannot use a container.
-    Need { what: "redis-server", packages: &["redis-server"], present: || on_path("redis-server"), replaceable: false },
+    Need {
+        what: "redis-server",
+        packages: &["redis-server"],
+        present: || on_path("redis-server"),
+        replaceable: false,
+    },
     Need {
         what: "MariaDB (mariadbd and mariadb-install-db) or MySQL (mysqld)",
         packages: &["mariadb-server"],
         present: || on_path("mariadbd") && on_path("mariadb-install-db") || on_path("mysqld"),
         replaceable: true,
     },
-    Need { what: "libfaketime", packages: &["faketime"], present: || on_path("faketime"), replaceable: false },
-    Need { what: "nss_wrapper", packages: &["libnss-wrapper"], present: has_nss_wrapper, replaceable: false },
-    Need { what: "promtool", packages: &["prometheus"], present: || on_path("promtool"), replaceable: false },
-    Need { what: "HAProxy", packages: &["haproxy"], present: || on_path("haproxy"), replaceable: false },
+    Need {
+        what: "libfaketime",
+        packages: &["faketime"],
+        present: || on_path("faketime"),
+        replaceable: false,
+    },
+    Need {
+        what: "nss_wrapper",
+        packages: &["libnss-wrapper"],
+        present: has_nss_wrapper,
+        replaceable: false,
+    },
+    Need {
+        what: "promtool",
+        packages: &["prometheus"],
+        present: || on_path("promtool"),
+        replaceable: false,
+    },
+    Need {
+        what: "HAProxy",
+        packages: &["haproxy"],
+        present: || on_path("haproxy"),
+        replaceable: false,
+    },
     Need {
         what: "Chromium and chromedriver",
         packages: &["chromium", "chromium-driver"],
@@ -60,7 +85,12 @@ const NEEDS: [Need; 7] = [
 const PYTHON: Need = Need {
     what: "Python 3 with venv and pip",
     packages: &["python3-venv", "python3-pip"],
-    present: || succeeds(Command::new("python3").args(["-c", "import venv, ensurepip"]), Duration::from_secs(30)),
+    present: || {
+        succeeds(
+            Command::new("python3").args(["-c", "import venv, ensurepip"]),
+            Duration::from_secs(30),
+        )
+    },
     replaceable: false,
 };
 
@@ -70,7 +100,10 @@ const COMPOSE: Need = Need {
     packages: &["docker-compose"],
     present: || {
         on_path("docker-compose")
-            || succeeds(Command::new("docker").args(["compose", "version"]), Duration::from_secs(30))
+            || succeeds(
+                Command::new("docker").args(["compose", "version"]),
+                Duration::from_secs(30),
+            )
     },
     replaceable: false,
 };
@@ -82,7 +115,13 @@ const COMPOSE: Need = Need {
 /// If something is missing that can neither be installed nor be replaced by a container.
 pub(crate) fn packages_to_install(containers: bool) -> anyhow::Result<Vec<&'static str>> {
     announce("servers");
-    packages_for(NEEDS.iter().chain([&PYTHON]).chain(containers.then_some(&COMPOSE)), containers)
+    packages_for(
+        NEEDS
+            .iter()
+            .chain([&PYTHON])
+            .chain(containers.then_some(&COMPOSE)),
+        containers,
+    )
 }
 
 /// Installs Python if it is missing.
@@ -95,7 +134,10 @@ pub(crate) fn python() -> anyhow::Result<()> {
     install(&packages_for([&PYTHON], false)?)
 }
 
-fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool) -> anyhow::Result<Vec<&'static str>> {
+fn packages_for<'a>(
+    needs: impl IntoIterator<Item = &'a Need>,
+    containers: bool,
+) -> anyhow::Result<Vec<&'static str>> {
     let missing: Vec<_> = needs.into_iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         eprintln!("  everything is there");
@@ -104,7 +146,11 @@ fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool)
     for need in &missing {
         eprintln!("  missing: {}", need.what);
     }
-    let packages: Vec<_> = missing.iter().flat_map(|need| need.packages).copied().collect();
+    let packages: Vec<_> = missing
+        .iter()
+        .flat_map(|need| need.packages)
+        .copied()
+        .collect();
     if is_debian() && (is_root() || has_sudo()) {
         return Ok(packages);
     }
@@ -112,7 +158,10 @@ fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool)
         eprintln!("  containers stand in for what is missing");
         return Ok(Vec::new());
     }
-    bail!("please install what is missing. On Debian and Ubuntu, as root: apt-get install {}", packages.join(" "));
+    bail!(
+        "please install what is missing. On Debian and Ubuntu, as root: apt-get install {}",
+        packages.join(" ")
+    );
 }
 
 /// Installs the test runner if it is missing.
@@ -122,7 +171,10 @@ fn packages_for<'a>(needs: impl IntoIterator<Item = &'a Need>, containers: bool)
 /// If it cannot be built.
 pub(crate) fn nextest() -> anyhow::Result<()> {
     announce("test runner");
-    if succeeds(&mut cargo(&["nextest", "--version"]), Duration::from_secs(30)) {
+    if succeeds(
+        &mut cargo(&["nextest", "--version"]),
+        Duration::from_secs(30),
+    ) {
         eprintln!("  cargo-nextest is there");
         return Ok(());
     }
@@ -148,8 +200,12 @@ pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
 
 fn is_debian() -> bool {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
-    let family = release.lines().filter(|line| line.starts_with("ID=") || line.starts_with("ID_LIKE="));
-    family.into_iter().any(|line| line.contains("debian") || line.contains("ubuntu"))
+    let family = release
+        .lines()
+        .filter(|line| line.starts_with("ID=") || line.starts_with("ID_LIKE="));
+    family
+        .into_iter()
+        .any(|line| line.contains("debian") || line.contains("ubuntu"))
 }
 
 fn is_root() -> bool {
@@ -159,15 +215,23 @@ fn is_root() -> bool {
 
 /// Whether `sudo` works. On a terminal it may ask for the user's password.
 fn has_sudo() -> bool {
-    let options = if std::io::stdin().is_terminal() { &["true"][..] } else { &["--non-interactive", "true"] };
-    Command::new("sudo").args(options).status().is_ok_and(|status| status.success())
+    let options = if std::io::stdin().is_terminal() {
+        &["true"][..]
+    } else {
+        &["--non-interactive", "true"]
+    };
+    Command::new("sudo")
+        .args(options)
+        .status()
+        .is_ok_and(|status| status.success())
 }
 
 /// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that process.
 fn has_nss_wrapper() -> bool {
     let mut grep = Command::new("grep");
     succeeds(
-        grep.env("LD_PRELOAD", "libnss_wrapper.so").args(["nss_wrapper", "/proc/self/maps"]),
+        grep.env("LD_PRELOAD", "libnss_wrapper.so")
+            .args(["nss_wrapper", "/proc/self/maps"]),
         Duration::from_secs(30),
     )
 }
@@ -176,5 +240,7 @@ fn has_nss_wrapper() -> bool {
 fn on_path(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let servers = ["/usr/sbin", "/usr/local/sbin"].map(Into::into);
-    std::env::split_paths(&path).chain(servers).any(|folder| folder.join(program).is_file())
+    std::env::split_paths(&path)
+        .chain(servers)
+        .any(|folder| folder.join(program).is_file())
 }

@@ -26,9 +26,22 @@ pub(crate) struct Options {
 ///
 /// If cargo cannot be started. A broken invariant only changes the exit code.
 pub(crate) fn replay(options: &Options) -> anyhow::Result<ExitCode> {
-    let mut command = cargo(&["test", "--quiet", "-p", "simulation", "--test", "simulation"]);
+    let mut command = cargo(&[
+        "test",
+        "--quiet",
+        "-p",
+        "simulation",
+        "--test",
+        "simulation",
+    ]);
     command.args(["--", "replay", "--exact", "--ignored", "--nocapture"]);
-    command.env("SIMULATION_SEEDS", &options.seed).env("SIMULATION_BUG", options.bug.as_deref().unwrap_or_default());
+    command
+        .env("SIMULATION_SEEDS", &options.seed)
+        .env("SIMULATION_BUG", options.bug.as_deref().unwrap_or_default());
     let status = command.status().context("cargo cannot be started")?;
-    Ok(if status.success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if status.success() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }

@@ -36,7 +36,10 @@ enum Requirement {
 const THREADS: &str = "NEXTEST_TEST_THREADS";
 
 /// The crates that `--quick` knows, each with the programs that its tests are in.
-const QUICK: [(&str, &[&str]); 2] = [("redlock", &["real", "cli"]), ("stock", &["suites", "service"])];
+const QUICK: [(&str, &[&str]); 2] = [
+    ("redlock", &["real", "cli"]),
+    ("stock", &["suites", "service"]),
+];
 
 /// Runs the chosen tests.
 ///
@@ -44,19 +47,44 @@ const QUICK: [(&str, &[&str]); 2] = [("redlock", &["real", "cli"]), ("stock", &[
 ///
 /// If something cannot be installed, or doc tests fail. Other failed tests only change the exit code.
 pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
-    if options.quick { run_quick(&options.runner) } else { run_all(options) }
+    if options.quick {
+        run_quick(&options.runner)
+    } else {
+        run_all(options)
+    }
 }
 
 /// Builds only the needed programs. The features are those of the whole workspace, so that nothing is built twice.
 fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
-    let output = Command::new("git").args(["status", "--porcelain"]).current_dir(root()).output().context("git")?;
+    let output = Command::new("git")
+        .args(["status", "--porcelain"])
+        .current_dir(root())
+        .output()
+        .context("git")?;
     let status = String::from_utf8_lossy(&output.stdout).into_owned();
-    let is_changed =
-        |name: &str| status.lines().any(|line| line.get(3..).is_some_and(|path| path.starts_with(&format!("{name}/"))));
+    let is_changed = |name: &str| {
+        status.lines().any(|line| {
+            line.get(3..)
+                .is_some_and(|path| path.starts_with(&format!("{name}/")))
+        })
+    };
     let some = QUICK.iter().any(|(name, _)| is_changed(name));
-    let programs = QUICK.iter().filter(|(name, _)| !some || is_changed(name)).flat_map(|(_, programs)| *programs);
-    let mut command = cargo(&["nextest", "run", "--workspace", "--all-features", "--profile", "quick", "--lib"]);
-    command.args(programs.flat_map(|program| ["--test", program])).args(extra);
+    let programs = QUICK
+        .iter()
+        .filter(|(name, _)| !some || is_changed(name))
+        .flat_map(|(_, programs)| *programs);
+    let mut command = cargo(&[
+        "nextest",
+        "run",
+        "--workspace",
+        "--all-features",
+        "--profile",
+        "quick",
+        "--lib",
+    ]);
+    command
+        .args(programs.flat_map(|program| ["--test", program]))
+        .args(extra);
     wait_together(&mut command);
     Ok(code(command.status()?))
 }
@@ -82,7 +110,12 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
     let python = if options.runner.is_empty() {
         let python = install_while_building(install, build_tests)?;
         announce("doc tests");
-        run(&mut cargo(&["test", "--workspace", "--doc", "--all-features"]))?;
+        run(&mut cargo(&[
+            "test",
+            "--workspace",
+            "--doc",
+            "--all-features",
+        ]))?;
         python
     } else {
         install()?
@@ -98,16 +131,33 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
 /// Builds all tests before the doc tests run. `cargo test --doc` builds only the libraries, which leaves processors idle.
 fn build_tests() -> anyhow::Result<()> {
     announce("build");
-    run(&mut cargo(&["test", "--workspace", "--all-features", "--no-run"]))
+    run(&mut cargo(&[
+        "test",
+        "--workspace",
+        "--all-features",
+        "--no-run",
+    ]))
 }
 
 /// A runner that was ended by a signal has no exit code. This is a failure too.
 fn code(status: ExitStatus) -> ExitCode {
-    ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+    ExitCode::from(
+        status
+            .code()
+            .and_then(|code| u8::try_from(code).ok())
+            .unwrap_or(1),
+    )
 }
 
 fn runner(python: &Path, profile: &str, extra: &[String]) -> Command {
-    let mut command = cargo(&["nextest", "run", "--workspace", "--all-features", "--profile", profile]);
+    let mut command = cargo(&[
+        "nextest",
+        "run",
+        "--workspace",
+        "--all-features",
+        "--profile",
+        profile,
+    ]);
     command.args(extra).env("TESTKIT_PYTHON", python);
     wait_together(&mut command);
     command
@@ -123,13 +173,20 @@ fn wait_together(command: &mut Command) {
 }
 
 /// Runs the other tests, and prints the skipped ones right above the runner's summary.
-fn without_containers(python: &Path, options: &Options, reason: &str) -> anyhow::Result<ExitStatus> {
+fn without_containers(
+    python: &Path,
+    options: &Options,
+    reason: &str,
+) -> anyhow::Result<ExitStatus> {
     let left_out = container_tests()?;
     let mut command = runner(python, "without-containers", &[]);
     if std::io::stderr().is_terminal() {
         command.arg("--color=always");
     }
-    let mut child = command.args(&options.runner).stderr(Stdio::piped()).spawn()?;
+    let mut child = command
+        .args(&options.runner)
+        .stderr(Stdio::piped())
+        .spawn()?;
     let lines = BufReader::new(child.stderr.take().context("the runner's output")?).lines();
     for line in lines {
         let line = line?;
@@ -145,10 +202,23 @@ fn without_containers(python: &Path, options: &Options, reason: &str) -> anyhow:
 
 /// The names of the tests that need containers.
 fn container_tests() -> anyhow::Result<Vec<String>> {
-    let mut command = cargo(&["nextest", "list", "--workspace", "--all-features", "--message-format", "oneline"]);
-    let output = command.args(["-E", "test(container_)"]).stderr(Stdio::inherit()).output()?;
+    let mut command = cargo(&[
+        "nextest",
+        "list",
+        "--workspace",
+        "--all-features",
+        "--message-format",
+        "oneline",
+    ]);
+    let output = command
+        .args(["-E", "test(container_)"])
+        .stderr(Stdio::inherit())
+        .output()?;
     if !output.status.success() {
         bail!("the tests cannot be listed");
     }
-    Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect())
+    Ok(String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .map(str::to_owned)
+        .collect())
 }

@@ -1,5 +1,8 @@
 //! Runs the `cargo` commands of all documents. They include the whole test suite, so this test is not a part of it.
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -12,14 +15,23 @@ use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 const LEFT_OUT: [(&str, &str); 4] = [
     ("xtask", "a name in a sentence"),
     ("xtask chaos", "a name in a sentence"),
-    ("deny check", "new advisories would fail it; `cargo xtask lint` runs its other checks"),
-    ("test -p xtask --test commands -- --ignored --nocapture", "this test"),
+    (
+        "deny check",
+        "new advisories would fail it; `cargo xtask lint` runs its other checks",
+    ),
+    (
+        "test -p xtask --test commands -- --ignored --nocapture",
+        "this test",
+    ),
 ];
 
 /// Arguments that are added to commands with these beginnings, to make them harmless or short.
 const ADDED: [(&str, &str); 3] = [
     ("publish", "--dry-run"),
-    ("bench -p redlock", "--rounds=1 --seconds=0.1 --leases=100 --hold=0.5"),
+    (
+        "bench -p redlock",
+        "--rounds=1 --seconds=0.1 --leases=100 --hold=0.5",
+    ),
     ("bench -p stock", "--rounds=1 --seconds=1 --burst-seconds=1"),
 ];
 
@@ -30,9 +42,15 @@ const VIOLATIONS: [&str; 2] = ["BROKEN no two valid guards", "valid at the same 
 #[ignore = "builds and runs everything"]
 async fn the_cargo_commands_of_all_documents_work() {
     let only = std::env::var("ONLY").unwrap_or_default();
-    let commands: Vec<_> = commands().into_iter().filter(|command| command.contains(&only)).collect();
+    let commands: Vec<_> = commands()
+        .into_iter()
+        .filter(|command| command.contains(&only))
+        .collect();
     assert!(!commands.is_empty(), "no command contains ONLY={only}");
-    let (database, folder) = (SqlServer::start().await.unwrap(), tempfile::tempdir().unwrap());
+    let (database, folder) = (
+        SqlServer::start().await.unwrap(),
+        tempfile::tempdir().unwrap(),
+    );
     let mut failed = Vec::new();
     for command in commands {
         if let Some((_, reason)) = LEFT_OUT.iter().find(|(left_out, _)| *left_out == command) {
@@ -41,14 +59,25 @@ async fn the_cargo_commands_of_all_documents_work() {
         }
         println!("$ cargo {command}");
         let started = Instant::now();
-        let output = cargo(&arguments(&command, &database, folder.path()), folder.path());
-        let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        let output = cargo(
+            &arguments(&command, &database, folder.path()),
+            folder.path(),
+        );
+        let printed =
+            String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
         let works = if command.contains("--bug") {
-            !output.status.success() && VIOLATIONS.iter().any(|violation| printed.contains(violation))
+            !output.status.success()
+                && VIOLATIONS
+                    .iter()
+                    .any(|violation| printed.contains(violation))
         } else {
             output.status.success()
         };
-        println!("  {} after {} s", if works { "ok" } else { "FAILED" }, started.elapsed().as_secs());
+        println!(
+            "  {} after {} s",
+            if works { "ok" } else { "FAILED" },
+            started.elapsed().as_secs()
+        );
         if !works {
             println!("{printed}");
             failed.push(command);
@@ -61,7 +90,10 @@ async fn the_cargo_commands_of_all_documents_work() {
 fn commands() -> Vec<String> {
     let mut commands = Vec::new();
     for path in all() {
-        for command in Document::read(&path).cargo_commands().map(|words| words.join(" ")) {
+        for command in Document::read(&path)
+            .cargo_commands()
+            .map(|words| words.join(" "))
+        {
             if !commands.contains(&command) {
                 commands.push(command);
             }
@@ -86,7 +118,11 @@ fn arguments(command: &str, database: &SqlServer, folder: &Path) -> Vec<String> 
         words.push("--".to_owned());
     }
     let added = ADDED.iter().filter(|(start, _)| command.starts_with(start));
-    words.extend(added.flat_map(|(_, added)| added.split(' ')).map(str::to_owned));
+    words.extend(
+        added
+            .flat_map(|(_, added)| added.split(' '))
+            .map(str::to_owned),
+    );
     words
 }
 
@@ -97,5 +133,10 @@ fn cargo(arguments: &[String], folder: &Path) -> Output {
     let unset = "unset ${!CARGO_PKG_@} ${!CARGO_MANIFEST_@}";
     let script = format!(r#"{UNSET_SETTINGS}; {unset}; exec timeout --foreground 1h cargo "$@""#);
     shell.args(["-c", &script, "bash"]).args(arguments);
-    shell.env("CARGO_INSTALL_ROOT", folder).env("BROWSER", "true").current_dir(root()).output().unwrap()
+    shell
+        .env("CARGO_INSTALL_ROOT", folder)
+        .env("BROWSER", "true")
+        .current_dir(root())
+        .output()
+        .unwrap()
 }

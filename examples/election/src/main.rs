@@ -15,14 +15,25 @@ const TTL: Duration = Duration::from_secs(2);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let name = std::env::args().nth(1).ok_or("this candidate has no name: cargo run -p election -- ada")?;
+    let name = std::env::args()
+        .nth(1)
+        .ok_or("this candidate has no name: cargo run -p election -- ada")?;
     let nodes = std::env::var("REDLOCK_NODES").map_err(|_| "REDLOCK_NODES is not set")?;
     // Other processes see the owner. A service uses its address, so that they can send requests to it.
-    let redlock = Redlock::builder().nodes([nodes]).owner(&name).ttl(TTL).max_ttl(TTL).build()?;
+    let redlock = Redlock::builder()
+        .nodes([nodes])
+        .owner(&name)
+        .ttl(TTL)
+        .max_ttl(TTL)
+        .build()?;
 
     tokio::spawn(follow(redlock.clone()));
     // Waits until there is no other leader. If the lock is lost, the work stops, and this is an error.
-    redlock.lock("leader").wait(None).run(async |lease| lead(&name, lease.fence().get()).await).await?;
+    redlock
+        .lock("leader")
+        .wait(None)
+        .run(async |lease| lead(&name, lease.fence().get()).await)
+        .await?;
     Ok(())
 }
 

@@ -11,7 +11,11 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 /// Starts a candidate, and forwards every line that it prints.
 fn start(name: &'static str, nodes: &str, lines: UnboundedSender<(&'static str, String)>) -> Child {
     let mut command = Command::new(env!("CARGO_BIN_EXE_election"));
-    command.arg(name).env("REDLOCK_NODES", nodes).stdout(Stdio::piped()).kill_on_drop(true);
+    command
+        .arg(name)
+        .env("REDLOCK_NODES", nodes)
+        .stdout(Stdio::piped())
+        .kill_on_drop(true);
     let mut child = command.spawn().unwrap();
     let mut printed = BufReader::new(child.stdout.take().unwrap()).lines();
     tokio::spawn(async move {
@@ -23,35 +27,54 @@ fn start(name: &'static str, nodes: &str, lines: UnboundedSender<(&'static str, 
 }
 
 /// Reads until there is a new leader and `followers` others know it. Returns its name and its token.
-async fn elected(lines: &mut UnboundedReceiver<(&'static str, String)>, followers: usize) -> (&'static str, u64) {
+async fn elected(
+    lines: &mut UnboundedReceiver<(&'static str, String)>,
+    followers: usize,
+) -> (&'static str, u64) {
     let (mut leader, mut told) = (None, Vec::new());
     let reading = async {
-        while leader.is_none_or(|(leader, _)| told.iter().filter(|told| **told == leader).count() < followers) {
+        while leader.is_none_or(|(leader, _)| {
+            told.iter().filter(|told| **told == leader).count() < followers
+        }) {
             let (from, line) = lines.recv().await.unwrap();
             println!("{from}: {line}");
             if let Some((_, token)) = line.split_once("lead with the token ") {
-                assert_eq!(leader.replace((from, token.parse().unwrap())), None, "two leaders");
+                assert_eq!(
+                    leader.replace((from, token.parse().unwrap())),
+                    None,
+                    "two leaders"
+                );
             } else if !line.starts_with(from) {
                 told.push(line.strip_suffix(" leads").unwrap().to_owned());
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), reading).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(60), reading)
+        .await
+        .unwrap();
     leader.unwrap()
 }
 
 #[tokio::test]
 async fn when_a_leader_is_killed_the_next_one_leads_and_the_others_are_told() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let nodes = servers.iter().map(RedisServer::url).collect::<Vec<_>>().join(",");
+    let nodes = servers
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",");
     let (sender, mut lines) = unbounded_channel();
-    let mut candidates = ["ada", "ben", "cleo"].map(|name| (name, start(name, &nodes, sender.clone())));
+    let mut candidates =
+        ["ada", "ben", "cleo"].map(|name| (name, start(name, &nodes, sender.clone())));
     let mut last = 0;
     for followers in [2, 1, 0] {
         let (leader, token) = elected(&mut lines, followers).await;
         assert!(token > last, "{token} after {last}");
         last = token;
-        let (_, process) = candidates.iter_mut().find(|(name, _)| *name == leader).unwrap();
+        let (_, process) = candidates
+            .iter_mut()
+            .find(|(name, _)| *name == leader)
+            .unwrap();
         process.kill().await.unwrap();
     }
 }

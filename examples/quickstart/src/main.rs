@@ -4,7 +4,10 @@ use redlock::{Redlock, SimNode};
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let redlock = match std::env::var("REDLOCK_NODES") {
         Ok(urls) => Redlock::builder().nodes([urls]), // your servers, for example redis://localhost
-        Err(_) => Redlock::builder().node(SimNode::new("a")).node(SimNode::new("b")).node(SimNode::new("c")),
+        Err(_) => Redlock::builder()
+            .node(SimNode::new("a"))
+            .node(SimNode::new("b"))
+            .node(SimNode::new("c")),
     }
     .build()?;
 

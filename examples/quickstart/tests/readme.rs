@@ -8,10 +8,15 @@ use testkit::documents::Document;
 /// Runs the program, which must print a token.
 fn run(nodes: Option<String>) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_quickstart"));
-    program.env_remove("REDLOCK_NODES").envs(nodes.map(|nodes| ("REDLOCK_NODES", nodes)));
+    program
+        .env_remove("REDLOCK_NODES")
+        .envs(nodes.map(|nodes| ("REDLOCK_NODES", nodes)));
     let output = program.output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && said.starts_with("locked, with the fencing token "), "{output:?}");
+    assert!(
+        output.status.success() && said.starts_with("locked, with the fencing token "),
+        "{output:?}"
+    );
 }
 
 #[test]
@@ -30,7 +35,13 @@ fn the_readme_shows_this_program_and_its_dependencies() {
     let readme = Document::read("redlock/README.md");
     let shown = |language| readme.in_language(language).next().unwrap().text.as_str();
     assert_eq!(shown("rust"), include_str!("../src/main.rs"));
-    let manifest =
-        include_str!("../Cargo.toml").replace("path = \"../../redlock\"", "git = \"<repository>\", tag = \"v0.1.0\"");
-    assert!(manifest.contains(shown("toml")), "{manifest}\nhas other dependencies than\n{}", shown("toml"));
+    let manifest = include_str!("../Cargo.toml").replace(
+        "path = \"../../redlock\"",
+        "git = \"<repository>\", tag = \"v0.1.0\"",
+    );
+    assert!(
+        manifest.contains(shown("toml")),
+        "{manifest}\nhas other dependencies than\n{}",
+        shown("toml")
+    );
 }

@@ -12,8 +12,7 @@ use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
 use redis::{AsyncConnectionConfig, Cmd, IntoConnectionInfo as _, Value};
 
-const COMPARE_AND_DELETE: &str =
-    "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end";
+const COMPARE_AND_DELETE: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end";
 /// The size of the request queue. It never gets full, because then a release could overtake its acquire.
 const QUEUE: usize = 1 << 20;
 
@@ -46,7 +45,11 @@ pub(crate) struct Claim {
 impl Bare {
     /// With `nodelay`, TCP sends each request at once. That is faster over a network. On the loopback it is slower with
     /// many tasks, and the floor should be as fast as possible.
-    pub(crate) async fn connect(urls: &[String], commands: Commands, nodelay: bool) -> anyhow::Result<Self> {
+    pub(crate) async fn connect(
+        urls: &[String],
+        commands: Commands,
+        nodelay: bool,
+    ) -> anyhow::Result<Self> {
         let mut nodes = Vec::with_capacity(urls.len());
         let text = match commands {
             Commands::Bare => COMPARE_AND_DELETE,
@@ -54,15 +57,31 @@ impl Bare {
         };
         let mut script = String::new();
         // No timeout, because a request may be dropped when its caller stops waiting.
-        let config = AsyncConnectionConfig::new().set_response_timeout(None).set_pipeline_buffer_size(QUEUE);
+        let config = AsyncConnectionConfig::new()
+            .set_response_timeout(None)
+            .set_pipeline_buffer_size(QUEUE);
         for url in urls {
             let settings = TcpSettings::default().set_nodelay(nodelay);
-            let client = redis::Client::open(url.as_str().into_connection_info()?.set_tcp_settings(settings))?;
-            let mut node = client.get_multiplexed_async_connection_with_config(&config).await?;
-            script = redis::cmd("SCRIPT").arg("LOAD").arg(text).query_async(&mut node).await?;
+            let client = redis::Client::open(
+                url.as_str()
+                    .into_connection_info()?
+                    .set_tcp_settings(settings),
+            )?;
+            let mut node = client
+                .get_multiplexed_async_connection_with_config(&config)
+                .await?;
+            script = redis::cmd("SCRIPT")
+                .arg("LOAD")
+                .arg(text)
+                .query_async(&mut node)
+                .await?;
             nodes.push(node);
         }
-        Ok(Self { nodes: nodes.into(), commands, script: script.into() })
+        Ok(Self {
+            nodes: nodes.into(),
+            commands,
+            script: script.into(),
+        })
     }
 
     /// Acquires a free lock.
@@ -72,19 +91,36 @@ impl Bare {
         let won = match self.commands {
             Commands::Bare => {
                 let mut set = redis::cmd("SET");
-                set.arg(key).arg(value.as_slice()).arg("NX").arg("PX").arg(ttl);
+                set.arg(key)
+                    .arg(value.as_slice())
+                    .arg("NX")
+                    .arg("PX")
+                    .arg(ttl);
                 self.ask(set, |answer| *answer == Value::Okay).await
             }
             Commands::Scripts => {
-                let proposal = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros())?;
+                let proposal =
+                    u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros())?;
                 let mut call = redis::cmd("EVALSHA");
-                call.arg(&*self.script).arg(2).arg(key).arg(format!("redlock:fence:{{{key}}}"));
-                call.arg("acquire alone").arg(value.as_slice()).arg(proposal).arg(ttl);
-                self.ask(call, |answer| matches!(answer, Value::Int(AS_PROPOSED) | Value::BulkString(_))).await
+                call.arg(&*self.script)
+                    .arg(2)
+                    .arg(key)
+                    .arg(format!("redlock:fence:{{{key}}}"));
+                call.arg("acquire alone")
+                    .arg(value.as_slice())
+                    .arg(proposal)
+                    .arg(ttl);
+                self.ask(call, |answer| {
+                    matches!(answer, Value::Int(AS_PROPOSED) | Value::BulkString(_))
+                })
+                .await
             }
         };
         ensure!(won, "a free lock was not granted");
-        Ok(Claim { key: key.to_owned(), value })
+        Ok(Claim {
+            key: key.to_owned(),
+            value,
+        })
     }
 
     /// Releases the lock.
@@ -97,7 +133,9 @@ impl Bare {
                 self.ask(call, |answer| *answer == Value::Int(1)).await
             }
             Commands::Scripts => {
-                call.arg("release alone").arg(claim.value.as_slice()).arg("bench");
+                call.arg("release alone")
+                    .arg(claim.value.as_slice())
+                    .arg("bench");
                 self.ask(call, |answer| *answer == Value::Int(1)).await
             }
         };

@@ -49,7 +49,9 @@ pub(crate) struct Record {
 pub(crate) async fn contest(contender: &Contender, contest: &Contest) -> anyhow::Result<Record> {
     let until = Instant::now() + contest.time;
     let tasks = 0..contest.tasks;
-    let tasks: Vec<_> = tasks.map(|_| tokio::spawn(fight(contender.clone(), contest.clone(), until))).collect();
+    let tasks: Vec<_> = tasks
+        .map(|_| tokio::spawn(fight(contender.clone(), contest.clone(), until)))
+        .collect();
     let mut all = Record::default();
     for task in tasks {
         all.add(task.await??);
@@ -81,7 +83,11 @@ async fn fight(contender: Contender, contest: Contest, until: Instant) -> anyhow
             sleep(contest.thought).await;
         }
     }
-    Ok(Record { sections: vec![sections], held: held_for.as_secs_f64(), waits })
+    Ok(Record {
+        sections: vec![sections],
+        held: held_for.as_secs_f64(),
+        waits,
+    })
 }
 
 impl Record {
@@ -94,10 +100,22 @@ impl Record {
 
     /// The figures of a turn that took `time`.
     pub(crate) fn turn(&self, time: Duration) -> Turn {
-        let waits: Times = self.waits.iter().map(|micros| Duration::from_micros(*micros)).collect();
-        let (tasks, total) = (self.sections.len() as f64, self.sections.iter().map(|n| f64::from(*n)).sum::<f64>());
+        let waits: Times = self
+            .waits
+            .iter()
+            .map(|micros| Duration::from_micros(*micros))
+            .collect();
+        let (tasks, total) = (
+            self.sections.len() as f64,
+            self.sections.iter().map(|n| f64::from(*n)).sum::<f64>(),
+        );
         let (rate, held) = (total / time.as_secs_f64(), self.held / total);
-        let least = self.sections.iter().min().copied().map_or(f64::NAN, f64::from);
+        let least = self
+            .sections
+            .iter()
+            .min()
+            .copied()
+            .map_or(f64::NAN, f64::from);
         Turn::from([
             (SECTIONS, rate),
             (HELD, held),

@@ -30,5 +30,9 @@ pub(crate) async fn cycles(contender: &Contender, time: Duration) -> anyhow::Res
         count += 1;
     }
     let processor = processor_time().saturating_sub(processor).as_secs_f64() / f64::from(count);
-    Ok(Cycles { acquire, release, processor })
+    Ok(Cycles {
+        acquire,
+        release,
+        processor,
+    })
 }

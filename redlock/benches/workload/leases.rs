@@ -51,20 +51,32 @@ pub(crate) async fn hold(urls: &[String], holding: &Holding) -> anyhow::Result<H
     let guards = acquire(&redlock, holding.leases).await?;
     let acquired_in = started.elapsed().as_secs_f64();
     let (p99, cores) = call(&redlock, holding.hold).await?;
-    let bytes = resident_bytes().zip(before).map(|(after, before)| after.saturating_sub(before));
+    let bytes = resident_bytes()
+        .zip(before)
+        .map(|(after, before)| after.saturating_sub(before));
     let lost_before = guards.iter().filter(|guard| !guard.is_valid()).count();
     let started = Instant::now();
     let lost = release(guards).await;
     let released_in = started.elapsed().as_secs_f64();
     redlock.close(Duration::from_secs(30)).await;
     let lost = lost.max(lost_before);
-    Ok(Held { acquired_in, released_in, lost, cores_idle, cores, bytes, p99_idle, p99 })
+    Ok(Held {
+        acquired_in,
+        released_in,
+        lost,
+        cores_idle,
+        cores,
+        bytes,
+        p99_idle,
+        p99,
+    })
 }
 
 async fn acquire(redlock: &Redlock, leases: u32) -> anyhow::Result<Vec<Guard>> {
     // Reserves the memory at once, because the growth of the vector does not belong to the leases.
     let mut guards = Vec::with_capacity(leases as usize);
-    let requests = stream::iter(0..leases).map(|lease| redlock.lock(format!("bench:lease:{lease}")).into_future());
+    let requests = stream::iter(0..leases)
+        .map(|lease| redlock.lock(format!("bench:lease:{lease}")).into_future());
     let mut granted = requests.buffer_unordered(AT_A_TIME);
     while let Some(guard) = granted.try_next().await.context("a lease is not granted")? {
         guards.push(guard);
@@ -74,8 +86,14 @@ async fn acquire(redlock: &Redlock, leases: u32) -> anyhow::Result<Vec<Guard>> {
 
 /// Releases all leases. Returns how many were lost.
 async fn release(guards: Vec<Guard>) -> usize {
-    let releases = stream::iter(guards).map(Guard::release).buffer_unordered(AT_A_TIME);
-    releases.fold(0, async |lost, released| lost + usize::from(released.is_err())).await
+    let releases = stream::iter(guards)
+        .map(Guard::release)
+        .buffer_unordered(AT_A_TIME);
+    releases
+        .fold(0, async |lost, released| {
+            lost + usize::from(released.is_err())
+        })
+        .await
 }
 
 /// Takes one lock again and again for `time`. Returns the p99 of acquiring it, and the cores that the process used.
@@ -90,5 +108,8 @@ async fn call(redlock: &Redlock, time: Duration) -> anyhow::Result<(f64, f64)> {
         tokio::time::sleep(PACE).await;
     }
     let processor = processor_time().saturating_sub(processor).as_secs_f64();
-    Ok((times.percentile(99.0), processor / started.elapsed().as_secs_f64()))
+    Ok((
+        times.percentile(99.0),
+        processor / started.elapsed().as_secs_f64(),
+    ))
 }

@@ -15,9 +15,17 @@ pub(super) struct Processes {
 
 impl Processes {
     /// Starts `count` processes, and returns when all of them are connected.
-    pub(super) async fn start(bench: &Bench, kind: Kind, contest: Contest, count: usize) -> anyhow::Result<Self> {
+    pub(super) async fn start(
+        bench: &Bench,
+        kind: Kind,
+        contest: Contest,
+        count: usize,
+    ) -> anyhow::Result<Self> {
         let time = contest.time;
-        let orders = Orders { urls: bench.servers.urls(), job: Job::Contest { kind, contest } };
+        let orders = Orders {
+            urls: bench.servers.urls(),
+            job: Job::Contest { kind, contest },
+        };
         let mut children = Vec::with_capacity(count);
         for _ in 0..count {
             children.push(Child::start(&orders, bench.args.current_thread).await?);

@@ -18,7 +18,11 @@ const MEASURES: [(&str, Option<Goal>); 5] = [
 ];
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    let kinds = if etcd::is_installed() { &KINDS[..] } else { &KINDS[..3] };
+    let kinds = if etcd::is_installed() {
+        &KINDS[..]
+    } else {
+        &KINDS[..3]
+    };
     let contenders = bench.connect(kinds).await?;
     let mut sheet = Sheet::default();
     for _ in 0..bench.args.rounds {
@@ -41,8 +45,13 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     for (measure, goal) in MEASURES {
         for &kind in kinds {
             let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
-            let row = row.ratio(sheet.ratio((kind, measure), (Kind::Floor, measure)), "floor");
-            report.rows.push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
+            let row = row.ratio(
+                sheet.ratio((kind, measure), (Kind::Floor, measure)),
+                "floor",
+            );
+            report
+                .rows
+                .push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
         }
     }
     report.notes.push(match kinds.len() {

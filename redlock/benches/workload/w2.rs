@@ -26,30 +26,54 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     for kind in KINDS {
         let row = Row::new(RATE, kind, sheet.median(kind, RATE), Unit::PerSecond);
         let row = row.ratio(sheet.ratio((kind, RATE), (Kind::Floor, RATE)), "floor");
-        report.rows.push(row.goal((kind == Kind::Redlock).then_some(Goal::AtLeast(1.0))));
+        report
+            .rows
+            .push(row.goal((kind == Kind::Redlock).then_some(Goal::AtLeast(1.0))));
     }
     let ratio = sheet.ratio((Kind::Redlock, RATE), (Kind::Scripts, RATE));
-    let row = Row::new(RATE, Kind::Redlock, sheet.median(Kind::Redlock, RATE), Unit::PerSecond);
-    report.rows.push(row.ratio(ratio, "scripts").goal(Goal::AtLeast(1.3)));
+    let row = Row::new(
+        RATE,
+        Kind::Redlock,
+        sheet.median(Kind::Redlock, RATE),
+        Unit::PerSecond,
+    );
+    report
+        .rows
+        .push(row.ratio(ratio, "scripts").goal(Goal::AtLeast(1.3)));
     for kind in KINDS {
-        let row = Row::new(PROCESSOR, kind, sheet.median(kind, PROCESSOR), Unit::Seconds);
-        report.rows.push(row.ratio(sheet.ratio((kind, PROCESSOR), (Kind::Floor, PROCESSOR)), "floor"));
+        let row = Row::new(
+            PROCESSOR,
+            kind,
+            sheet.median(kind, PROCESSOR),
+            Unit::Seconds,
+        );
+        report.rows.push(row.ratio(
+            sheet.ratio((kind, PROCESSOR), (Kind::Floor, PROCESSOR)),
+            "floor",
+        ));
     }
-    report.notes.push("scripts: the Lua scripts of this crate, one a command, over redis-rs".to_owned());
+    report
+        .notes
+        .push("scripts: the Lua scripts of this crate, one a command, over redis-rs".to_owned());
     Ok(())
 }
 
 async fn turn(contender: &Contender, bench: &Bench) -> anyhow::Result<Turn> {
     let (started, processor) = (Instant::now(), processor_time());
     let until = started + bench.args.seconds;
-    let tasks: Vec<_> = (0..TASKS).map(|_| tokio::spawn(cycle(contender.clone(), until))).collect();
+    let tasks: Vec<_> = (0..TASKS)
+        .map(|_| tokio::spawn(cycle(contender.clone(), until)))
+        .collect();
     let mut cycles = 0;
     for task in tasks {
         cycles += task.await??;
     }
     let (seconds, cycles) = (started.elapsed().as_secs_f64(), f64::from(cycles));
     let processor = processor_time().saturating_sub(processor).as_secs_f64();
-    Ok(Turn::from([(RATE, cycles / seconds), (PROCESSOR, processor / cycles)]))
+    Ok(Turn::from([
+        (RATE, cycles / seconds),
+        (PROCESSOR, processor / cycles),
+    ]))
 }
 
 async fn cycle(contender: Contender, until: Instant) -> anyhow::Result<u32> {

@@ -56,7 +56,9 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         let sheet = measure(variant, &contenders, bench, report).await?;
         variant.report(&sheet, report);
     }
-    report.notes.push(format!("fair share: {TASKS} tasks × time held"));
+    report
+        .notes
+        .push(format!("fair share: {TASKS} tasks × time held"));
     Ok(())
 }
 
@@ -70,7 +72,13 @@ async fn measure(
     let mut sheet = Sheet::default();
     for _ in 0..bench.args.rounds {
         for (kind, contender) in contenders {
-            let terms = Contest { key: fresh_key(), tasks: TASKS, work, thought, time };
+            let terms = Contest {
+                key: fresh_key(),
+                tasks: TASKS,
+                work,
+                thought,
+                time,
+            };
             sheet.add(*kind, contest(contender, &terms).await?.turn(time));
             contender.settle().await;
             bench.clear(*kind, report).await?;
@@ -83,7 +91,12 @@ impl Variant {
     fn report(&self, sheet: &Sheet, report: &mut Report) {
         let works = !self.work.is_zero();
         let row = |measure: &str, kind, unit| {
-            Row::new(format!("{}: {measure}", self.name), kind, sheet.median(kind, measure), unit)
+            Row::new(
+                format!("{}: {measure}", self.name),
+                kind,
+                sheet.median(kind, measure),
+                unit,
+            )
         };
         let ours = |kind: Kind, goal: Option<Goal>| goal.filter(|_| kind == Kind::Redlock);
         for kind in KINDS {
@@ -92,8 +105,12 @@ impl Variant {
             report.rows.push(sections.goal(ours(kind, self.sections)));
         }
         if works {
-            report.rows.extend(KINDS.map(|kind| row(HELD, kind, Unit::Seconds)));
-            report.rows.extend(KINDS.map(|kind| row(BUSY, kind, Unit::Plain).goal(ours(kind, self.busy))));
+            report
+                .rows
+                .extend(KINDS.map(|kind| row(HELD, kind, Unit::Seconds)));
+            report
+                .rows
+                .extend(KINDS.map(|kind| row(BUSY, kind, Unit::Plain).goal(ours(kind, self.busy))));
         }
         for measure in WAITS {
             for kind in KINDS {
@@ -105,6 +122,8 @@ impl Variant {
                 report.rows.push(wait.goal(ours(kind, goal)));
             }
         }
-        report.rows.extend(KINDS.map(|kind| row(LEAST, kind, Unit::Plain)));
+        report
+            .rows
+            .extend(KINDS.map(|kind| row(LEAST, kind, Unit::Plain)));
     }
 }

@@ -34,19 +34,31 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     for (measure, unit, goal) in MEASURES {
         for kind in KINDS {
             let ratio = sheet.ratio((kind, measure), (Kind::Rslock, measure));
-            let row = Row::new(measure, kind, sheet.median(kind, measure), unit).ratio(ratio, "rslock");
-            report.rows.push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
+            let row =
+                Row::new(measure, kind, sheet.median(kind, measure), unit).ratio(ratio, "rslock");
+            report
+                .rows
+                .push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
         }
     }
-    report.rows.extend(KINDS.map(|kind| Row::new(LEAST, kind, sheet.median(kind, LEAST), Unit::Plain)));
-    report.notes.push("1 ms of work in every section".to_owned());
+    report
+        .rows
+        .extend(KINDS.map(|kind| Row::new(LEAST, kind, sheet.median(kind, LEAST), Unit::Plain)));
+    report
+        .notes
+        .push("1 ms of work in every section".to_owned());
     Ok(())
 }
 
 async fn turn(bench: &Bench, kind: Kind) -> anyhow::Result<Turn> {
     let time = bench.args.seconds;
-    let contest =
-        Contest { key: fresh_key(), tasks: TASKS, work: Duration::from_millis(1), thought: Duration::ZERO, time };
+    let contest = Contest {
+        key: fresh_key(),
+        tasks: TASKS,
+        work: Duration::from_millis(1),
+        thought: Duration::ZERO,
+        time,
+    };
     let mut processes = Processes::start(bench, kind, contest, PROCESSES).await?;
     processes.go().await?;
     Ok(processes.record().await?.turn(time))

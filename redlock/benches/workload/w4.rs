@@ -30,11 +30,15 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
             for kind in KINDS {
                 let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
                 let row = row.ratio(sheet.ratio((kind, measure), (kind, healthy)), "healthy");
-                report.rows.push(row.goal((kind == Kind::Redlock && stopped > 0).then_some(GOAL)));
+                report
+                    .rows
+                    .push(row.goal((kind == Kind::Redlock && stopped > 0).then_some(GOAL)));
             }
         }
     }
-    report.notes.push("SIGSTOP: connections stay open and nothing answers; other nodes in every round".to_owned());
+    report.notes.push(
+        "SIGSTOP: connections stay open and nothing answers; other nodes in every round".to_owned(),
+    );
     Ok(())
 }
 

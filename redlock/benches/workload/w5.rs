@@ -19,8 +19,16 @@ const PATIENCE: Duration = Duration::from_secs(180);
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     let (leases, hold) = (bench.args.leases, bench.args.hold());
-    let holding = Holding { leases, ttl: TTL, idle: IDLE, hold };
-    let orders = Orders { urls: bench.servers.urls(), job: Job::Leases(holding) };
+    let holding = Holding {
+        leases,
+        ttl: TTL,
+        idle: IDLE,
+        hold,
+    };
+    let orders = Orders {
+        urls: bench.servers.urls(),
+        job: Job::Leases(holding),
+    };
     let mut child = Child::start(&orders, bench.args.current_thread).await?;
     child.go().await?;
     let held: Held = child.answer(IDLE + hold + PATIENCE).await?;
@@ -29,9 +37,14 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     bench.clear(Kind::Redlock, report).await?;
     rows(&held, f64::from(leases), report);
     let (hold, ttl) = (hold.as_secs_f64(), TTL.as_secs());
-    report.notes.push(format!("{leases} leases with a ttl of {ttl} s, held for {hold} s; one run"));
+    report.notes.push(format!(
+        "{leases} leases with a ttl of {ttl} s, held for {hold} s; one run"
+    ));
     if hold < FULL_HOLD.as_secs_f64() {
-        report.notes.push(format!("short: the goals speak of {} s (name w5, or --full)", FULL_HOLD.as_secs()));
+        report.notes.push(format!(
+            "short: the goals speak of {} s (name w5, or --full)",
+            FULL_HOLD.as_secs()
+        ));
     }
     Ok(())
 }
@@ -42,14 +55,20 @@ fn rows(held: &Held, leases: f64, report: &mut Report) {
     report.rows.extend([
         row("leases lost", count(held.lost), Unit::Plain).goal(Goal::AtMost(0.0)),
         row("client CPU while held", held.cores, Unit::Cores).goal(Goal::AtMost(0.5)),
-        row("client CPU of the unrelated caller alone", held.cores_idle, Unit::Cores),
+        row(
+            "client CPU of the unrelated caller alone",
+            held.cores_idle,
+            Unit::Cores,
+        ),
     ]);
     match held.bytes {
         Some(bytes) => {
             let bytes = row("memory a lease", bytes as f64 / leases, Unit::Bytes);
             report.rows.push(bytes.goal(Goal::AtMost(1536.0)));
         }
-        None => report.notes.push("memory a lease: this system does not tell".to_owned()),
+        None => report
+            .notes
+            .push("memory a lease: this system does not tell".to_owned()),
     }
     report.rows.extend([
         row("unrelated acquire p99, idle", held.p99_idle, Unit::Seconds),

@@ -14,8 +14,11 @@ use crate::times::Times;
 const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Floor, Kind::Rslock];
 const TASKS: usize = 16;
 /// Round trips to the nodes.
-const DISTANCES: [(&str, Duration); 3] =
-    [("1 ms", Duration::from_millis(1)), ("10 ms", Duration::from_millis(10)), ("26 ms", Duration::from_millis(26))];
+const DISTANCES: [(&str, Duration); 3] = [
+    ("1 ms", Duration::from_millis(1)),
+    ("10 ms", Duration::from_millis(10)),
+    ("26 ms", Duration::from_millis(26)),
+];
 const PING: &str = "PING p50";
 /// A lock while nothing else is under way, a lock right after a drop, and locks of many tasks on their own keys.
 const LOCKS: [&str; 3] = ["lock alone p50", "lock after a drop p50", "16 tasks p50"];
@@ -32,17 +35,27 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         let sheet = measure(bench, round_trip, report).await?;
         rows(distance, &sheet, report);
     }
-    report
-        .notes
-        .push("the floor sets TCP_NODELAY; rslock does not, so a second request waits for the first".to_owned());
-    report.notes.push("each lock is asked for once, without a second try; p50 of those that were granted".to_owned());
+    report.notes.push(
+        "the floor sets TCP_NODELAY; rslock does not, so a second request waits for the first"
+            .to_owned(),
+    );
+    report.notes.push(
+        "each lock is asked for once, without a second try; p50 of those that were granted"
+            .to_owned(),
+    );
     Ok(())
 }
 
-async fn measure(bench: &Bench, round_trip: Duration, report: &mut Report) -> anyhow::Result<Sheet> {
+async fn measure(
+    bench: &Bench,
+    round_trip: Duration,
+    report: &mut Report,
+) -> anyhow::Result<Sheet> {
     let network = bench.servers.at_distance(round_trip)?;
     let contenders = connect(&KINDS, network.urls(), true).await?;
-    let node = redis::Client::open(network.urls()[0].as_str())?.get_multiplexed_async_connection().await?;
+    let node = redis::Client::open(network.urls()[0].as_str())?
+        .get_multiplexed_async_connection()
+        .await?;
     let mut sheet = Sheet::default();
     for _ in 0..bench.args.rounds {
         for (kind, contender) in &contenders {
@@ -58,19 +71,29 @@ async fn measure(bench: &Bench, round_trip: Duration, report: &mut Report) -> an
 }
 
 fn rows(distance: &str, sheet: &Sheet, report: &mut Report) {
-    let row = |measure: &str, kind, value, unit| Row::new(format!("{distance}: {measure}"), kind, value, unit);
+    let row = |measure: &str, kind, value, unit| {
+        Row::new(format!("{distance}: {measure}"), kind, value, unit)
+    };
     let ours = |kind, goal| (kind == Kind::Redlock).then_some(goal);
-    report.rows.push(row(PING, Kind::Floor, sheet.median(Kind::Floor, PING), Unit::Seconds));
+    report.rows.push(row(
+        PING,
+        Kind::Floor,
+        sheet.median(Kind::Floor, PING),
+        Unit::Seconds,
+    ));
     for measure in LOCKS {
         for kind in KINDS {
             let ratio = sheet.ratio((kind, measure), (kind, PING));
-            let row = row(measure, kind, sheet.median(kind, measure), Unit::Seconds).ratio(ratio, "PING");
+            let row =
+                row(measure, kind, sheet.median(kind, measure), Unit::Seconds).ratio(ratio, "PING");
             report.rows.push(row.goal(ours(kind, GOAL)));
         }
     }
     for kind in KINDS {
         let refused = sheet.sum(kind, REFUSED) / sheet.sum(kind, ATTEMPTS);
-        report.rows.push(row(REFUSED, kind, refused, Unit::Share).goal(ours(kind, Goal::AtMost(0.0))));
+        report
+            .rows
+            .push(row(REFUSED, kind, refused, Unit::Share).goal(ours(kind, Goal::AtMost(0.0))));
     }
 }
 
@@ -89,7 +112,9 @@ async fn one_task(
         let asked = Instant::now();
         redis::cmd("PING").exec_async(&mut node.clone()).await?;
         pings.record(asked.elapsed());
-        let Some(held) = attempt(contender, &mut alone).await else { continue };
+        let Some(held) = attempt(contender, &mut alone).await else {
+            continue;
+        };
         contender.let_go(held);
         if let Some(held) = attempt(contender, &mut after_drop).await {
             contender.let_go(held);
@@ -103,7 +128,9 @@ async fn one_task(
 
 async fn many_tasks(contender: &Contender, time: Duration, turn: &mut Turn) -> anyhow::Result<()> {
     let until = Instant::now() + time;
-    let tasks: Vec<_> = (0..TASKS).map(|_| tokio::spawn(cycles(contender.clone(), until))).collect();
+    let tasks: Vec<_> = (0..TASKS)
+        .map(|_| tokio::spawn(cycles(contender.clone(), until)))
+        .collect();
     let mut attempts = Attempts::new();
     for task in tasks {
         attempts.extend(task.await??);
@@ -134,6 +161,14 @@ async fn attempt(contender: &Contender, attempts: &mut Attempts) -> Option<Held>
 /// Adds the attempts of one kind to the figures of the turn.
 fn note(measure: &'static str, attempts: Attempts, turn: &mut Turn) {
     *turn.entry(ATTEMPTS).or_default() += attempts.len() as f64;
-    *turn.entry(REFUSED).or_default() += attempts.iter().filter(|time| time.is_none()).count() as f64;
-    turn.insert(measure, attempts.into_iter().flatten().collect::<Times>().percentile(50.0));
+    *turn.entry(REFUSED).or_default() +=
+        attempts.iter().filter(|time| time.is_none()).count() as f64;
+    turn.insert(
+        measure,
+        attempts
+            .into_iter()
+            .flatten()
+            .collect::<Times>()
+            .percentile(50.0),
+    );
 }

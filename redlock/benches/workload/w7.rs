@@ -17,11 +17,19 @@ const PROCESSES: usize = 4;
 /// The length of a section, and the most commands that it should cost a node.
 const WORK: [(&str, Duration, Option<Goal>); 2] = [
     ("1 ms of work", Duration::from_millis(1), None),
-    ("100 ms of work", Duration::from_millis(100), Some(Goal::AtMost(43.0))),
+    (
+        "100 ms of work",
+        Duration::from_millis(100),
+        Some(Goal::AtMost(43.0)),
+    ),
 ];
 const COMMANDS: &str = "commands of a node per section";
 const PROCESSOR: &str = "CPU of a node per section";
-const MEASURES: [(&str, Unit); 3] = [(COMMANDS, Unit::Plain), (PROCESSOR, Unit::Seconds), (SECTIONS, Unit::PerSecond)];
+const MEASURES: [(&str, Unit); 3] = [
+    (COMMANDS, Unit::Plain),
+    (PROCESSOR, Unit::Seconds),
+    (SECTIONS, Unit::PerSecond),
+];
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     for (name, work, goal) in WORK {
@@ -34,19 +42,34 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         }
         for (measure, unit) in MEASURES {
             for kind in KINDS {
-                let row = Row::new(format!("{name}: {measure}"), kind, sheet.median(kind, measure), unit);
-                report.rows.push(row.goal(goal.filter(|_| kind == Kind::Redlock && measure == COMMANDS)));
+                let row = Row::new(
+                    format!("{name}: {measure}"),
+                    kind,
+                    sheet.median(kind, measure),
+                    unit,
+                );
+                report
+                    .rows
+                    .push(row.goal(goal.filter(|_| kind == Kind::Redlock && measure == COMMANDS)));
             }
         }
     }
-    report.notes.push("commands by INFO commandstats, those that scripts call included".to_owned());
+    report
+        .notes
+        .push("commands by INFO commandstats, those that scripts call included".to_owned());
     Ok(())
 }
 
 /// Counts while the processes work: not their connecting, and not the last locks, which are granted after the time.
 async fn turn(bench: &Bench, kind: Kind, work: Duration) -> anyhow::Result<Turn> {
     let time = bench.args.seconds;
-    let contest = Contest { key: fresh_key(), tasks: 1, work, thought: Duration::ZERO, time };
+    let contest = Contest {
+        key: fresh_key(),
+        tasks: 1,
+        work,
+        thought: Duration::ZERO,
+        time,
+    };
     let mut processes = Processes::start(bench, kind, contest, PROCESSES).await?;
     let before = bench.servers.served().await?;
     processes.go().await?;

@@ -19,7 +19,13 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     for (name, processes) in PROCESSES {
         let mut sheet = Sheet::default();
         for _ in 0..bench.args.rounds {
-            let contest = Contest { key: fresh_key(), tasks: READERS / processes, work, thought: THOUGHT, time };
+            let contest = Contest {
+                key: fresh_key(),
+                tasks: READERS / processes,
+                work,
+                thought: THOUGHT,
+                time,
+            };
             let mut processes = Processes::start(bench, kind, contest, processes as usize).await?;
             processes.go().await?;
             sheet.add(kind, processes.record().await?.turn(time));
@@ -31,9 +37,19 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
             (WAITS[1], Unit::Seconds),
             (WAITS[2], Unit::Seconds),
         ];
-        let row = |(measure, unit)| Row::new(format!("{name}: {measure}"), kind, sheet.median(kind, measure), unit);
+        let row = |(measure, unit)| {
+            Row::new(
+                format!("{name}: {measure}"),
+                kind,
+                sheet.median(kind, measure),
+                unit,
+            )
+        };
         report.rows.extend(measures.map(row));
     }
-    report.notes.push(format!("each task waits {} ms after a lock", THOUGHT.as_millis()));
+    report.notes.push(format!(
+        "each task waits {} ms after a lock",
+        THOUGHT.as_millis()
+    ));
     Ok(())
 }

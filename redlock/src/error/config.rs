@@ -20,7 +20,9 @@ pub enum ConfigError {
         second: String,
     },
     /// A node whose restarts go unnoticed, with the restart guard on.
-    #[error("restarts of lock node `{node}` go unnoticed: set `RestartGuard::Off` if this is acceptable")]
+    #[error(
+        "restarts of lock node `{node}` go unnoticed: set `RestartGuard::Off` if this is acceptable"
+    )]
     HiddenRestarts {
         /// The node's name.
         node: String,
@@ -42,7 +44,9 @@ pub enum ConfigError {
         problem: TtlProblem,
     },
     /// The longest lease is shorter than the default one.
-    #[error("max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: raise `Builder::max_ttl` equally in all clients")]
+    #[error(
+        "max_ttl of {max_ttl:?} is below the ttl of {ttl:?}: raise `Builder::max_ttl` equally in all clients"
+    )]
     MaxTtlBelowTtl {
         /// The longest lease given.
         max_ttl: Duration,
@@ -50,7 +54,9 @@ pub enum ConfigError {
         ttl: Duration,
     },
     /// A longest lease that would outlive its token counter.
-    #[error("max_ttl of {max_ttl:?} is too long: at most the remember_tokens of {allowed:?} is allowed")]
+    #[error(
+        "max_ttl of {max_ttl:?} is too long: at most the remember_tokens of {allowed:?} is allowed"
+    )]
     MaxTtlTooLong {
         /// The longest lease given.
         max_ttl: Duration,

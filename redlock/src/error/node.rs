@@ -64,19 +64,31 @@ pub struct NodeFailure {
 
 impl NodeFailure {
     pub(crate) fn new(node: &str, error: &NodeError) -> Self {
-        Self { node: node.to_owned(), cause: error.cause.clone(), detail: error.detail.clone() }
+        Self {
+            node: node.to_owned(),
+            cause: error.cause.clone(),
+            detail: error.detail.clone(),
+        }
     }
 
     /// The failure of a node whose answer does not fit the request.
     pub(crate) fn unexpected(node: &str, answer: &impl fmt::Debug) -> Self {
-        Self { node: node.to_owned(), cause: Cause::Protocol, detail: format!("{answer:?}") }
+        Self {
+            node: node.to_owned(),
+            cause: Cause::Protocol,
+            detail: format!("{answer:?}"),
+        }
     }
 }
 
 impl fmt::Display for NodeFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.node, self.cause)?;
-        if self.detail.is_empty() { Ok(()) } else { write!(f, " ({})", self.detail) }
+        if self.detail.is_empty() {
+            Ok(())
+        } else {
+            write!(f, " ({})", self.detail)
+        }
     }
 }
 
@@ -93,23 +105,37 @@ impl NodeError {
     /// A request that may have reached the node and has no usable answer.
     pub fn new(cause: Cause, detail: impl Into<String>) -> Self {
         let is_lasting = cause == Cause::Auth;
-        Self { cause, detail: detail.into(), sent: true, is_lasting }
+        Self {
+            cause,
+            detail: detail.into(),
+            sent: true,
+            is_lasting,
+        }
     }
 
     /// A request that never left this process, so there is nothing to clean up.
     pub fn unsent(cause: Cause, detail: impl Into<String>) -> Self {
-        Self { sent: false, ..Self::new(cause, detail) }
+        Self {
+            sent: false,
+            ..Self::new(cause, detail)
+        }
     }
 
     /// The same failure for a request that was not sent because of it.
     pub(crate) fn into_unsent(self) -> Self {
-        Self { sent: false, ..self }
+        Self {
+            sent: false,
+            ..self
+        }
     }
 
     /// The same failure, which no retry can fix. A failure with [`Cause::Auth`] always is one.
     #[must_use]
     pub fn into_lasting(self) -> Self {
-        Self { is_lasting: true, ..self }
+        Self {
+            is_lasting: true,
+            ..self
+        }
     }
 
     /// Whether only a change of settings can fix it. A lock does not wait if this leaves no quorum.
@@ -131,7 +157,11 @@ impl NodeError {
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.cause)?;
-        if self.detail.is_empty() { Ok(()) } else { write!(f, ": {}", self.detail) }
+        if self.detail.is_empty() {
+            Ok(())
+        } else {
+            write!(f, ": {}", self.detail)
+        }
     }
 }
 

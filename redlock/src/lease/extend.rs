@@ -15,18 +15,33 @@ use crate::round::{Round, Until, Verdict};
 
 impl Lease {
     /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value, within the old validity.
-    pub(super) async fn extend_by(&self, ttl: Duration, limit: Duration) -> Result<Arc<Round>, ExtendError> {
+    pub(super) async fn extend_by(
+        &self,
+        ttl: Duration,
+        limit: Duration,
+    ) -> Result<Arc<Round>, ExtendError> {
         let nodes = &self.inner.nodes;
         let start = nodes.clock.now();
         let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
         let round = {
             // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
             let _sending = self.inner.sending.lock();
-            self.is_valid().then(|| nodes.ask(|_| Some(Request::Extend { claim: Arc::clone(claim), ttl, token })))
+            self.is_valid().then(|| {
+                nodes.ask(|_| {
+                    Some(Request::Extend {
+                        claim: Arc::clone(claim),
+                        ttl,
+                        token,
+                    })
+                })
+            })
         };
         // Not under the lock, because a loss is logged.
-        let round = round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
-        let verdict = nodes.wait(&round, Until::Decided, limit, self.validity()).await;
+        let round =
+            round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
+        let verdict = nodes
+            .wait(&round, Until::Decided, limit, self.validity())
+            .await;
         if planted("heal-before-quorum") {
             self.heal(&round).await;
         }
@@ -34,7 +49,8 @@ impl Lease {
             return Err(ExtendError::Lost(reason));
         }
         let elapsed = nodes.clock.now().since(start);
-        let count = |outcome| metrics::count("redlock_renewals_total", Some(("outcome", outcome)), 1);
+        let count =
+            |outcome| metrics::count("redlock_renewals_total", Some(("outcome", outcome)), 1);
         match (outcome(&verdict), nodes.limits.validity(ttl, elapsed)) {
             (Outcome::Won, Some(validity)) => {
                 let mut state = self.inner.state.lock();
@@ -48,11 +64,15 @@ impl Lease {
             }
             _ if verdict.tally.refuted() => {
                 count("lost");
-                Err(ExtendError::Lost(self.end(self.inner.state.lock(), LossReason::Quorum)))
+                Err(ExtendError::Lost(
+                    self.end(self.inner.state.lock(), LossReason::Quorum),
+                ))
             }
             _ => {
                 count("failed");
-                Err(ExtendError::Unavailable { nodes: verdict.failures(nodes) })
+                Err(ExtendError::Unavailable {
+                    nodes: verdict.failures(nodes),
+                })
             }
         }
     }
@@ -62,7 +82,14 @@ impl Lease {
     pub(super) async fn heal(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
-        let verdict = nodes.wait(extended, Until::Complete, nodes.limits.round(ttl), Duration::ZERO).await;
+        let verdict = nodes
+            .wait(
+                extended,
+                Until::Complete,
+                nodes.limits.round(ttl),
+                Duration::ZERO,
+            )
+            .await;
         let is_lost = |node: usize| matches!(verdict.answers[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
             return;
@@ -74,9 +101,17 @@ impl Lease {
         }
         metrics::count("redlock_heals_total", None, 1);
         let claim = Arc::clone(&self.inner.grant.claim);
-        background::log(move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"));
+        background::log(
+            move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"),
+        );
         let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
-        nodes.ask(|node| is_lost(node).then(|| Request::Heal { claim: Arc::clone(claim), ttl, token }));
+        nodes.ask(|node| {
+            is_lost(node).then(|| Request::Heal {
+                claim: Arc::clone(claim),
+                ttl,
+                token,
+            })
+        });
     }
 
     /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has taken the lease.
@@ -89,7 +124,11 @@ impl Lease {
         // than the validity: a retry may reach nodes that have come back.
         let limit = left.min((left / 3).max(self.inner.nodes.limits.node_timeout));
         // An untaken lease is checked often. A task takes it with half of its ttl or more, so the next check is in time.
-        let pause = if state.is_untaken { state.ttl / 8 } else { limit };
+        let pause = if state.is_untaken {
+            state.ttl / 8
+        } else {
+            limit
+        };
         let due = state.renew_at.as_mut().filter(|at| **at <= now)?;
         *due = now.after(pause);
         (!state.is_untaken).then_some(limit)
@@ -100,7 +139,9 @@ impl Lease {
         let ttl = self.inner.state.lock().ttl;
         let failed = |error: &ExtendError| {
             let (claim, error) = (Arc::clone(self.claim()), error.clone());
-            background::log(move || tracing::debug!(keys = ?claim.keys(), %error, "renewal failed"));
+            background::log(
+                move || tracing::debug!(keys = ?claim.keys(), %error, "renewal failed"),
+            );
         };
         self.extend_by(ttl, limit).await.inspect_err(failed).ok()
     }

@@ -40,7 +40,11 @@ struct Schedule {
 
 impl Renewals {
     pub(crate) fn new(clock: Clock) -> Arc<Self> {
-        Arc::new(Self { clock, schedule: Mutex::default(), changed: Notify::new() })
+        Arc::new(Self {
+            clock,
+            schedule: Mutex::default(),
+            changed: Notify::new(),
+        })
     }
 
     /// Schedules the next check of `lease`, unless it is over. Starts the task if there is none: it ends with its runtime.
@@ -70,7 +74,14 @@ impl Renewals {
     /// Returns leases that are valid, at most `most`.
     pub(crate) fn leases(&self, most: usize) -> Vec<Lease> {
         let now = self.clock.now();
-        self.schedule.lock().due.values().take(most).filter(|lease| lease.remaining(now).is_some()).cloned().collect()
+        self.schedule
+            .lock()
+            .due
+            .values()
+            .take(most)
+            .filter(|lease| lease.remaining(now).is_some())
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn close(&self) {
@@ -82,7 +93,11 @@ impl Renewals {
     fn take_due(&self) -> Option<Lease> {
         let now = self.clock.now();
         let mut schedule = self.schedule.lock();
-        let lease = schedule.due.first_entry().filter(|entry| entry.key().0 <= now)?.remove();
+        let lease = schedule
+            .due
+            .first_entry()
+            .filter(|entry| entry.key().0 <= now)?
+            .remove();
         lease.inner.state.lock().scheduled_at = None;
         Some(lease)
     }
@@ -91,7 +106,10 @@ impl Renewals {
     fn pause(&self) -> Option<Duration> {
         let now = self.clock.now();
         let mut schedule = self.schedule.lock();
-        let next = schedule.due.first_key_value().map(|((at, _), _)| at.since(now));
+        let next = schedule
+            .due
+            .first_key_value()
+            .map(|((at, _), _)| at.since(now));
         let pause = next.map(|next| next.clamp(TOGETHER, RECHECK));
         schedule.looks_at = pause.map(|pause| now.after(pause));
         pause

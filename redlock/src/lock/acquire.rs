@@ -28,7 +28,11 @@ pub(super) async fn acquire(
     // The keys must outlive a process that ends early.
     let ttl = options.ttl.max(options.at_least);
     let (options, floor) = (LockOptions { ttl, ..options }, options.floor);
-    shared.nodes.limits.check(ttl).map_err(|problem| LockError::InvalidTtl { ttl, problem })?;
+    shared
+        .nodes
+        .limits
+        .check(ttl)
+        .map_err(|problem| LockError::InvalidTtl { ttl, problem })?;
     let keys = resource.keys(&shared.prefix)?;
     if floor > MAX_FENCE_FLOOR {
         return Err(LockError::InvalidFenceFloor { floor });
@@ -39,18 +43,41 @@ pub(super) async fn acquire(
     let name = resource.to_string();
     let span = tracing::debug_span!("lock", resource = name, ?ttl);
     let start = shared.nodes.clock.now();
-    let acquisition = Acquisition { shared: &shared, name: &name, keys: &keys, options };
+    let acquisition = Acquisition {
+        shared: &shared,
+        name: &name,
+        keys: &keys,
+        options,
+    };
     let acquiring = async {
         let Patience::Wait(wait) = patience else {
-            let lease = acquisition.attempt(1, None, false).await.map_err(|failure| failure.error)?;
+            let lease = acquisition
+                .attempt(1, None, false)
+                .await
+                .map_err(|failure| failure.error)?;
             shared.queue.hold(&lease);
             return Ok(Guard::new(&shared, lease));
         };
-        let ticket = Ticket::new(&shared.queue, &keys, options, wait.map(|wait| start.after(wait)));
-        Waiting { acquisition, ticket, start }.run().await
+        let ticket = Ticket::new(
+            &shared.queue,
+            &keys,
+            options,
+            wait.map(|wait| start.after(wait)),
+        );
+        Waiting {
+            acquisition,
+            ticket,
+            start,
+        }
+        .run()
+        .await
     };
     let guard = acquiring.instrument(span).await?;
-    metrics::time("redlock_wait_seconds", None, shared.nodes.clock.now().since(start));
+    metrics::time(
+        "redlock_wait_seconds",
+        None,
+        shared.nodes.clock.now().since(start),
+    );
     Ok(guard)
 }
 
@@ -64,16 +91,26 @@ struct Waiting<'a> {
 impl Waiting<'_> {
     /// Tries whenever it is this task's turn, until it gets the lock or no retry can succeed.
     async fn run(&self) -> Result<Guard, LockError> {
-        let Acquisition { shared, name, keys, options } = self.acquisition;
+        let Acquisition {
+            shared,
+            name,
+            keys,
+            options,
+        } = self.acquisition;
         let mut backoff = Backoff::new();
         let (mut last, mut mark) = (None, None);
         while let Some(turn) = self.ticket.turn(last.is_none()).await {
             let (has_followers, is_contended) = match turn {
-                Turn::Ask { has_followers, is_contended } => (has_followers, is_contended),
+                Turn::Ask {
+                    has_followers,
+                    is_contended,
+                } => (has_followers, is_contended),
                 Turn::Take(lease) => {
                     let guard = Guard::new(shared, lease);
                     // The work gets at least half of the time.
-                    if guard.validity() <= options.ttl / 2 && guard.extend(options.ttl).await.is_err() {
+                    if guard.validity() <= options.ttl / 2
+                        && guard.extend(options.ttl).await.is_err()
+                    {
                         continue;
                     }
                     guard.taken();
@@ -83,14 +120,22 @@ impl Waiting<'_> {
                 }
             };
             let range = TokenRange::size(has_followers && !options.is_shared);
-            let Failure { error, was_split, is_hopeless, by_readers } =
-                match self.acquisition.attempt(range, self.ticket.left(), is_contended).await {
-                    Ok(lease) => {
-                        self.ticket.won(&lease);
-                        return Ok(Guard::new(shared, lease));
-                    }
-                    Err(failure) => failure,
-                };
+            let Failure {
+                error,
+                was_split,
+                is_hopeless,
+                by_readers,
+            } = match self
+                .acquisition
+                .attempt(range, self.ticket.left(), is_contended)
+                .await
+            {
+                Ok(lease) => {
+                    self.ticket.won(&lease);
+                    return Ok(Guard::new(shared, lease));
+                }
+                Err(failure) => failure,
+            };
             tracing::debug!(%error, "attempt failed");
             if by_readers {
                 mark.get_or_insert_with(|| Mark::new(shared, keys)).set();
@@ -114,7 +159,9 @@ impl Waiting<'_> {
                 // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
                 backoff = Backoff::new();
             }
-            self.ticket.pause(backoff.next(free_in, self.ticket.is_subscribed(), &shared.nodes.rng)).await;
+            self.ticket
+                .pause(backoff.next(free_in, self.ticket.is_subscribed(), &shared.nodes.rng))
+                .await;
         }
         Err(self.timed_out(last.unwrap_or_else(|| self.ticket.blocked(name))))
     }
@@ -122,7 +169,11 @@ impl Waiting<'_> {
     fn timed_out(&self, last: LockError) -> LockError {
         let Acquisition { shared, name, .. } = self.acquisition;
         let waited = shared.nodes.clock.now().since(self.start);
-        LockError::TimedOut { resource: name.to_owned(), waited, last: Box::new(last) }
+        LockError::TimedOut {
+            resource: name.to_owned(),
+            waited,
+            last: Box::new(last),
+        }
     }
 }
 
@@ -155,7 +206,11 @@ impl Backoff {
 
     /// Returns the next pause. It ends soon after `free_in`, when the holder's lease is over.
     fn next(&mut self, free_in: Option<Duration>, is_subscribed: bool, rng: &Rng) -> Duration {
-        self.most = (self.most * 3).min(if is_subscribed { LONGEST_SUBSCRIBED } else { LONGEST });
+        self.most = (self.most * 3).min(if is_subscribed {
+            LONGEST_SUBSCRIBED
+        } else {
+            LONGEST
+        });
         let pause = rng.between(self.most / 2, self.most);
         free_in.map_or(pause, |free_in| pause.min(free_in.saturating_add(SHORTEST)))
     }
@@ -169,10 +224,19 @@ mod tests {
     fn pauses_grow_differ_and_stay_in_bounds() {
         for (is_subscribed, longest) in [(false, LONGEST), (true, LONGEST_SUBSCRIBED)] {
             let mut backoff = Backoff::new();
-            let pauses: Vec<_> = (0..200).map(|_| backoff.next(None, is_subscribed, &Rng::System)).collect();
-            assert!(pauses.iter().all(|pause| (SHORTEST..=longest).contains(pause)));
+            let pauses: Vec<_> = (0..200)
+                .map(|_| backoff.next(None, is_subscribed, &Rng::System))
+                .collect();
+            assert!(
+                pauses
+                    .iter()
+                    .all(|pause| (SHORTEST..=longest).contains(pause))
+            );
             assert!(pauses.iter().any(|pause| *pause > longest / 3), "they grow");
-            assert!(pauses.windows(2).any(|pair| pair[0] != pair[1]), "they have jitter");
+            assert!(
+                pauses.windows(2).any(|pair| pair[0] != pair[1]),
+                "they have jitter"
+            );
         }
     }
 

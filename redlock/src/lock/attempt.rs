@@ -58,18 +58,40 @@ impl Acquisition<'_> {
         left: Option<Duration>,
         is_contended: bool,
     ) -> Result<Lease, Failure> {
-        let Self { shared, keys, options, .. } = *self;
+        let Self {
+            shared,
+            keys,
+            options,
+            ..
+        } = *self;
         let _permit = shared.permit(left).await;
         // Taken before the first byte is sent, so that the keys on the nodes cannot expire before the lease.
         let start = shared.nodes.clock.now();
         let claim = shared.claim(keys, options.is_shared);
         let proposal = shared.proposal(keys, options.floor, range);
-        let round = shared
-            .nodes
-            .ask(|_| Some(Request::Acquire { claim: Arc::clone(&claim), ttl: options.ttl, proposal, span: range }));
-        let mut attempt = Attempt { acquisition: *self, claim, start, round, has_won: false };
+        let round = shared.nodes.ask(|_| {
+            Some(Request::Acquire {
+                claim: Arc::clone(&claim),
+                ttl: options.ttl,
+                proposal,
+                span: range,
+            })
+        });
+        let mut attempt = Attempt {
+            acquisition: *self,
+            claim,
+            start,
+            round,
+            has_won: false,
+        };
         // The round may take longer while connections come up.
-        let outcome = attempt.finish(range, left.unwrap_or(CONNECTING).min(options.ttl), is_contended).await;
+        let outcome = attempt
+            .finish(
+                range,
+                left.unwrap_or(CONNECTING).min(options.ttl),
+                is_contended,
+            )
+            .await;
         let label = match outcome.as_ref().map_err(|failure| &failure.error) {
             Ok(_) => "won",
             Err(LockError::Contended { .. }) => "contended",
@@ -82,16 +104,29 @@ impl Acquisition<'_> {
 }
 
 impl Attempt<'_> {
-    async fn finish(&mut self, range: u32, extra: Duration, is_contended: bool) -> Result<Lease, Failure> {
-        let Acquisition { shared, options, .. } = self.acquisition;
+    async fn finish(
+        &mut self,
+        range: u32,
+        extra: Duration,
+        is_contended: bool,
+    ) -> Result<Lease, Failure> {
+        let Acquisition {
+            shared, options, ..
+        } = self.acquisition;
         let (nodes, ttl) = (&shared.nodes, options.ttl);
         let limit = nodes.limits.round(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
         if verdict.tally.outcome() == Outcome::Lost && verdict.lasting() > 0 {
             // Only all answers tell whether a retry can succeed.
-            verdict = nodes.wait(&self.round, Until::Complete, limit, Duration::ZERO).await;
+            verdict = nodes
+                .wait(&self.round, Until::Complete, limit, Duration::ZERO)
+                .await;
         }
-        metrics::time("redlock_round_seconds", None, nodes.clock.now().since(self.start));
+        metrics::time(
+            "redlock_round_seconds",
+            None,
+            nodes.clock.now().since(self.start),
+        );
         for (vote, number) in verdict.tally.votes() {
             metrics::count("redlock_votes_total", Some(("vote", vote)), number);
         }
@@ -99,15 +134,25 @@ impl Attempt<'_> {
             self.start = nodes.clock.now();
         }
         let (was_split, is_hopeless) = (verdict.tokens().next().is_some(), verdict.is_hopeless());
-        let by_readers = verdict.held().any(|(holder, _)| holder == SHARED.as_bytes());
-        let failed = |error| Failure { error, was_split, is_hopeless, by_readers };
+        let by_readers = verdict
+            .held()
+            .any(|(holder, _)| holder == SHARED.as_bytes());
+        let failed = |error| Failure {
+            error,
+            was_split,
+            is_hopeless,
+            by_readers,
+        };
         if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
             return Err(failed(self.explain(&verdict)));
         }
         let top = self.settle(&verdict, extra).await.map_err(failed)?;
         let elapsed = nodes.clock.now().since(self.start);
         let Some(validity) = nodes.limits.validity(ttl, elapsed) else {
-            return Err(failed(LockError::InvalidTtl { ttl, problem: TtlProblem::UsedUp { round: elapsed } }));
+            return Err(failed(LockError::InvalidTtl {
+                ttl,
+                problem: TtlProblem::UsedUp { round: elapsed },
+            }));
         };
         self.has_won = true;
         shared.remember(self.claim.keys(), top);
@@ -137,13 +182,18 @@ impl Attempt<'_> {
         }
         tracing::debug!(%token, "nodes granted different tokens; writing back");
         let round = nodes.ask(|node| match &verdict.answers[node] {
-            Some(Ok(Reply::Granted { .. })) => Some(Request::Raise { claim: Arc::clone(&self.claim), token }),
+            Some(Ok(Reply::Granted { .. })) => Some(Request::Raise {
+                claim: Arc::clone(&self.claim),
+                token,
+            }),
             // A node without an answer may have granted a larger token since, if another client had the lock there in
             // between. Ours would then not be the largest.
             _ => None,
         });
         let limit = nodes.limits.round(self.acquisition.options.ttl);
-        let extra = extra.min(CONNECTING).saturating_sub(nodes.clock.now().since(self.start));
+        let extra = extra
+            .min(CONNECTING)
+            .saturating_sub(nodes.clock.now().since(self.start));
         let recorded = nodes.wait(&round, Until::Decided, limit, extra).await;
         match recorded.tally.outcome() {
             Outcome::Won => Ok(token),
@@ -154,27 +204,41 @@ impl Attempt<'_> {
     /// Returns the error of a failed round: contended or unavailable, by what made the quorum impossible.
     fn explain(&self, verdict: &Verdict) -> LockError {
         let held = || verdict.held();
-        if held().next().is_none() || verdict.tally.outcome() == Outcome::Pending || verdict.tally.crippled() {
+        if held().next().is_none()
+            || verdict.tally.outcome() == Outcome::Pending
+            || verdict.tally.crippled()
+        {
             return self.unavailable(verdict);
         }
         let limits = &self.acquisition.shared.nodes.limits;
         LockError::Contended {
             resource: self.acquisition.name.to_owned(),
-            retry_after: held().filter_map(|(_, remaining)| remaining).min().unwrap_or(limits.max_ttl),
+            retry_after: held()
+                .filter_map(|(_, remaining)| remaining)
+                .min()
+                .unwrap_or(limits.max_ttl),
             holder: on_quorum(held().map(|(value, _)| value), verdict.answers.len()).map(owner_of),
         }
     }
 
     fn unavailable(&self, verdict: &Verdict) -> LockError {
         let nodes = verdict.failures(&self.acquisition.shared.nodes);
-        LockError::Unavailable { resource: self.acquisition.name.to_owned(), nodes }
+        LockError::Unavailable {
+            resource: self.acquisition.name.to_owned(),
+            nodes,
+        }
     }
 }
 
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if !self.has_won {
-            self.acquisition.shared.release(&self.claim, Duration::ZERO, |node| self.round.may_hold(node), None);
+            self.acquisition.shared.release(
+                &self.claim,
+                Duration::ZERO,
+                |node| self.round.may_hold(node),
+                None,
+            );
         }
     }
 }

@@ -30,7 +30,11 @@ pub struct Guard {
 
 impl Guard {
     pub(crate) fn new(shared: &Arc<Shared>, lease: Lease) -> Self {
-        Self { lease, is_released: false, shared: Arc::clone(shared) }
+        Self {
+            lease,
+            is_released: false,
+            shared: Arc::clone(shared),
+        }
     }
 
     /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node timeout. Nodes that have not
@@ -60,11 +64,24 @@ impl Guard {
     /// ```
     pub async fn release(mut self) -> Result<(), ReleaseError> {
         self.is_released = true;
-        let Some(round) = end(&self.shared, &self.lease).map_err(ReleaseError::Expired)? else { return Ok(()) };
+        let Some(round) = end(&self.shared, &self.lease).map_err(ReleaseError::Expired)? else {
+            return Ok(());
+        };
         let nodes = &self.shared.nodes;
-        let verdict = nodes.wait(&round, Until::Decided, nodes.limits.node_timeout, Duration::ZERO).await;
+        let verdict = nodes
+            .wait(
+                &round,
+                Until::Decided,
+                nodes.limits.node_timeout,
+                Duration::ZERO,
+            )
+            .await;
         // The nodes lost the lease before its deadline.
-        if verdict.tally.refuted() { Err(ReleaseError::Expired(LossReason::Quorum)) } else { Ok(()) }
+        if verdict.tally.refuted() {
+            Err(ReleaseError::Expired(LossReason::Quorum))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -76,7 +93,10 @@ fn end(shared: &Arc<Shared>, lease: &Lease) -> Result<Option<Arc<Round>>, LossRe
         return released.map(|()| None);
     }
     let keep = lease.left_to_keep();
-    if shared.queue.hand_over(lease, released.is_ok() && keep.is_zero()) {
+    if shared
+        .queue
+        .hand_over(lease, released.is_ok() && keep.is_zero())
+    {
         metrics::count("redlock_handovers_total", None, 1);
         return Ok(None);
     }
@@ -120,7 +140,10 @@ mod tests {
         let guard = redlock.lock("job").renew(false).await.unwrap();
         let shared = Arc::clone(&guard.shared);
         tokio::time::sleep(guard.validity() + Duration::from_secs(1)).await;
-        assert_eq!(guard.release().await, Err(ReleaseError::Expired(LossReason::Deadline)));
+        assert_eq!(
+            guard.release().await,
+            Err(ReleaseError::Expired(LossReason::Deadline))
+        );
         assert!(shared.queue.is_empty());
     }
 }

@@ -21,7 +21,10 @@ pub(super) struct Mark<'a> {
 
 impl<'a> Mark<'a> {
     pub(super) fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
-        Self { shared, claim: shared.claim(&marks(keys), false) }
+        Self {
+            shared,
+            claim: shared.claim(&marks(keys), false),
+        }
     }
 
     /// Sets the mark on every node, for its full length. The mark of another writer stays: it has the same effect.
@@ -31,12 +34,23 @@ impl<'a> Mark<'a> {
         }
         self.remove();
         let (claim, token) = (&self.claim, FencingToken::ZERO);
-        self.shared.nodes.ask(|_| Some(Request::Heal { claim: Arc::clone(claim), ttl: LENGTH, token }));
+        self.shared.nodes.ask(|_| {
+            Some(Request::Heal {
+                claim: Arc::clone(claim),
+                ttl: LENGTH,
+                token,
+            })
+        });
     }
 
     fn remove(&self) {
         let (claim, keep) = (&self.claim, Duration::ZERO);
-        let release = || Request::Release { claim: Arc::clone(claim), notify: false, keep, ttl: LENGTH };
+        let release = || Request::Release {
+            claim: Arc::clone(claim),
+            notify: false,
+            keep,
+            ttl: LENGTH,
+        };
         self.shared.nodes.ask(|_| Some(release()));
     }
 }

@@ -55,7 +55,13 @@ impl Redlock {
         let (ttl, node_timeout) = (Duration::from_secs(10), Duration::from_millis(50));
         Builder {
             nodes: Vec::new(),
-            limits: Limits { ttl, max_ttl: ttl, node_timeout, drift_factor: 0.01, remember: REMEMBER_TOKENS },
+            limits: Limits {
+                ttl,
+                max_ttl: ttl,
+                node_timeout,
+                drift_factor: 0.01,
+                remember: REMEMBER_TOKENS,
+            },
             wait: None,
             key_prefix: String::new(),
             owner: None,
@@ -77,7 +83,8 @@ impl Builder {
     {
         for list in urls {
             let open = |url| Ok(Arc::new(RedisNode::open(url)?) as Arc<dyn Node>);
-            self.nodes.extend(split_urls(list.as_ref()).into_iter().map(open));
+            self.nodes
+                .extend(split_urls(list.as_ref()).into_iter().map(open));
         }
         self
     }
@@ -174,7 +181,9 @@ impl Builder {
         let owner = self.owner.unwrap_or_else(default_owner);
         check_owner(&owner)?;
         let quarantine = limits.quarantine(guard, Duration::ZERO).unwrap_or_default();
-        let wait = self.wait.unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
+        let wait = self
+            .wait
+            .unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
         let peers = Peers::new(limits, guard);
         nodes.iter().for_each(|node| node.join(&peers));
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
@@ -184,14 +193,27 @@ impl Builder {
             None => (Clock::System, Rng::System),
         };
         crate::metrics::describe();
-        let shared = Shared::new(Nodes::new(nodes, limits, clock, rng), self.key_prefix, owner, wait);
-        Ok(Redlock { shared: Arc::new(shared) })
+        let shared = Shared::new(
+            Nodes::new(nodes, limits, clock, rng),
+            self.key_prefix,
+            owner,
+            wait,
+        );
+        Ok(Redlock {
+            shared: Arc::new(shared),
+        })
     }
 }
 
 impl Limits {
     fn validate(&self) -> Result<(), ConfigError> {
-        let &Self { ttl, max_ttl, node_timeout: timeout, drift_factor: factor, remember: allowed } = self;
+        let &Self {
+            ttl,
+            max_ttl,
+            node_timeout: timeout,
+            drift_factor: factor,
+            remember: allowed,
+        } = self;
         if !(0.0..=0.5).contains(&factor) {
             return Err(ConfigError::InvalidDriftFactor { factor });
         }
@@ -204,7 +226,8 @@ impl Limits {
         if max_ttl > allowed {
             return Err(ConfigError::MaxTtlTooLong { max_ttl, allowed });
         }
-        self.check(ttl).map_err(|problem| ConfigError::InvalidTtl { ttl, problem })
+        self.check(ttl)
+            .map_err(|problem| ConfigError::InvalidTtl { ttl, problem })
     }
 }
 
@@ -213,39 +236,63 @@ fn check_nodes(nodes: &[Arc<dyn Node>], guard: RestartGuard) -> Result<(), Confi
         return Err(ConfigError::NoNodes);
     }
     for (index, node) in nodes.iter().enumerate() {
-        if let Some(first) = nodes[..index].iter().find(|first| first.name() == node.name()) {
+        if let Some(first) = nodes[..index]
+            .iter()
+            .find(|first| first.name() == node.name())
+        {
             let (first, second) = (first.name().to_owned(), node.name().to_owned());
             return Err(ConfigError::DuplicateNode { first, second });
         }
         if guard != RestartGuard::Off && node.status().hides_restarts {
-            return Err(ConfigError::HiddenRestarts { node: node.name().to_owned() });
+            return Err(ConfigError::HiddenRestarts {
+                node: node.name().to_owned(),
+            });
         }
     }
     Ok(())
 }
 
 fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
-    let refuse = |reason: String| Err(ConfigError::InvalidKeyPrefix { prefix: shorten(prefix), reason });
+    let refuse = |reason: String| {
+        Err(ConfigError::InvalidKeyPrefix {
+            prefix: shorten(prefix),
+            reason,
+        })
+    };
     if prefix.len() > MAX_NAME {
-        return refuse(format!("{} bytes long, at most {MAX_NAME} are allowed", prefix.len()));
+        return refuse(format!(
+            "{} bytes long, at most {MAX_NAME} are allowed",
+            prefix.len()
+        ));
     }
     reserved(prefix).map_or(Ok(()), refuse)
 }
 
 fn check_owner(owner: &str) -> Result<(), ConfigError> {
-    let printable = owner.bytes().all(|byte| byte.is_ascii_graphic() || byte == b' ');
+    let printable = owner
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic() || byte == b' ');
     if owner.len() <= 128 && printable {
         return Ok(());
     }
-    Err(ConfigError::InvalidOwner { owner: shorten(owner).escape_debug().to_string() })
+    Err(ConfigError::InvalidOwner {
+        owner: shorten(owner).escape_debug().to_string(),
+    })
 }
 
 /// `host:pid`.
 fn default_owner() -> String {
     #[cfg(unix)]
-    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let host = rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned();
     #[cfg(not(unix))]
     let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
-    let host: String = host.chars().filter(char::is_ascii_graphic).take(100).collect();
+    let host: String = host
+        .chars()
+        .filter(char::is_ascii_graphic)
+        .take(100)
+        .collect();
     format!("{host}:{}", std::process::id())
 }

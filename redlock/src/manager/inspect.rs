@@ -66,7 +66,11 @@ impl Inspection {
     /// # Ok(()) }
     /// ```
     pub fn holder(&self) -> Option<String> {
-        on_quorum(self.nodes.iter().filter_map(|node| node.state.value()), self.nodes.len()).map(owner_of)
+        on_quorum(
+            self.nodes.iter().filter_map(|node| node.state.value()),
+            self.nodes.len(),
+        )
+        .map(owner_of)
     }
 }
 
@@ -98,25 +102,47 @@ impl Redlock {
         let keys = match resource.into().keys(&shared.prefix) {
             Ok(keys) => keys,
             Err(invalid) => {
-                let error = NodeError::unsent(Cause::InvalidResource, LockError::from(invalid).to_string());
+                let error =
+                    NodeError::unsent(Cause::InvalidResource, LockError::from(invalid).to_string());
                 let refused = |node: &str| {
                     let state = NodeState::Error(NodeFailure::new(node, &error));
-                    NodeInspection { node: node.to_owned(), state }
+                    NodeInspection {
+                        node: node.to_owned(),
+                        state,
+                    }
                 };
-                return Inspection { nodes: nodes.names().map(refused).collect() };
+                return Inspection {
+                    nodes: nodes.names().map(refused).collect(),
+                };
             }
         };
-        let round = nodes.ask(|_| Some(Request::Inspect { keys: Arc::clone(&keys) }));
-        let verdict = nodes.wait(&round, Until::Complete, nodes.limits.node_timeout, CONNECTING).await;
+        let round = nodes.ask(|_| {
+            Some(Request::Inspect {
+                keys: Arc::clone(&keys),
+            })
+        });
+        let verdict = nodes
+            .wait(
+                &round,
+                Until::Complete,
+                nodes.limits.node_timeout,
+                CONNECTING,
+            )
+            .await;
         let state = |(node, reply): (&str, _)| {
             let state = match reply {
                 Ok(Reply::Keys(keys)) => keys.into_iter().find_map(held).unwrap_or(NodeState::Free),
                 Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
                 Err(failure) => NodeState::Error(failure),
             };
-            NodeInspection { node: node.to_owned(), state }
+            NodeInspection {
+                node: node.to_owned(),
+                state,
+            }
         };
-        Inspection { nodes: verdict.replies(nodes).map(state).collect() }
+        Inspection {
+            nodes: verdict.replies(nodes).map(state).collect(),
+        }
     }
 }
 

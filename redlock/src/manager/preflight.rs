@@ -44,7 +44,10 @@ pub struct NodePreflight {
 impl Preflight {
     /// Whether a quorum of nodes votes.
     pub fn has_quorum(&self) -> bool {
-        let voting = self.nodes.iter().filter(|node| node.info.is_ok() && node.ineligible.is_none());
+        let voting = self
+            .nodes
+            .iter()
+            .filter(|node| node.info.is_ok() && node.ineligible.is_none());
         voting.count() >= quorum(self.nodes.len())
     }
 }
@@ -64,12 +67,21 @@ impl Redlock {
     pub async fn preflight(&self) -> Preflight {
         let nodes = &self.shared.nodes;
         let max_ttl = nodes.limits.max_ttl;
-        let reports = nodes.ask(|_| Some(Request::Info { max_ttl: Some(max_ttl) }));
+        let reports = nodes.ask(|_| {
+            Some(Request::Info {
+                max_ttl: Some(max_ttl),
+            })
+        });
         // Waits longer than a lock does, because the state of a slow node is useful too.
         let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
-        let reports = nodes.wait(&reports, Until::Complete, limit, CONNECTING).await;
+        let reports = nodes
+            .wait(&reports, Until::Complete, limit, CONNECTING)
+            .await;
         let written = self.try_writing(&reports).await;
-        let answers = reports.replies(nodes).zip(written.replies(nodes)).zip(nodes.ineligible());
+        let answers = reports
+            .replies(nodes)
+            .zip(written.replies(nodes))
+            .zip(nodes.ineligible());
         let mut warnings = Vec::new();
         let states = answers.map(|(((node, report), (_, write)), (_, ineligible))| {
             let info = match report {
@@ -77,14 +89,25 @@ impl Redlock {
                 Ok(other) => Err(NodeFailure::unexpected(node, &other)),
                 Err(failure) => Err(failure),
             };
-            let failure = info.as_ref().err().cloned().or(write.err()).filter(|failure| match failure.cause {
-                // A fresh node that is too slow will not vote later either.
-                Cause::Timeout => true,
-                // The user's ACL may forbid the test key but allow the real keys.
-                Cause::Auth => false,
-                _ => ineligible.is_none(),
-            });
-            warnings.extend(warnings_of(node, &info, failure.as_ref(), ineligible.as_ref(), max_ttl));
+            let failure = info
+                .as_ref()
+                .err()
+                .cloned()
+                .or(write.err())
+                .filter(|failure| match failure.cause {
+                    // A fresh node that is too slow will not vote later either.
+                    Cause::Timeout => true,
+                    // The user's ACL may forbid the test key but allow the real keys.
+                    Cause::Auth => false,
+                    _ => ineligible.is_none(),
+                });
+            warnings.extend(warnings_of(
+                node,
+                &info,
+                failure.as_ref(),
+                ineligible.as_ref(),
+                max_ttl,
+            ));
             NodePreflight {
                 node: node.to_owned(),
                 info,
@@ -94,22 +117,41 @@ impl Redlock {
         let states: Vec<_> = states.collect();
         if nodes.len().is_multiple_of(2) {
             let (all, fewer) = (nodes.len(), nodes.len() - 1);
-            warnings.push(format!("{all} nodes survive no more failures than {fewer} would: use an odd number"));
+            warnings.push(format!(
+                "{all} nodes survive no more failures than {fewer} would: use an odd number"
+            ));
         }
-        Preflight { nodes: states, warnings }
+        Preflight {
+            nodes: states,
+            warnings,
+        }
     }
 
     /// Writes and deletes a key on each node that has sent its report. Each attempt has the node timeout.
     async fn try_writing(&self, reports: &Verdict) -> Verdict {
         let (shared, nodes) = (&self.shared, &self.shared.nodes);
-        let key = owner_value(&format!("{}redlock-preflight", shared.prefix), nodes.rng.bytes());
+        let key = owner_value(
+            &format!("{}redlock-preflight", shared.prefix),
+            nodes.rng.bytes(),
+        );
         let claim = shared.claim(&Arc::from([key]), false);
         // Unlike an acquire, a heal also reaches a node that does not vote yet.
-        let heal = Request::Heal { claim: Arc::clone(&claim), ttl: TRIAL, token: FencingToken::ZERO };
+        let heal = Request::Heal {
+            claim: Arc::clone(&claim),
+            ttl: TRIAL,
+            token: FencingToken::ZERO,
+        };
         let has_reported = |node: usize| matches!(reports.answers[node], Some(Ok(_)));
         let attempt = async || {
             let round = nodes.ask(|node| has_reported(node).then(|| heal.clone()));
-            nodes.wait(&round, Until::Complete, nodes.limits.node_timeout, Duration::ZERO).await
+            nodes
+                .wait(
+                    &round,
+                    Until::Complete,
+                    nodes.limits.node_timeout,
+                    Duration::ZERO,
+                )
+                .await
         };
         let mut written = attempt().await;
         for _ in 1..ATTEMPTS {
@@ -135,12 +177,18 @@ fn warnings_of(
         Ok(info) => info.as_ref(),
     };
     let failed = failure.map(|failure| {
-        let problem = if failure.cause == Cause::Timeout { "is too slow" } else { "refuses to write" };
+        let problem = if failure.cause == Cause::Timeout {
+            "is too slow"
+        } else {
+            "refuses to write"
+        };
         format!("does not vote, because it {problem}: {}", failure.detail)
     });
     let reason = failed.or_else(|| ineligible.map(|cause| format!("does not vote: {cause}")));
     let problems = reason.into_iter().chain(NodeInfo::problems(info, max_ttl));
-    problems.map(|problem| format!("{node}: {problem}")).collect()
+    problems
+        .map(|problem| format!("{node}: {problem}"))
+        .collect()
 }
 
 impl fmt::Display for Preflight {
@@ -165,16 +213,40 @@ impl fmt::Display for NodePreflight {
             Err(failure) => return failure.fmt(f),
             Ok(None) => write!(f, "{}: up, INFO not permitted", self.node)?,
             Ok(Some(info)) => {
-                write!(f, "{}: {}", self.node, if info.role == Role::Master { "master" } else { "replica" })?;
+                write!(
+                    f,
+                    "{}: {}",
+                    self.node,
+                    if info.role == Role::Master {
+                        "master"
+                    } else {
+                        "replica"
+                    }
+                )?;
                 let known = [
-                    info.version.as_ref().map(|version| format!("version {version}")),
-                    info.run_id.as_ref().map(|run_id| format!("run_id {run_id}")),
+                    info.version
+                        .as_ref()
+                        .map(|version| format!("version {version}")),
+                    info.run_id
+                        .as_ref()
+                        .map(|run_id| format!("run_id {run_id}")),
                     info.uptime_seconds.map(|seconds| format!("up {seconds} s")),
-                    Some(if info.append_only { "append-only file" } else { "no append-only file" }.to_owned()),
+                    Some(
+                        if info.append_only {
+                            "append-only file"
+                        } else {
+                            "no append-only file"
+                        }
+                        .to_owned(),
+                    ),
                     info.eviction.clone(),
-                    info.clock_ahead_ms.map(|ahead| format!("clock {ahead:+} ms")),
+                    info.clock_ahead_ms
+                        .map(|ahead| format!("clock {ahead:+} ms")),
                 ];
-                known.into_iter().flatten().try_for_each(|part| write!(f, ", {part}"))?;
+                known
+                    .into_iter()
+                    .flatten()
+                    .try_for_each(|part| write!(f, ", {part}"))?;
             }
         }
         match &self.ineligible {

@@ -87,7 +87,11 @@ impl<S: Session + 'static> Connection<S> {
             renewals: Arc::default(),
             releases: Arc::default(),
         };
-        Self { transport: Arc::new(transport), state: Arc::new(state), sender: Mutex::new(None) }
+        Self {
+            transport: Arc::new(transport),
+            state: Arc::new(state),
+            sender: Mutex::new(None),
+        }
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -103,23 +107,37 @@ impl<S: Session + 'static> Connection<S> {
         let (open, most) = self.state.open(&request);
         // The state holds a reference too.
         if Arc::strong_count(open) > most {
-            let refusal = NodeError::unsent(Cause::Backlog, format!("{most} requests are already waiting"));
+            let refusal = NodeError::unsent(
+                Cause::Backlog,
+                format!("{most} requests are already waiting"),
+            );
             return responder.send(Err(refusal));
         }
         self.push(Pending::new(request, Some(responder), &self.state));
     }
 
     /// Notifies `subscriber` of releases of `keys` until the returned value is dropped.
-    pub(crate) fn subscribe(&self, keys: &Arc<[String]>, subscriber: Subscriber) -> Box<dyn Send + Sync> {
+    pub(crate) fn subscribe(
+        &self,
+        keys: &Arc<[String]>,
+        subscriber: Subscriber,
+    ) -> Box<dyn Send + Sync> {
         self.state.subscriptions.lock().add(keys, &subscriber);
         self.state.resubscribe.notify_one();
-        Box::new(Unsubscribe { state: Arc::clone(&self.state), keys: Arc::clone(keys), subscriber })
+        Box::new(Unsubscribe {
+            state: Arc::clone(&self.state),
+            keys: Arc::clone(keys),
+            subscriber,
+        })
     }
 
     pub(crate) fn status(&self) -> NodeStatus {
         let known = self.state.known.lock();
         NodeStatus {
-            ineligible: known.outage.clone().or_else(|| known.eligibility.ineligible(&self.state.name)),
+            ineligible: known
+                .outage
+                .clone()
+                .or_else(|| known.eligibility.ineligible(&self.state.name)),
             connection: known.connection,
             handshake_at: known.handshake_at,
             undelivered: Arc::strong_count(&self.state.releases) - 1,
@@ -131,8 +149,15 @@ impl<S: Session + 'static> Connection<S> {
     /// Whether no request waits for an answer, and the connection is up or was never used.
     #[cfg(feature = "sim")]
     pub(crate) fn is_idle(&self) -> bool {
-        let State { requests, renewals, releases, .. } = &*self.state;
-        let is_free = [requests, renewals, releases].iter().all(|open| Arc::strong_count(open) == 1);
+        let State {
+            requests,
+            renewals,
+            releases,
+            ..
+        } = &*self.state;
+        let is_free = [requests, renewals, releases]
+            .iter()
+            .all(|open| Arc::strong_count(open) == 1);
         self.sender.lock().is_none() || is_free && self.status().connection == ConnectionState::Up
     }
 
@@ -152,7 +177,11 @@ impl<S: Session + 'static> Connection<S> {
         *sender = Some(new);
         drop(sender);
         // Not under the lock: without a runtime the worker is dropped, which answers the request.
-        let worker = Worker::new(Arc::clone(&self.transport), Arc::clone(&self.state), requests);
+        let worker = Worker::new(
+            Arc::clone(&self.transport),
+            Arc::clone(&self.state),
+            requests,
+        );
         background::spawn(self.transport.clock, worker.run());
     }
 }
@@ -183,9 +212,12 @@ impl State {
         let mut known = self.known.lock();
         known.eligibility.update(&self.name, info);
         (known.connection, known.outage) = (ConnectionState::Up, None);
-        let votes_again = known.eligibility.ineligible(&self.name).is_none() && std::mem::take(&mut known.has_warned);
+        let votes_again = known.eligibility.ineligible(&self.name).is_none()
+            && std::mem::take(&mut known.has_warned);
         let max_ttl = known.eligibility.max_ttl();
-        let mut problems = max_ttl.map(|max_ttl| NodeInfo::problems(info, max_ttl)).unwrap_or_default();
+        let mut problems = max_ttl
+            .map(|max_ttl| NodeInfo::problems(info, max_ttl))
+            .unwrap_or_default();
         problems.retain(|problem| known.problems.insert(problem.clone()));
         drop(known);
         if votes_again {

@@ -24,7 +24,12 @@ pub(crate) struct Eligibility {
 
 impl Eligibility {
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, peers: None, quarantine: Quarantine::default(), is_replica: false }
+        Self {
+            clock,
+            peers: None,
+            quarantine: Quarantine::default(),
+            is_replica: false,
+        }
     }
 
     pub(crate) fn join(&mut self, peers: &Peers) {
@@ -49,7 +54,8 @@ impl Eligibility {
         let was_replica = std::mem::replace(&mut self.is_replica, info.role == Role::Replica);
         if let Some(length) = peers.quarantine().max(before) {
             let was_promoted = was_replica && !self.is_replica;
-            self.quarantine.observe(info.start(), was_promoted, length, self.clock.now());
+            self.quarantine
+                .observe(info.start(), was_promoted, length, self.clock.now());
         }
     }
 
@@ -65,7 +71,11 @@ impl Eligibility {
 
     /// Why the node called `name` does not vote on new locks, if it does not.
     pub(crate) fn ineligible(&self, name: &str) -> Option<Cause> {
-        let quarantined = || Some(Cause::Quarantined { remaining: self.quarantined()? });
+        let quarantined = || {
+            Some(Cause::Quarantined {
+                remaining: self.quarantined()?,
+            })
+        };
         self.unusable(name).or_else(quarantined)
     }
 
@@ -109,7 +119,11 @@ struct Server {
 
 impl Peers {
     pub(crate) fn new(limits: Limits, guard: RestartGuard) -> Self {
-        Self { limits, guard, servers: Arc::default() }
+        Self {
+            limits,
+            guard,
+            servers: Arc::default(),
+        }
     }
 
     /// The longest lease of this client, which each node is told in [`Request::Info`](super::Request::Info).
@@ -120,14 +134,22 @@ impl Peers {
     /// How long a node does not vote after its start, by the longest lease of which any node has told. `None` if the
     /// restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
-        let told = self.servers.lock().values().map(|server| server.max_ttl).max();
+        let told = self
+            .servers
+            .lock()
+            .values()
+            .map(|server| server.max_ttl)
+            .max();
         let told = told.filter(|_| !planted("max-ttl-of-others-ignored"));
         self.limits.quarantine(self.guard, told.unwrap_or_default())
     }
 
     /// Notes what the node called `name` reports.
     pub fn meet(&self, name: &str, info: &NodeInfo) {
-        let server = Server { run_id: info.run_id.clone(), max_ttl: info.max_ttl.unwrap_or_default() };
+        let server = Server {
+            run_id: info.run_id.clone(),
+            max_ttl: info.max_ttl.unwrap_or_default(),
+        };
         self.servers.lock().insert(name.to_owned(), server);
     }
 
@@ -135,7 +157,9 @@ impl Peers {
     pub fn duplicate_of(&self, name: &str) -> Option<String> {
         let servers = self.servers.lock();
         let run_id = servers.get(name)?.run_id.as_ref()?;
-        let duplicate = servers.iter().find(|(other, server)| *other != name && server.run_id.as_ref() == Some(run_id));
+        let duplicate = servers
+            .iter()
+            .find(|(other, server)| *other != name && server.run_id.as_ref() == Some(run_id));
         duplicate.map(|(other, _)| other.clone())
     }
 }
@@ -157,7 +181,10 @@ mod tests {
     }
 
     fn server(run_id: &str) -> NodeInfo {
-        NodeInfo { run_id: Some(run_id.to_owned()), ..NodeInfo::default() }
+        NodeInfo {
+            run_id: Some(run_id.to_owned()),
+            ..NodeInfo::default()
+        }
     }
 
     #[test]
@@ -184,10 +211,24 @@ mod tests {
 
     #[test]
     fn the_longest_lease_that_any_node_knows_decides() {
-        let (peers, seconds) = (peers(), |peers: &Peers| peers.quarantine().unwrap().as_secs());
+        let (peers, seconds) = (peers(), |peers: &Peers| {
+            peers.quarantine().unwrap().as_secs()
+        });
         assert_eq!(seconds(&peers), 11);
-        peers.meet("a", &NodeInfo { max_ttl: Some(Duration::from_secs(60)), ..server("a") });
-        peers.meet("b", &NodeInfo { max_ttl: Some(Duration::from_secs(1)), ..server("b") });
+        peers.meet(
+            "a",
+            &NodeInfo {
+                max_ttl: Some(Duration::from_secs(60)),
+                ..server("a")
+            },
+        );
+        peers.meet(
+            "b",
+            &NodeInfo {
+                max_ttl: Some(Duration::from_secs(1)),
+                ..server("b")
+            },
+        );
         assert_eq!(seconds(&peers), 61);
         peers.meet("a", &server("c"));
         assert_eq!(seconds(&peers), 11);

@@ -45,26 +45,45 @@ pub enum Role {
 impl NodeInfo {
     /// Returns what the server tells about its start.
     pub(crate) fn start(&self) -> Start {
-        let clock_difference = Duration::from_millis(self.clock_ahead_ms.unwrap_or_default().unsigned_abs());
-        Start { run_id: self.run_id.clone(), uptime: self.uptime_seconds, clock_difference }
+        let clock_difference =
+            Duration::from_millis(self.clock_ahead_ms.unwrap_or_default().unsigned_abs());
+        Start {
+            run_id: self.run_id.clone(),
+            uptime: self.uptime_seconds,
+            clock_difference,
+        }
     }
 
     /// Returns what an operator should change. `info` is `None` if the user may not run `INFO`, and `max_ttl` is the
     /// client's own.
     pub(crate) fn problems(info: Option<&Self>, max_ttl: Duration) -> Vec<String> {
         let Some(info) = info else {
-            return vec!["INFO is not permitted: restarts of the node cannot be recognised".to_owned()];
+            return vec![
+                "INFO is not permitted: restarts of the node cannot be recognised".to_owned(),
+            ];
         };
         let mut problems = Vec::new();
         if info.uptime_seconds.is_none() {
-            problems.push("INFO has no uptime: restarts of the node cannot be recognised".to_owned());
+            problems
+                .push("INFO has no uptime: restarts of the node cannot be recognised".to_owned());
         }
-        if let Some(policy) = info.eviction.as_deref().filter(|policy| *policy != "noeviction") {
-            problems.push(format!("maxmemory-policy {policy} can drop locks; use noeviction"));
+        if let Some(policy) = info
+            .eviction
+            .as_deref()
+            .filter(|policy| *policy != "noeviction")
+        {
+            problems.push(format!(
+                "maxmemory-policy {policy} can drop locks; use noeviction"
+            ));
         }
-        if let Some(ahead) = info.clock_ahead_ms.filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_MS) {
+        if let Some(ahead) = info
+            .clock_ahead_ms
+            .filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_MS)
+        {
             let seconds = ahead / 1_000;
-            problems.push(format!("its clock differs from ours by {seconds:+} s; after a restart it votes later"));
+            problems.push(format!(
+                "its clock differs from ours by {seconds:+} s; after a restart it votes later"
+            ));
         }
         match info.max_ttl {
             None => problems.push(

@@ -70,8 +70,10 @@ impl RedisNode {
     pub fn open(url: &str) -> Result<Self, ConfigError> {
         let info = url::parse(url)?;
         let name = url::name(info.addr());
-        let client =
-            Client::open(info).map_err(|error| ConfigError::InvalidUrl { url: name, reason: error.to_string() })?;
+        let client = Client::open(info).map_err(|error| ConfigError::InvalidUrl {
+            url: name,
+            reason: error.to_string(),
+        })?;
         Ok(Self::from_client(client))
     }
 
@@ -115,22 +117,36 @@ impl RedisNode {
         C: ConnectionLike + Clone + Send + Sync + 'static,
     {
         let factory = Arc::new(connect);
-        Self::new(name.into(), true, move || callers_own(&factory).map_ok(RedisSession::routed).boxed())
+        Self::new(name.into(), true, move || {
+            callers_own(&factory).map_ok(RedisSession::routed).boxed()
+        })
     }
 
     fn new(
         name: String,
         is_cluster: bool,
-        connect: impl Fn() -> BoxFuture<'static, Result<RedisSession, NodeError>> + Send + Sync + 'static,
+        connect: impl Fn() -> BoxFuture<'static, Result<RedisSession, NodeError>>
+        + Send
+        + Sync
+        + 'static,
     ) -> Self {
         let (connect, rng) = (Box::new(connect), Arc::new(Rng::System));
-        let transport = Transport { connect, clock: Clock::System, rng, is_cluster };
-        Self { connection: Connection::new(name.into(), transport) }
+        let transport = Transport {
+            connect,
+            clock: Clock::System,
+            rng,
+            is_cluster,
+        };
+        Self {
+            connection: Connection::new(name.into(), transport),
+        }
     }
 }
 
 /// Runs a function of the caller on a blocking thread, because it may block or wait for a lock of this crate.
-fn callers_own<F, R, T>(function: &Arc<F>) -> impl Future<Output = Result<T, NodeError>> + Send + use<F, R, T>
+fn callers_own<F, R, T>(
+    function: &Arc<F>,
+) -> impl Future<Output = Result<T, NodeError>> + Send + use<F, R, T>
 where
     F: Fn() -> R + Send + Sync + 'static,
     R: Future<Output = RedisResult<T>> + Send + 'static,
@@ -140,7 +156,10 @@ where
     async move {
         match tokio::task::spawn_blocking(move || Handle::current().block_on(function())).await {
             Ok(made) => made.map_err(|error| script::node_error(&error, None, true).into_unsent()),
-            Err(_) => Err(NodeError::unsent(Cause::Refused, "the function that connects has panicked")),
+            Err(_) => Err(NodeError::unsent(
+                Cause::Refused,
+                "the function that connects has panicked",
+            )),
         }
     }
 }
@@ -149,7 +168,10 @@ where
 /// none is installed.
 #[cfg(feature = "tls")]
 fn choose_crypto(client: &Client) {
-    let is_tls = matches!(client.get_connection_info().addr(), redis::ConnectionAddr::TcpTls { .. });
+    let is_tls = matches!(
+        client.get_connection_info().addr(),
+        redis::ConnectionAddr::TcpTls { .. }
+    );
     if is_tls && rustls::crypto::CryptoProvider::get_default().is_none() {
         // Another thread may have installed one meanwhile.
         let _ = rustls::crypto::ring::default_provider().install_default();
@@ -180,6 +202,8 @@ impl Node for RedisNode {
 
 impl fmt::Debug for RedisNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("RedisNode").field("name", &self.name()).finish_non_exhaustive()
+        f.debug_struct("RedisNode")
+            .field("name", &self.name())
+            .finish_non_exhaustive()
     }
 }

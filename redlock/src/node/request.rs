@@ -155,7 +155,12 @@ impl Request {
             Self::Release { keep, .. } => ("leave", FencingToken::ZERO, *keep),
             Self::Inspect { .. } | Self::Info { .. } => return None,
         };
-        Some(Reading { claim, verb, token, time })
+        Some(Reading {
+            claim,
+            verb,
+            token,
+            time,
+        })
     }
 
     /// Returns the lock keys of the request.

@@ -28,7 +28,10 @@ impl Responder {
 impl Drop for Responder {
     fn drop(&mut self) {
         if let Some(deliver) = self.0.take() {
-            deliver(Err(NodeError::new(Cause::Refused, "the node stopped before it answered")));
+            deliver(Err(NodeError::new(
+                Cause::Refused,
+                "the node stopped before it answered",
+            )));
         }
     }
 }

@@ -68,7 +68,11 @@ impl SimNode {
     pub fn new(name: impl Into<Arc<str>>) -> Self {
         let name = name.into();
         let server = Arc::new(Mutex::new(Server::new(&name)));
-        Self { name, server, route: Arc::new(Route::direct()) }
+        Self {
+            name,
+            server,
+            route: Arc::new(Route::direct()),
+        }
     }
 
     /// Returns another handle of this node, whose requests and answers travel over `network`. Its random choices follow
@@ -78,13 +82,19 @@ impl SimNode {
         let transport = SimTransport::new(&self.server, network, seed);
         let connection = Connection::new(Arc::clone(&self.name), transport.transport());
         let route = Arc::new(Route::Network(connection, transport));
-        Self { name: Arc::clone(&self.name), server: Arc::clone(&self.server), route }
+        Self {
+            name: Arc::clone(&self.name),
+            server: Arc::clone(&self.server),
+            route,
+        }
     }
 
     /// The network of this handle.
     #[must_use]
     pub fn link(&self) -> SimLink {
-        SimLink { route: Arc::clone(&self.route) }
+        SimLink {
+            route: Arc::clone(&self.route),
+        }
     }
 
     /// How many keys are held now.
@@ -123,7 +133,10 @@ impl SimNode {
         server.up = false;
         let connections = server.connections.clone();
         drop(server);
-        connections.iter().filter_map(Weak::upgrade).for_each(|connection| connection.node_stopped());
+        connections
+            .iter()
+            .filter_map(Weak::upgrade)
+            .for_each(|connection| connection.node_stopped());
     }
 
     /// Starts the node again, with its old data or empty.
@@ -166,7 +179,10 @@ impl SimLink {
 
 impl Route {
     fn direct() -> Self {
-        Self::Direct(Box::new(Mutex::new(Direct { eligibility: Eligibility::new(Clock::tokio()), start: None })))
+        Self::Direct(Box::new(Mutex::new(Direct {
+            eligibility: Eligibility::new(Clock::tokio()),
+            start: None,
+        })))
     }
 }
 
@@ -174,7 +190,9 @@ impl Direct {
     /// Notes what the node reports, if it was restarted or its quarantine is over.
     fn look(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
-        if self.start != Some(server.starts) || self.eligibility.quarantined() == Some(Duration::ZERO) {
+        if self.start != Some(server.starts)
+            || self.eligibility.quarantined() == Some(Duration::ZERO)
+        {
             self.eligibility.update(name, Some(&server.info(max_ttl)));
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
@@ -182,7 +200,13 @@ impl Direct {
         }
     }
 
-    fn answer(&mut self, own: usize, name: &str, server: &mut Server, request: &Request) -> Answered {
+    fn answer(
+        &mut self,
+        own: usize,
+        name: &str,
+        server: &mut Server,
+        request: &Request,
+    ) -> Answered {
         if !server.up {
             return Err(NodeError::unsent(Cause::Refused, "the node is stopped"));
         }
@@ -196,7 +220,9 @@ impl Direct {
 
 impl fmt::Debug for SimNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SimNode").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("SimNode")
+            .field("name", &self.name)
+            .finish_non_exhaustive()
     }
 }
 
@@ -209,7 +235,11 @@ impl fmt::Debug for SimLink {
 impl Clone for SimNode {
     /// A handle that answers requests as they are sent.
     fn clone(&self) -> Self {
-        Self { name: Arc::clone(&self.name), server: Arc::clone(&self.server), route: Arc::new(Route::direct()) }
+        Self {
+            name: Arc::clone(&self.name),
+            server: Arc::clone(&self.server),
+            route: Arc::new(Route::direct()),
+        }
     }
 }
 
@@ -229,7 +259,10 @@ impl Node for SimNode {
         match &*self.route {
             Route::Direct(direct) => {
                 let mut direct = direct.lock();
-                *direct = Direct { eligibility: Eligibility::new(Clock::tokio()), start: None };
+                *direct = Direct {
+                    eligibility: Eligibility::new(Clock::tokio()),
+                    start: None,
+                };
                 direct.eligibility.join(peers);
             }
             Route::Network(connection, _) => connection.join(peers),
@@ -240,7 +273,12 @@ impl Node for SimNode {
         match &*self.route {
             Route::Direct(direct) => {
                 let mut direct = direct.lock();
-                let answer = direct.answer(self.address(), &self.name, &mut self.server.lock(), &request);
+                let answer = direct.answer(
+                    self.address(),
+                    &self.name,
+                    &mut self.server.lock(),
+                    &request,
+                );
                 drop(direct);
                 responder.send(answer);
                 deliver_notices(&self.server);
@@ -255,9 +293,14 @@ impl Node for SimNode {
         }
         let (own, released) = (self.address(), Arc::clone(&subscriber));
         let released: Released = Arc::new(move |_, value| released(Some(value.as_bytes())));
-        self.server.lock().subscribe(own, Arc::clone(keys), Arc::clone(&released));
+        self.server
+            .lock()
+            .subscribe(own, Arc::clone(keys), Arc::clone(&released));
         subscriber(None);
-        Box::new(Unsubscribe { server: Arc::clone(&self.server), released })
+        Box::new(Unsubscribe {
+            server: Arc::clone(&self.server),
+            released,
+        })
     }
 
     fn status(&self) -> NodeStatus {
@@ -269,7 +312,11 @@ impl Node for SimNode {
                     direct.look(&self.name, &mut server);
                 }
                 let ineligible = direct.eligibility.ineligible(&self.name);
-                NodeStatus { ineligible, publishes: true, ..NodeStatus::default() }
+                NodeStatus {
+                    ineligible,
+                    publishes: true,
+                    ..NodeStatus::default()
+                }
             }
             Route::Network(connection, _) => connection.status(),
         }

@@ -30,7 +30,9 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// # }
 /// ```
 pub async fn conformance(node: impl Node) {
-    let bench = Bench { node: Box::new(node) };
+    let bench = Bench {
+        node: Box::new(node),
+    };
     bench.grants_only_what_is_free().await;
     bench.takes_several_keys_or_none().await;
     bench.extends_only_what_is_held().await;
@@ -55,10 +57,16 @@ pub async fn conformance(node: impl Node) {
 /// # Errors
 ///
 /// As the node answers.
-pub fn ask<N: Node + ?Sized>(node: &N, request: Request) -> impl Future<Output = Result<Reply, NodeError>> + use<N> {
+pub fn ask<N: Node + ?Sized>(
+    node: &N,
+    request: Request,
+) -> impl Future<Output = Result<Reply, NodeError>> + use<N> {
     let (sender, receiver) = oneshot::channel();
     // The test may have stopped waiting.
-    node.send(request, Responder::new(move |answer| drop(sender.send(answer))));
+    node.send(
+        request,
+        Responder::new(move |answer| drop(sender.send(answer))),
+    );
     async move {
         let forgotten = || Err(NodeError::new(Cause::Refused, "the node forgot to answer"));
         receiver.await.unwrap_or_else(|_| forgotten())
@@ -80,24 +88,44 @@ fn keys(names: &[&str]) -> Arc<[String]> {
 }
 
 fn claim(keys: &Arc<[String]>) -> Arc<Claim> {
-    Arc::new(Claim::new(Arc::clone(keys), owner_value("suite", rand::random())))
+    Arc::new(Claim::new(
+        Arc::clone(keys),
+        owner_value("suite", rand::random()),
+    ))
 }
 
 fn acquire(claim: &Arc<Claim>, ttl: Duration) -> Request {
-    Request::Acquire { claim: Arc::clone(claim), ttl, proposal: FencingToken::ZERO, span: 1 }
+    Request::Acquire {
+        claim: Arc::clone(claim),
+        ttl,
+        proposal: FencingToken::ZERO,
+        span: 1,
+    }
 }
 
 fn extend(claim: &Arc<Claim>, ttl: Duration) -> Request {
-    Request::Extend { claim: Arc::clone(claim), ttl, token: FencingToken::ZERO }
+    Request::Extend {
+        claim: Arc::clone(claim),
+        ttl,
+        token: FencingToken::ZERO,
+    }
 }
 
 fn release(claim: &Arc<Claim>) -> Request {
-    Request::Release { claim: Arc::clone(claim), notify: false, keep: Duration::ZERO, ttl: TTL }
+    Request::Release {
+        claim: Arc::clone(claim),
+        notify: false,
+        keep: Duration::ZERO,
+        ttl: TTL,
+    }
 }
 
 fn assert_held(reply: &Result<Reply, NodeError>, rule: &str) {
     match reply {
-        Ok(Reply::Held { value, remaining: Some(left) }) if !value.is_empty() && *left <= TTL => {}
+        Ok(Reply::Held {
+            value,
+            remaining: Some(left),
+        }) if !value.is_empty() && *left <= TTL => {}
         other => panic!("{rule}: {other:?}"),
     }
 }
@@ -107,7 +135,9 @@ impl Bench {
         Self::answer(ask(&*self.node, request)).await
     }
 
-    async fn answer(answer: impl Future<Output = Result<Reply, NodeError>>) -> Result<Reply, NodeError> {
+    async fn answer(
+        answer: impl Future<Output = Result<Reply, NodeError>>,
+    ) -> Result<Reply, NodeError> {
         match tokio::time::timeout(PATIENCE, answer).await {
             Ok(answer) => answer,
             Err(_) => panic!("no answer within {PATIENCE:?}"),
@@ -126,11 +156,27 @@ impl Bench {
     }
 
     /// Checks that free keys are granted with `token` if `proposal` is proposed.
-    async fn grants(&self, keys: &Arc<[String]>, proposal: FencingToken, token: FencingToken, rule: &str) {
+    async fn grants(
+        &self,
+        keys: &Arc<[String]>,
+        proposal: FencingToken,
+        token: FencingToken,
+        rule: &str,
+    ) {
         let claim = claim(keys);
-        let request = Request::Acquire { claim: Arc::clone(&claim), ttl: TTL, proposal, span: 1 };
+        let request = Request::Acquire {
+            claim: Arc::clone(&claim),
+            ttl: TTL,
+            proposal,
+            span: 1,
+        };
         self.expect(request, Reply::Granted { token }, rule).await;
-        self.expect(release(&claim), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            release(&claim),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn grants_only_what_is_free(&self) {
@@ -138,10 +184,23 @@ impl Bench {
         let (first, second) = (claim(&keys), claim(&keys));
         self.granted(&first, TTL, "a free key is granted").await;
         let again = self.ask(acquire(&second, TTL)).await;
-        assert_held(&again, "a held key is refused, with the time it has to live");
-        self.expect(release(&first), Reply::Released { listeners: 0 }, "the holder releases").await;
+        assert_held(
+            &again,
+            "a held key is refused, with the time it has to live",
+        );
+        self.expect(
+            release(&first),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
         self.granted(&second, TTL, "a released key is free").await;
-        self.expect(release(&second), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            release(&second),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn takes_several_keys_or_none(&self) {
@@ -151,24 +210,74 @@ impl Bench {
         self.granted(&holder, TTL, "a free key is granted").await;
         let refused = self.ask(acquire(&wanting, TTL)).await;
         assert_held(&refused, "several keys with one held are refused");
-        let states = self.ask(Request::Inspect { keys: Arc::clone(&all) }).await;
-        let Ok(Reply::Keys(states)) = states else { panic!("inspect answers keys: {states:?}") };
-        assert_eq!(states[0], KeyState::Free, "a refused acquire leaves no key behind");
-        assert_eq!(states[2], KeyState::Free, "a refused acquire leaves no key behind");
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
-        self.granted(&wanting, TTL, "all free keys are granted").await;
-        self.expect(extend(&wanting, TTL), Reply::Done, "all held keys are extended").await;
-        self.expect(release(&wanting), Reply::Released { listeners: 0 }, "all held keys are released").await;
+        let states = self
+            .ask(Request::Inspect {
+                keys: Arc::clone(&all),
+            })
+            .await;
+        let Ok(Reply::Keys(states)) = states else {
+            panic!("inspect answers keys: {states:?}")
+        };
+        assert_eq!(
+            states[0],
+            KeyState::Free,
+            "a refused acquire leaves no key behind"
+        );
+        assert_eq!(
+            states[2],
+            KeyState::Free,
+            "a refused acquire leaves no key behind"
+        );
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
+        self.granted(&wanting, TTL, "all free keys are granted")
+            .await;
+        self.expect(
+            extend(&wanting, TTL),
+            Reply::Done,
+            "all held keys are extended",
+        )
+        .await;
+        self.expect(
+            release(&wanting),
+            Reply::Released { listeners: 0 },
+            "all held keys are released",
+        )
+        .await;
     }
 
     async fn extends_only_what_is_held(&self) {
         let keys = keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
-        self.expect(extend(&holder, TTL), Reply::NotHeld, "a free key is not extended").await;
+        self.expect(
+            extend(&holder, TTL),
+            Reply::NotHeld,
+            "a free key is not extended",
+        )
+        .await;
         self.granted(&holder, TTL, "nor made by an extend").await;
-        self.expect(extend(&other, TTL), Reply::NotHeld, "another's key is not extended").await;
-        self.expect(extend(&holder, TTL), Reply::Done, "one's own key is extended").await;
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            extend(&other, TTL),
+            Reply::NotHeld,
+            "another's key is not extended",
+        )
+        .await;
+        self.expect(
+            extend(&holder, TTL),
+            Reply::Done,
+            "one's own key is extended",
+        )
+        .await;
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn never_shortens(&self) {
@@ -176,56 +285,128 @@ impl Bench {
         let holder = claim(&keys);
         self.granted(&holder, TTL, "a free key is granted").await;
         let short = Duration::from_secs(1);
-        self.expect(extend(&holder, short), Reply::Done, "a held key is extended").await;
-        let Some(left) = self.remaining(&keys).await else { panic!("the key is held") };
+        self.expect(
+            extend(&holder, short),
+            Reply::Done,
+            "a held key is extended",
+        )
+        .await;
+        let Some(left) = self.remaining(&keys).await else {
+            panic!("the key is held")
+        };
         assert!(left > short, "an extend never shortens: {left:?}");
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn releases_only_its_own(&self) {
         let keys = keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
-        self.expect(release(&holder), Reply::NotHeld, "a free key is not released").await;
+        self.expect(
+            release(&holder),
+            Reply::NotHeld,
+            "a free key is not released",
+        )
+        .await;
         self.granted(&holder, TTL, "a free key is granted").await;
-        self.expect(release(&other), Reply::NotHeld, "another's key is not released").await;
-        self.expect(extend(&holder, TTL), Reply::Done, "and stays held").await;
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            release(&other),
+            Reply::NotHeld,
+            "another's key is not released",
+        )
+        .await;
+        self.expect(extend(&holder, TTL), Reply::Done, "and stays held")
+            .await;
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
         self.expect(release(&holder), Reply::NotHeld, "once").await;
     }
 
     async fn keeps_released_keys_for_a_time(&self) {
         let keys = keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
-        let keep = |claim, keep| Request::Release { claim: Arc::clone(claim), notify: true, keep, ttl: TTL };
+        let keep = |claim, keep| Request::Release {
+            claim: Arc::clone(claim),
+            notify: true,
+            keep,
+            ttl: TTL,
+        };
         self.granted(&holder, TTL, "a free key is granted").await;
-        self.expect(keep(&other, TTL / 3), Reply::NotHeld, "another's key is not released").await;
+        self.expect(
+            keep(&other, TTL / 3),
+            Reply::NotHeld,
+            "another's key is not released",
+        )
+        .await;
         for time in [TTL / 3, TTL] {
-            self.expect(keep(&holder, time), Reply::Released { listeners: 0 }, "the holder releases").await;
+            self.expect(
+                keep(&holder, time),
+                Reply::Released { listeners: 0 },
+                "the holder releases",
+            )
+            .await;
             let left = self.remaining(&keys).await;
-            assert!(left.is_some_and(|left| left <= TTL / 3), "it expires after the shortest time: {left:?}");
+            assert!(
+                left.is_some_and(|left| left <= TTL / 3),
+                "it expires after the shortest time: {left:?}"
+            );
         }
-        assert_held(&self.ask(acquire(&other, TTL)).await, "a key that is kept is refused");
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
+        assert_held(
+            &self.ask(acquire(&other, TTL)).await,
+            "a key that is kept is refused",
+        );
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn tells_who_holds(&self) {
         let keys = keys(&["a"]);
         let holder = claim(&keys);
-        let inspect = || Request::Inspect { keys: Arc::clone(&keys) };
+        let inspect = || Request::Inspect {
+            keys: Arc::clone(&keys),
+        };
         let free = Reply::Keys(vec![KeyState::Free]);
-        self.expect(inspect(), free.clone(), "a free key is free").await;
-        self.granted(&holder, TTL, "inspecting does not acquire").await;
+        self.expect(inspect(), free.clone(), "a free key is free")
+            .await;
+        self.granted(&holder, TTL, "inspecting does not acquire")
+            .await;
         match self.ask(inspect()).await {
             Ok(Reply::Keys(states)) => match states.as_slice() {
-                [KeyState::Held { value, remaining: Some(left) }] => {
-                    assert_eq!(value, holder.value().as_bytes(), "the holder's value is told");
+                [
+                    KeyState::Held {
+                        value,
+                        remaining: Some(left),
+                    },
+                ] => {
+                    assert_eq!(
+                        value,
+                        holder.value().as_bytes(),
+                        "the holder's value is told"
+                    );
                     assert!(*left <= TTL && *left > TTL / 2, "and its time: {left:?}");
                 }
                 other => panic!("a held key is held: {other:?}"),
             },
             other => panic!("inspect answers keys: {other:?}"),
         }
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "inspecting does not release").await;
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "inspecting does not release",
+        )
+        .await;
         self.expect(inspect(), free, "a released key is free").await;
     }
 
@@ -233,21 +414,42 @@ impl Bench {
         let (one, both) = (keys(&["a"]), keys(&["b", "c"]));
         let both: Arc<[String]> = [&one[..], &both[..]].concat().into();
         let mut last = above(FencingToken::ZERO, 1_000);
-        self.grants(&one, last, last, "a new counter starts at the proposal").await;
+        self.grants(&one, last, last, "a new counter starts at the proposal")
+            .await;
         for token in [above(last, 1), above(last, 2)] {
-            self.grants(&one, last, token, "a repeated proposal gets the next token").await;
+            self.grants(&one, last, token, "a repeated proposal gets the next token")
+                .await;
         }
         last = above(last, 2);
         // Of numbers with more digits or fewer the larger one is not the larger text.
-        let (shorter, longer) = (above(FencingToken::ZERO, 999), above(FencingToken::ZERO, 10_000));
-        self.grants(&one, shorter, above(last, 1), "a smaller proposal gets the next token").await;
-        self.grants(&one, longer, longer, "a larger proposal is granted").await;
+        let (shorter, longer) = (
+            above(FencingToken::ZERO, 999),
+            above(FencingToken::ZERO, 10_000),
+        );
+        self.grants(
+            &one,
+            shorter,
+            above(last, 1),
+            "a smaller proposal gets the next token",
+        )
+        .await;
+        self.grants(&one, longer, longer, "a larger proposal is granted")
+            .await;
         last = longer;
         for keys in [&one, &both, &one, &both] {
             let claim = claim(keys);
             let token = self.granted(&claim, TTL, "a free key is granted").await;
-            assert_eq!(token, above(last, 1), "one token above all counters of the claim");
-            self.expect(release(&claim), Reply::Released { listeners: 0 }, "the holder releases").await;
+            assert_eq!(
+                token,
+                above(last, 1),
+                "one token above all counters of the claim"
+            );
+            self.expect(
+                release(&claim),
+                Reply::Released { listeners: 0 },
+                "the holder releases",
+            )
+            .await;
             last = token;
         }
     }
@@ -257,15 +459,52 @@ impl Bench {
         let (holder, other) = (claim(&keys), claim(&keys));
         let token = self.granted(&holder, TTL, "a free key is granted").await;
         let (high, higher) = (above(token, 100), above(token, 200));
-        let raise = |claim: &Arc<Claim>, token| Request::Raise { claim: Arc::clone(claim), token };
-        self.expect(raise(&other, higher), Reply::NotHeld, "a client without the lock records nothing").await;
-        self.expect(raise(&holder, high), Reply::Done, "the holder records its token").await;
-        self.expect(raise(&holder, token), Reply::Done, "a smaller one changes nothing").await;
-        self.expect(release(&holder), Reply::Released { listeners: 0 }, "the holder releases").await;
-        self.expect(raise(&holder, higher), Reply::NotHeld, "and then records nothing").await;
+        let raise = |claim: &Arc<Claim>, token| Request::Raise {
+            claim: Arc::clone(claim),
+            token,
+        };
+        self.expect(
+            raise(&other, higher),
+            Reply::NotHeld,
+            "a client without the lock records nothing",
+        )
+        .await;
+        self.expect(
+            raise(&holder, high),
+            Reply::Done,
+            "the holder records its token",
+        )
+        .await;
+        self.expect(
+            raise(&holder, token),
+            Reply::Done,
+            "a smaller one changes nothing",
+        )
+        .await;
+        self.expect(
+            release(&holder),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
+        self.expect(
+            raise(&holder, higher),
+            Reply::NotHeld,
+            "and then records nothing",
+        )
+        .await;
         let next = self.granted(&other, TTL, "a free key is granted").await;
-        assert_eq!(next, above(high, 1), "a recorded token is never granted again");
-        self.expect(release(&other), Reply::Released { listeners: 0 }, "the holder releases").await;
+        assert_eq!(
+            next,
+            above(high, 1),
+            "a recorded token is never granted again"
+        );
+        self.expect(
+            release(&other),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn gives_back_only_what_is_free(&self) {
@@ -273,24 +512,56 @@ impl Bench {
         let second: Arc<[String]> = Arc::from([keys[1].clone()]);
         let (healed, other) = (claim(&keys), claim(&second));
         let token = above(FencingToken::ZERO, 5_000);
-        let heal = Request::Heal { claim: Arc::clone(&healed), ttl: TTL, token };
+        let heal = Request::Heal {
+            claim: Arc::clone(&healed),
+            ttl: TTL,
+            token,
+        };
         self.granted(&other, TTL, "a free key is granted").await;
-        self.expect(heal.clone(), Reply::NotHeld, "a key in the way stops a heal").await;
-        self.expect(extend(&healed, TTL), Reply::NotHeld, "of every key").await;
-        self.expect(release(&other), Reply::Released { listeners: 0 }, "the holder releases").await;
-        self.expect(heal.clone(), Reply::Done, "free keys are given back").await;
-        self.expect(heal, Reply::Done, "twice changes nothing").await;
-        self.expect(extend(&healed, TTL), Reply::Done, "and are held").await;
-        self.expect(release(&healed), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            heal.clone(),
+            Reply::NotHeld,
+            "a key in the way stops a heal",
+        )
+        .await;
+        self.expect(extend(&healed, TTL), Reply::NotHeld, "of every key")
+            .await;
+        self.expect(
+            release(&other),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
+        self.expect(heal.clone(), Reply::Done, "free keys are given back")
+            .await;
+        self.expect(heal, Reply::Done, "twice changes nothing")
+            .await;
+        self.expect(extend(&healed, TTL), Reply::Done, "and are held")
+            .await;
+        self.expect(
+            release(&healed),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
         let next = self.granted(&other, TTL, "a free key is granted").await;
         assert_eq!(next, above(token, 1), "a heal records the lease's token");
-        self.expect(release(&other), Reply::Released { listeners: 0 }, "the holder releases").await;
+        self.expect(
+            release(&other),
+            Reply::Released { listeners: 0 },
+            "the holder releases",
+        )
+        .await;
     }
 
     async fn tells_what_it_is(&self) {
         match self.ask(Request::Info { max_ttl: None }).await {
             Ok(Reply::Info(Some(info))) => {
-                assert_ne!(info.run_id.as_deref(), Some(""), "a node reports its run id");
+                assert_ne!(
+                    info.run_id.as_deref(),
+                    Some(""),
+                    "a node reports its run id"
+                );
                 assert_eq!(info.role, Role::Master, "a lock node is a master");
             }
             Ok(Reply::Info(None)) => {}
@@ -306,9 +577,16 @@ impl Bench {
             let granted = ask(&*self.node, acquire(&claim, TTL));
             let released = ask(&*self.node, release(&claim));
             let granted = Self::answer(granted).await;
-            assert!(matches!(granted, Ok(Reply::Granted { .. })), "requests keep their order: {granted:?}");
+            assert!(
+                matches!(granted, Ok(Reply::Granted { .. })),
+                "requests keep their order: {granted:?}"
+            );
             let released = Self::answer(released).await;
-            assert_eq!(released, Ok(Reply::Released { listeners: 0 }), "requests keep their order");
+            assert_eq!(
+                released,
+                Ok(Reply::Released { listeners: 0 }),
+                "requests keep their order"
+            );
         }
     }
 
@@ -317,9 +595,19 @@ impl Bench {
         let keys = keys(&["a"]);
         let kept = claim(&keys);
         drop(ask(&*self.node, acquire(&kept, TTL)));
-        self.expect(extend(&kept, TTL), Reply::Done, "an abandoned acquire counts").await;
+        self.expect(
+            extend(&kept, TTL),
+            Reply::Done,
+            "an abandoned acquire counts",
+        )
+        .await;
         drop(ask(&*self.node, release(&kept)));
-        self.expect(extend(&kept, TTL), Reply::NotHeld, "an abandoned release counts").await;
+        self.expect(
+            extend(&kept, TTL),
+            Reply::NotHeld,
+            "an abandoned release counts",
+        )
+        .await;
     }
 
     async fn lets_keys_expire(&self) {
@@ -332,14 +620,34 @@ impl Bench {
             assert!(start.elapsed() < PATIENCE, "a key ends with its ttl");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        self.expect(extend(&first, TTL), Reply::NotHeld, "an expired key is not revived").await;
+        self.expect(
+            extend(&first, TTL),
+            Reply::NotHeld,
+            "an expired key is not revived",
+        )
+        .await;
         self.granted(&second, TTL, "an expired key is free").await;
-        self.expect(release(&first), Reply::NotHeld, "its old holder cannot release it").await;
-        self.expect(release(&second), Reply::Released { listeners: 0 }, "its new holder can").await;
+        self.expect(
+            release(&first),
+            Reply::NotHeld,
+            "its old holder cannot release it",
+        )
+        .await;
+        self.expect(
+            release(&second),
+            Reply::Released { listeners: 0 },
+            "its new holder can",
+        )
+        .await;
     }
 
     async fn remaining(&self, keys: &Arc<[String]>) -> Option<Duration> {
-        match self.ask(Request::Inspect { keys: Arc::clone(keys) }).await {
+        match self
+            .ask(Request::Inspect {
+                keys: Arc::clone(keys),
+            })
+            .await
+        {
             Ok(Reply::Keys(states)) => match states.into_iter().next() {
                 Some(KeyState::Held { remaining, .. }) => remaining,
                 _ => None,

@@ -43,7 +43,11 @@ impl FencingToken {
 
     /// A token by its number; `None` above 2^53 − 1.
     pub const fn new(number: u64) -> Option<Self> {
-        if number <= MAX_TOKEN { Some(Self(number)) } else { None }
+        if number <= MAX_TOKEN {
+            Some(Self(number))
+        } else {
+            None
+        }
     }
 
     /// The number.
@@ -83,7 +87,11 @@ impl From<FencingToken> for i64 {
 
 /// Returns the token that a node grants when its counter is at `counter`: the top of `span` tokens that are larger than
 /// all granted before, and at least `proposal`. `None` if no such token is left.
-pub fn granted(counter: Option<FencingToken>, proposal: FencingToken, span: u32) -> Option<FencingToken> {
+pub fn granted(
+    counter: Option<FencingToken>,
+    proposal: FencingToken,
+    span: u32,
+) -> Option<FencingToken> {
     match counter {
         Some(counter) => Some(counter.above(span.into())?.max(proposal)),
         None => Some(proposal),
@@ -108,7 +116,10 @@ impl Settlement {
     /// Chooses the largest of the granted tokens. `None` if there is none.
     pub fn of(granted: impl Iterator<Item = FencingToken> + Clone) -> Option<Self> {
         let token = granted.clone().max()?;
-        Some(Self { token, recorded: granted.filter(|other| *other == token).count() })
+        Some(Self {
+            token,
+            recorded: granted.filter(|other| *other == token).count(),
+        })
     }
 
     /// Whether the token must be written back before it may be used: fewer than a quorum of nodes have recorded it.
@@ -146,7 +157,14 @@ impl TokenRange {
 
     /// A range that starts now, with tokens up to `top`.
     pub(crate) fn new(top: FencingToken, now: Moment, is_contended: bool) -> Self {
-        Self { top, until: now.after(if is_contended { KEEP_CONTENDED } else { KEEP_ALONE }) }
+        Self {
+            top,
+            until: now.after(if is_contended {
+                KEEP_CONTENDED
+            } else {
+                KEEP_ALONE
+            }),
+        }
     }
 
     /// The token for the lease after the one with `token`, if there may be one now.
@@ -168,7 +186,11 @@ pub(crate) fn counter_key(key: &str) -> String {
 
 /// A key of the crate's own beside lock key `key`, in the same slot if possible.
 pub(crate) fn companion(kind: &str, key: &str) -> String {
-    if has_hash_tag(key) { format!("redlock:{kind}:{key}") } else { format!("redlock:{kind}:{{{key}}}") }
+    if has_hash_tag(key) {
+        format!("redlock:{kind}:{key}")
+    } else {
+        format!("redlock:{kind}:{{{key}}}")
+    }
 }
 
 /// Whether Redis Cluster hashes only a part of `key`: what is between its first `{` and the next
@@ -203,7 +225,11 @@ mod tests {
         let now = Clock::System.now();
         for (is_contended, limit) in [(false, KEEP_ALONE), (true, KEEP_CONTENDED)] {
             let range = TokenRange::new(token(10), now, is_contended);
-            assert!(range.next(token(1), now.after(limit - Duration::from_nanos(1))).is_some());
+            assert!(
+                range
+                    .next(token(1), now.after(limit - Duration::from_nanos(1)))
+                    .is_some()
+            );
             assert_eq!(range.next(token(1), now.after(limit)), None);
         }
         assert!(KEEP_CONTENDED < KEEP_ALONE);

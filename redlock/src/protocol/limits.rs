@@ -76,15 +76,23 @@ impl Limits {
     /// Checks that a lease of `ttl` is possible.
     pub(crate) fn check(&self, ttl: Duration) -> Result<(), TtlProblem> {
         if ttl > self.max_ttl {
-            return Err(TtlProblem::AboveMax { max_ttl: self.max_ttl });
+            return Err(TtlProblem::AboveMax {
+                max_ttl: self.max_ttl,
+            });
         }
         let drift = self.drift(ttl);
-        if ttl <= drift { Err(TtlProblem::NotAboveDrift { drift }) } else { Ok(()) }
+        if ttl <= drift {
+            Err(TtlProblem::NotAboveDrift { drift })
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the validity of a lease whose round took `elapsed`: `ttl − elapsed − drift`. `None` if nothing is left.
     pub(crate) fn validity(&self, ttl: Duration, elapsed: Duration) -> Option<Duration> {
-        ttl.checked_sub(elapsed)?.checked_sub(self.drift(ttl)).filter(|left| !left.is_zero())
+        ttl.checked_sub(elapsed)?
+            .checked_sub(self.drift(ttl))
+            .filter(|left| !left.is_zero())
     }
 
     /// How long a round for a lease of `ttl` may take. Longer than the lease makes no sense.
@@ -122,7 +130,13 @@ mod tests {
     fn limits(drift_factor: f64) -> Limits {
         let ttl = Duration::from_secs(10);
         let (node_timeout, remember) = (Duration::from_millis(50), REMEMBER_TOKENS);
-        Limits { ttl, max_ttl: ttl, node_timeout, drift_factor, remember }
+        Limits {
+            ttl,
+            max_ttl: ttl,
+            node_timeout,
+            drift_factor,
+            remember,
+        }
     }
 
     #[test]
@@ -133,8 +147,14 @@ mod tests {
 
     #[test]
     fn nothing_is_left_of_a_ttl_that_drift_uses_up() {
-        assert_eq!(limits(0.01).validity(Duration::from_millis(2), Duration::ZERO), None);
-        assert_eq!(limits(0.01).validity(Duration::from_micros(1), Duration::ZERO), None);
+        assert_eq!(
+            limits(0.01).validity(Duration::from_millis(2), Duration::ZERO),
+            None
+        );
+        assert_eq!(
+            limits(0.01).validity(Duration::from_micros(1), Duration::ZERO),
+            None
+        );
     }
 
     proptest! {

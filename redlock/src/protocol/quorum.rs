@@ -6,10 +6,16 @@ pub const fn quorum(nodes: usize) -> usize {
 }
 
 /// Returns the value that a quorum of `nodes` has, if there is one.
-pub(crate) fn on_quorum<'a>(values: impl Iterator<Item = &'a [u8]>, nodes: usize) -> Option<&'a [u8]> {
+pub(crate) fn on_quorum<'a>(
+    values: impl Iterator<Item = &'a [u8]>,
+    nodes: usize,
+) -> Option<&'a [u8]> {
     let values: Vec<_> = values.collect();
     let count = |value| values.iter().filter(|other| **other == value).count();
-    values.iter().copied().find(|value| count(*value) >= quorum(nodes))
+    values
+        .iter()
+        .copied()
+        .find(|value| count(*value) >= quorum(nodes))
 }
 
 /// Where a round stands.
@@ -35,7 +41,12 @@ pub struct Tally {
 impl Tally {
     /// Starts without votes.
     pub const fn new(nodes: usize) -> Self {
-        Self { nodes, yes: 0, no: 0, failed: 0 }
+        Self {
+            nodes,
+            yes: 0,
+            no: 0,
+            failed: 0,
+        }
     }
 
     /// Counts a node that agreed.
@@ -74,7 +85,12 @@ impl Tally {
 
     /// How many nodes gave which vote, for metrics.
     pub(crate) const fn votes(&self) -> [(&'static str, usize); 4] {
-        [("yes", self.yes), ("no", self.no), ("failed", self.failed), ("silent", self.nodes - self.answered())]
+        [
+            ("yes", self.yes),
+            ("no", self.no),
+            ("failed", self.failed),
+            ("silent", self.nodes - self.answered()),
+        ]
     }
 
     /// Whether so many nodes refused that a quorum is impossible, even if all failed nodes agree.
@@ -93,7 +109,12 @@ mod tests {
     use super::*;
 
     fn tally(nodes: usize, yes: usize, no: usize, failed: usize) -> Tally {
-        Tally { nodes, yes, no, failed }
+        Tally {
+            nodes,
+            yes,
+            no,
+            failed,
+        }
     }
 
     #[test]
@@ -137,7 +158,10 @@ mod tests {
         for step in steps {
             let mut next = tally;
             step(&mut next);
-            assert!(outcome == Outcome::Pending || next.outcome() == outcome, "{tally:?} {next:?}");
+            assert!(
+                outcome == Outcome::Pending || next.outcome() == outcome,
+                "{tally:?} {next:?}"
+            );
         }
     }
 }

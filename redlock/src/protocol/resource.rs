@@ -66,7 +66,10 @@ impl Resource {
 
     /// The lock keys: prefix and name, checked.
     pub(crate) fn keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
-        let refuse = |name: &str, reason: String| InvalidName { name: shorten(name), reason };
+        let refuse = |name: &str, reason: String| InvalidName {
+            name: shorten(name),
+            reason,
+        };
         if self.names.is_empty() {
             return Err(refuse("", "a resource has at least one name".into()));
         }
@@ -148,13 +151,23 @@ impl Claim {
     /// A claim on `keys` (prefix included) by `value`.
     pub fn new(keys: Arc<[String]>, value: impl Into<Box<str>>) -> Self {
         let counters = keys.iter().map(|key| counter_key(key)).collect();
-        Self { keys, counters, value: value.into(), remember: REMEMBER_TOKENS, marks: Box::default() }
+        Self {
+            keys,
+            counters,
+            value: value.into(),
+            remember: REMEMBER_TOKENS,
+            marks: Box::default(),
+        }
     }
 
     /// Makes this the claim of a reader, which holds the keys together with other readers.
     pub fn shared(self) -> Self {
         // The lock key has a line for each reader.
-        Self { marks: marks(&self.keys), value: self.value.replace('\n', " ").into(), ..self }
+        Self {
+            marks: marks(&self.keys),
+            value: self.value.replace('\n', " ").into(),
+            ..self
+        }
     }
 
     /// Whether the claim is that of a reader.
@@ -201,7 +214,11 @@ pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
 
 /// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the same.
 pub(crate) fn holder(value: &[u8]) -> &[u8] {
-    if value.starts_with(SHARED.as_bytes()) { SHARED.as_bytes() } else { value }
+    if value.starts_with(SHARED.as_bytes()) {
+        SHARED.as_bytes()
+    } else {
+        value
+    }
 }
 
 /// The length of the random part of a value.
@@ -215,8 +232,14 @@ pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
-    let own = value.len().checked_sub(RANDOM + 1).and_then(|end| Some((value.get(..end)?, value.get(end..)?)));
-    let is_random = |text: &[u8]| text.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte));
+    let own = value
+        .len()
+        .checked_sub(RANDOM + 1)
+        .and_then(|end| Some((value.get(..end)?, value.get(end..)?)));
+    let is_random = |text: &[u8]| {
+        text.iter()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
+    };
     match own {
         Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => {
             owner.escape_ascii().to_string()
@@ -230,7 +253,10 @@ pub(crate) fn shorten(name: &str) -> String {
     if name.len() <= 64 {
         return name.to_owned();
     }
-    let cut = (0..=64).rev().find(|&at| name.is_char_boundary(at)).unwrap_or(0);
+    let cut = (0..=64)
+        .rev()
+        .find(|&at| name.is_char_boundary(at))
+        .unwrap_or(0);
     format!("{}… ({} bytes)", &name[..cut], name.len())
 }
 
@@ -266,7 +292,10 @@ mod tests {
     #[test]
     fn keys_of_the_crate_itself_are_refused_prefix_included() {
         for own in ["fence:{x}", "wanted:x", "max_ttl"] {
-            assert!(refusal(format!("redlock:{own}"), "").contains("fencing tokens"), "{own}");
+            assert!(
+                refusal(format!("redlock:{own}"), "").contains("fencing tokens"),
+                "{own}"
+            );
             assert!(refusal(own, "redlock:").contains("fencing tokens"), "{own}");
             assert!(Resource::from(own).keys("").is_ok(), "{own}");
         }
@@ -284,8 +313,16 @@ mod tests {
     fn the_owner_is_found_in_a_value_and_foreign_values_are_shown_whole() {
         let owner = |value: &str| owner_of(value.as_bytes());
         assert_eq!(owner(&owner_value("host:7", [0xff; 20])), "host:7");
-        assert_eq!(owner(&owner_value("10.0.0.7:8080", [0; 20])), "10.0.0.7:8080");
-        for foreign in ["", "x", "c0ffee00c0ffee00c0ffee00c0ffee00c0ffee00", &owner_value("", [1; 20])] {
+        assert_eq!(
+            owner(&owner_value("10.0.0.7:8080", [0; 20])),
+            "10.0.0.7:8080"
+        );
+        for foreign in [
+            "",
+            "x",
+            "c0ffee00c0ffee00c0ffee00c0ffee00c0ffee00",
+            &owner_value("", [1; 20]),
+        ] {
             assert_eq!(owner(foreign), foreign);
         }
         assert_eq!(owner_of(&[0xff, b'"']), "\\xff\\\"");

@@ -36,10 +36,16 @@ pub(crate) struct Start {
 impl Start {
     /// The shortest time for which the server can have been up. Without an uptime a restart cannot be recognised.
     fn up_for(&self) -> Duration {
-        let Some(seconds) = self.uptime else { return Duration::MAX };
+        let Some(seconds) = self.uptime else {
+            return Duration::MAX;
+        };
         let seconds = u64::try_from(seconds).unwrap_or_default();
         // The clock may have been wrong at the start of the server, or may be wrong now.
-        let times = if planted("clock-difference-ignored") { 0 } else { 2 };
+        let times = if planted("clock-difference-ignored") {
+            0
+        } else {
+            2
+        };
         Duration::from_secs(seconds).saturating_sub(self.clock_difference.saturating_mul(times))
     }
 
@@ -90,20 +96,50 @@ impl Quarantine {
     /// longer, because the client may hear of longer leases.
     ///
     /// The uptime counts only for the first server that this client sees on the node: a later one has replaced it.
-    pub(crate) fn observe(&mut self, start: Start, was_promoted: bool, length: Duration, now: Moment) {
-        let up_for = if self.server.is_none() { start.up_for() } else { Duration::ZERO };
-        let is_known = |server: &Server| !was_promoted && server.start.is_that_of(&start, now.since(server.reported));
+    pub(crate) fn observe(
+        &mut self,
+        start: Start,
+        was_promoted: bool,
+        length: Duration,
+        now: Moment,
+    ) {
+        let up_for = if self.server.is_none() {
+            start.up_for()
+        } else {
+            Duration::ZERO
+        };
+        let is_known = |server: &Server| {
+            !was_promoted && server.start.is_that_of(&start, now.since(server.reported))
+        };
         let server = match self.server.take().filter(is_known) {
-            Some(server) => Server { start, reported: now, length: server.length.max(length), ..server },
-            None => Server { start, reported: now, seen: now, up_for, length, has_ended: false },
+            Some(server) => Server {
+                start,
+                reported: now,
+                length: server.length.max(length),
+                ..server
+            },
+            None => Server {
+                start,
+                reported: now,
+                seen: now,
+                up_for,
+                length,
+                has_ended: false,
+            },
         };
         let has_ended = server.has_ended || server.until() <= now;
-        self.server = Some(Server { has_ended, ..server });
+        self.server = Some(Server {
+            has_ended,
+            ..server
+        });
     }
 
     /// How long the node still does not vote. Zero if only the last report is missing; `None` if it votes.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
-        self.server.as_ref().filter(|server| !server.has_ended).map(|server| server.until().since(now))
+        self.server
+            .as_ref()
+            .filter(|server| !server.has_ended)
+            .map(|server| server.until().since(now))
     }
 }
 
@@ -119,7 +155,11 @@ mod tests {
     }
 
     fn up(run_id: &str, seconds: i64) -> Start {
-        Start { run_id: Some(run_id.to_owned()), uptime: Some(seconds), clock_difference: Duration::ZERO }
+        Start {
+            run_id: Some(run_id.to_owned()),
+            uptime: Some(seconds),
+            clock_difference: Duration::ZERO,
+        }
     }
 
     /// The seconds left after a report. `None` if the node votes.
@@ -141,7 +181,10 @@ mod tests {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
-        assert_eq!(left(&mut quarantine, up("a", 8), now.after(second(8))), Some(3));
+        assert_eq!(
+            left(&mut quarantine, up("a", 8), now.after(second(8))),
+            Some(3)
+        );
     }
 
     #[test]
@@ -150,10 +193,20 @@ mod tests {
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
         assert_eq!(left(&mut quarantine, up("b", 7200), now), Some(11));
-        assert_eq!(left(&mut quarantine, up("b", 7205), now.after(second(5))), Some(6));
-        assert_eq!(left(&mut quarantine, up("b", 7220), now.after(second(20))), None);
+        assert_eq!(
+            left(&mut quarantine, up("b", 7205), now.after(second(5))),
+            Some(6)
+        );
+        assert_eq!(
+            left(&mut quarantine, up("b", 7220), now.after(second(20))),
+            None
+        );
         quarantine.observe(up("b", 7221), true, LENGTH, now.after(second(21)));
-        assert_eq!(quarantine.remaining(now.after(second(21))), Some(LENGTH), "it was a replica until now");
+        assert_eq!(
+            quarantine.remaining(now.after(second(21))),
+            Some(LENGTH),
+            "it was a replica until now"
+        );
     }
 
     #[test]
@@ -161,9 +214,17 @@ mod tests {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));
-        assert_eq!(left(&mut quarantine, up("a", 3600), now), Some(11), "its clock was set forward");
+        assert_eq!(
+            left(&mut quarantine, up("a", 3600), now),
+            Some(11),
+            "its clock was set forward"
+        );
         quarantine.observe(up("a", 1), false, second(1), now);
-        assert_eq!(quarantine.remaining(now), Some(LENGTH), "the longest lease was forgotten");
+        assert_eq!(
+            quarantine.remaining(now),
+            Some(LENGTH),
+            "the longest lease was forgotten"
+        );
     }
 
     #[test]
@@ -177,34 +238,72 @@ mod tests {
         assert_eq!(longer.remaining(end).map(|left| left.as_secs()), Some(49));
         assert_eq!(left(&mut quarantine, up("a", 11), end), None);
         quarantine.observe(up("a", 11), false, second(61), end);
-        assert_eq!(quarantine.remaining(end), None, "a longer setting that comes later stops nothing");
+        assert_eq!(
+            quarantine.remaining(end),
+            None,
+            "a longer setting that comes later stops nothing"
+        );
     }
 
     #[test]
     fn clocks_that_differ_cost_twice_the_difference() {
         let now = Clock::System.now();
-        let off = |seconds| Start { clock_difference: second(2), ..up("a", seconds) };
-        assert_eq!(left(&mut Quarantine::default(), off(3600), now), None, "up for an hour, clocks 2 s apart");
+        let off = |seconds| Start {
+            clock_difference: second(2),
+            ..up("a", seconds)
+        };
+        assert_eq!(
+            left(&mut Quarantine::default(), off(3600), now),
+            None,
+            "up for an hour, clocks 2 s apart"
+        );
         assert_eq!(left(&mut Quarantine::default(), off(10), now), Some(5));
         assert_eq!(left(&mut Quarantine::default(), off(3), now), Some(11));
-        assert_eq!(left(&mut Quarantine::default(), up("a", -3600), now), Some(11));
+        assert_eq!(
+            left(&mut Quarantine::default(), up("a", -3600), now),
+            Some(11)
+        );
     }
 
     #[test]
     fn a_service_without_a_run_id_is_recognised_by_its_uptime() {
         let now = Clock::System.now();
-        let up = |seconds| Start { run_id: None, ..up("", seconds) };
+        let up = |seconds| Start {
+            run_id: None,
+            ..up("", seconds)
+        };
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up(3600), now), None);
-        assert_eq!(left(&mut quarantine, up(3604), now.after(second(5))), None, "a second less is no restart");
-        assert_eq!(left(&mut quarantine, up(3), now.after(second(10))), Some(11));
+        assert_eq!(
+            left(&mut quarantine, up(3604), now.after(second(5))),
+            None,
+            "a second less is no restart"
+        );
+        assert_eq!(
+            left(&mut quarantine, up(3), now.after(second(10))),
+            Some(11)
+        );
     }
 
     #[test]
     fn without_an_uptime_a_node_votes_at_once() {
         let now = Clock::System.now();
-        let silent = Start { run_id: None, uptime: None, clock_difference: Duration::ZERO };
+        let silent = Start {
+            run_id: None,
+            uptime: None,
+            clock_difference: Duration::ZERO,
+        };
         assert_eq!(left(&mut Quarantine::default(), silent.clone(), now), None);
-        assert_eq!(left(&mut Quarantine::default(), Start { run_id: Some("a".to_owned()), ..silent }, now), None);
+        assert_eq!(
+            left(
+                &mut Quarantine::default(),
+                Start {
+                    run_id: Some("a".to_owned()),
+                    ..silent
+                },
+                now
+            ),
+            None
+        );
     }
 }

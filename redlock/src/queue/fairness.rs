@@ -33,23 +33,47 @@ struct Others {
 
 impl Fairness {
     pub(super) fn new(publish: bool) -> Self {
-        Self { publish, others: KeyCache::default() }
+        Self {
+            publish,
+            others: KeyCache::default(),
+        }
     }
 
     /// Notes that another process holds the lock on `keys`.
     pub(super) fn met(&self, keys: &[String], now: Moment) {
-        let seen = Others { met: Some(now), turns: 0, until: now };
-        self.others.update(keys, |old| Some(Others { met: Some(now), ..old.unwrap_or(seen) }));
+        let seen = Others {
+            met: Some(now),
+            turns: 0,
+            until: now,
+        };
+        self.others.update(keys, |old| {
+            Some(Others {
+                met: Some(now),
+                ..old.unwrap_or(seen)
+            })
+        });
     }
 
     /// Notes a release by this process, for which `listeners` other processes waited.
-    pub(super) fn released(&self, keys: &[String], listeners: usize, has_waiters: bool, now: Moment) {
+    pub(super) fn released(
+        &self,
+        keys: &[String],
+        listeners: usize,
+        has_waiters: bool,
+        now: Moment,
+    ) {
         self.others.update(keys, |old| match listeners {
-            0 if !self.publish && has_waiters => {
-                Some(Others { met: old.and_then(|old| old.met), turns: 1, until: now.after(YIELD_BLINDLY) })
-            }
+            0 if !self.publish && has_waiters => Some(Others {
+                met: old.and_then(|old| old.met),
+                turns: 1,
+                until: now.after(YIELD_BLINDLY),
+            }),
             0 => old.map(|old| Others { turns: 0, ..old }),
-            turns => Some(Others { met: Some(now), turns, until: now.after(YIELD) }),
+            turns => Some(Others {
+                met: Some(now),
+                turns,
+                until: now.after(YIELD),
+            }),
         });
     }
 
@@ -57,9 +81,17 @@ impl Fairness {
     pub(super) fn notified(&self, keys: &[String], is_release: bool, now: Moment) -> bool {
         let mut is_next = true;
         self.others.update(keys, |old| {
-            let mut others = old.unwrap_or(Others { met: None, turns: 0, until: now });
+            let mut others = old.unwrap_or(Others {
+                met: None,
+                turns: 0,
+                until: now,
+            });
             if is_release {
-                others = Others { met: Some(now), turns: others.turns.saturating_sub(1), ..others };
+                others = Others {
+                    met: Some(now),
+                    turns: others.turns.saturating_sub(1),
+                    ..others
+                };
             }
             is_next = others.turns == 0;
             Some(others)
@@ -69,8 +101,16 @@ impl Fairness {
 
     /// Returns how long to let other processes go first, if at all. The second call for the same turn returns `None`.
     pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<Duration> {
-        let others = self.others.get(keys).filter(|others| others.turns > 0 && others.until > now)?;
-        self.others.update(keys, |_| Some(Others { until: now, ..others }));
+        let others = self
+            .others
+            .get(keys)
+            .filter(|others| others.turns > 0 && others.until > now)?;
+        self.others.update(keys, |_| {
+            Some(Others {
+                until: now,
+                ..others
+            })
+        });
         Some(others.until.since(now))
     }
 
@@ -81,6 +121,7 @@ impl Fairness {
     }
 
     pub(super) fn won(&self, keys: &[String]) {
-        self.others.update(keys, |old| old.map(|old| Others { turns: 0, ..old }));
+        self.others
+            .update(keys, |old| old.map(|old| Others { turns: 0, ..old }));
     }
 }

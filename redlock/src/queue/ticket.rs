@@ -63,11 +63,32 @@ pub(crate) struct Ticket<'a> {
 
 impl<'a> Ticket<'a> {
     /// Joins the end of the queue for `keys`.
-    pub(crate) fn new(queue: &'a Arc<WaitQueue>, keys: &'a Keys, options: LockOptions, until: Option<Moment>) -> Self {
+    pub(crate) fn new(
+        queue: &'a Arc<WaitQueue>,
+        keys: &'a Keys,
+        options: LockOptions,
+        until: Option<Moment>,
+    ) -> Self {
         let back_by = Mutex::new(queue.nodes.clock.now());
-        let waiter = Arc::new(Waiter { options, wake: Notify::new(), lease: Mutex::default(), back_by });
-        queue.with(keys, |queue| queue.waiting.get_or_insert_default().waiters.push_back(Arc::clone(&waiter)));
-        Self { queue, keys, waiter, until }
+        let waiter = Arc::new(Waiter {
+            options,
+            wake: Notify::new(),
+            lease: Mutex::default(),
+            back_by,
+        });
+        queue.with(keys, |queue| {
+            queue
+                .waiting
+                .get_or_insert_default()
+                .waiters
+                .push_back(Arc::clone(&waiter))
+        });
+        Self {
+            queue,
+            keys,
+            waiter,
+            until,
+        }
     }
 
     /// Waits for this task's turn. `None` if the wait ends before. The first turn comes even if no time is left.
@@ -108,22 +129,33 @@ impl<'a> Ticket<'a> {
         if let Some(lease) = self.waiter.lease.lock().take() {
             return Ok(Turn::Take(lease));
         }
-        let WaitQueue { nodes, fairness, .. } = &**self.queue;
+        let WaitQueue {
+            nodes, fairness, ..
+        } = &**self.queue;
         let node_timeout = nodes.limits.node_timeout;
-        *self.waiter.back_by.lock() = now.after(node_timeout.saturating_mul(2).saturating_add(ATTEMPT));
+        *self.waiter.back_by.lock() =
+            now.after(node_timeout.saturating_mul(2).saturating_add(ATTEMPT));
         let is_contended = fairness.is_contended(self.keys, now);
         let has_followers = self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
-            if waiting.first(now).is_some_and(|first| !Arc::ptr_eq(first, &self.waiter)) {
+            if waiting
+                .first(now)
+                .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter))
+            {
                 return Err(RECHECK);
             }
             // A writer asks while this process has readers, so that those of other processes wait for it too.
-            let holder = queue.holder.as_ref().filter(|lease| !lease.claim().is_shared());
+            let holder = queue
+                .holder
+                .as_ref()
+                .filter(|lease| !lease.claim().is_shared());
             if let Some(left) = holder.and_then(|lease| lease.remaining(now)) {
                 return Err(left.min(RECHECK));
             }
             // Wait for the nodes to report other waiters. Without recent contention this is not worth a round trip.
-            let since = waiting.releasing_since.filter(|_| is_contended && !is_only_chance);
+            let since = waiting
+                .releasing_since
+                .filter(|_| is_contended && !is_only_chance);
             match since.and_then(|since| node_timeout.checked_sub(now.since(since))) {
                 Some(left) => Err(left.max(Duration::from_millis(1))),
                 None => Ok(waiting.waiters.len() > 1),
@@ -134,7 +166,10 @@ impl<'a> Ticket<'a> {
             self.subscribe();
             return Err(nodes.rng.between(most / 2, most));
         }
-        Ok(Turn::Ask { has_followers, is_contended })
+        Ok(Turn::Ask {
+            has_followers,
+            is_contended,
+        })
     }
 
     pub(crate) fn failed(&self, error: &LockError) {
@@ -155,7 +190,10 @@ impl<'a> Ticket<'a> {
             waiting.remove(&self.waiter);
             waiting.last_error = None;
             // A task that cannot share the lease of a reader asks the nodes now.
-            let next = waiting.first(now).filter(|_| lease.claim().is_shared()).cloned();
+            let next = waiting
+                .first(now)
+                .filter(|_| lease.claim().is_shared())
+                .cloned();
             queue.share(now).or(next)
         });
         next.inspect(|waiter| waiter.wake.notify_one());
@@ -176,10 +214,14 @@ impl<'a> Ticket<'a> {
             let subscriptions = self.queue.nodes.subscribe(self.keys, |node| {
                 let (queue, keys) = (Arc::downgrade(self.queue), Arc::clone(self.keys));
                 Arc::new(move |value: Option<&[u8]>| {
-                    queue.upgrade().inspect(|queue| queue.notified(&keys, node, value));
+                    queue
+                        .upgrade()
+                        .inspect(|queue| queue.notified(&keys, node, value));
                 })
             });
-            self.queue.with(self.keys, |queue| queue.waiting.get_or_insert_default().subscriptions = subscriptions);
+            self.queue.with(self.keys, |queue| {
+                queue.waiting.get_or_insert_default().subscriptions = subscriptions
+            });
         }
     }
 
@@ -188,7 +230,9 @@ impl<'a> Ticket<'a> {
         let quorum = self.queue.nodes.quorum();
         self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.as_ref();
-            waiting.is_some_and(|waiting| !waiting.subscriptions.is_empty() && waiting.notices.len() >= quorum)
+            waiting.is_some_and(|waiting| {
+                !waiting.subscriptions.is_empty() && waiting.notices.len() >= quorum
+            })
         })
     }
 
@@ -197,14 +241,26 @@ impl<'a> Ticket<'a> {
     pub(crate) fn blocked(&self, name: &str) -> LockError {
         let now = self.now();
         self.queue.with(self.keys, |queue| {
-            let held = queue.holder.as_ref().and_then(|lease| Some((lease, lease.remaining(now)?)));
-            let last_error = queue.waiting.as_ref().and_then(|waiting| waiting.last_error.clone());
+            let held = queue
+                .holder
+                .as_ref()
+                .and_then(|lease| Some((lease, lease.remaining(now)?)));
+            let last_error = queue
+                .waiting
+                .as_ref()
+                .and_then(|waiting| waiting.last_error.clone());
             let (holder, retry_after) = match (held, last_error) {
                 (None, Some(error)) => return error,
                 (None, None) => (None, self.queue.nodes.limits.max_ttl),
-                (Some((lease, left)), _) => (Some(owner_of(lease.claim().value().as_bytes())), left),
+                (Some((lease, left)), _) => {
+                    (Some(owner_of(lease.claim().value().as_bytes())), left)
+                }
             };
-            LockError::Contended { resource: name.to_owned(), retry_after, holder }
+            LockError::Contended {
+                resource: name.to_owned(),
+                retry_after,
+                holder,
+            }
         })
     }
 
@@ -214,7 +270,10 @@ impl<'a> Ticket<'a> {
         let now = self.now();
         let next = self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
-            let was_first = waiting.waiters.front().is_some_and(|first| Arc::ptr_eq(first, &self.waiter));
+            let was_first = waiting
+                .waiters
+                .front()
+                .is_some_and(|first| Arc::ptr_eq(first, &self.waiter));
             waiting.remove(&self.waiter);
             waiting.first(now).filter(|_| was_first).cloned()
         });

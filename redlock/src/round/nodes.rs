@@ -29,8 +29,15 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     pub(crate) fn new(nodes: Box<[Arc<dyn Node>]>, limits: Limits, clock: Clock, rng: Rng) -> Self {
-        let publish = nodes.iter().filter(|node| node.status().publishes).count() >= quorum(nodes.len());
-        Self { nodes, limits, clock, rng, publish }
+        let publish =
+            nodes.iter().filter(|node| node.status().publishes).count() >= quorum(nodes.len());
+        Self {
+            nodes,
+            limits,
+            clock,
+            rng,
+            publish,
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -53,12 +60,16 @@ impl Nodes {
 
     /// Each node's name, and why it does not vote, if it does not.
     pub(crate) fn ineligible(&self) -> impl Iterator<Item = (String, Option<Cause>)> {
-        self.nodes.iter().map(|node| (node.name().to_owned(), node.status().ineligible))
+        self.nodes
+            .iter()
+            .map(|node| (node.name().to_owned(), node.status().ineligible))
     }
 
     /// Whether a quorum of nodes is connected and votes.
     pub(crate) fn has_quorum(&self) -> bool {
-        let votes = |status: &NodeStatus| status.connection == ConnectionState::Up && status.ineligible.is_none();
+        let votes = |status: &NodeStatus| {
+            status.connection == ConnectionState::Up && status.ineligible.is_none()
+        };
         self.statuses().filter(votes).count() >= self.quorum()
     }
 
@@ -87,14 +98,24 @@ impl Nodes {
 
     /// Waits for `until`, at most `limit`. Waits up to `extra` longer if a node without an answer had to connect
     /// or load its script meanwhile. Nodes that are silent then count as failed.
-    pub(crate) async fn wait(&self, round: &Round, until: Until, limit: Duration, extra: Duration) -> Verdict {
+    pub(crate) async fn wait(
+        &self,
+        round: &Round,
+        until: Until,
+        limit: Duration,
+        extra: Duration,
+    ) -> Verdict {
         let began = tokio::time::Instant::now();
         let needed_handshake = |status: NodeStatus| {
-            status.connection == ConnectionState::Connecting || status.handshake_at.is_some_and(|at| at > began)
+            status.connection == ConnectionState::Connecting
+                || status.handshake_at.is_some_and(|at| at > began)
         };
         if !round.reaches(until, limit).await && !extra.is_zero() {
             let answers = round.verdict(limit).answers;
-            let mut silent = self.statuses().zip(answers).filter(|(_, answer)| answer.is_none());
+            let mut silent = self
+                .statuses()
+                .zip(answers)
+                .filter(|(_, answer)| answer.is_none());
             if silent.any(|(status, _)| needed_handshake(status)) {
                 let extra = extra.min(CONNECTING);
                 round.reaches(until, extra).await;
@@ -106,8 +127,15 @@ impl Nodes {
 
     /// Returns the error for a node that has not answered within `limit`. It names the setting, if that was the limit.
     pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
-        let setting = if limit == self.limits.node_timeout { "the node_timeout of " } else { "" };
-        NodeError::new(Cause::Timeout, format!("no answer within {setting}{}ms", limit.as_millis()))
+        let setting = if limit == self.limits.node_timeout {
+            "the node_timeout of "
+        } else {
+            ""
+        };
+        NodeError::new(
+            Cause::Timeout,
+            format!("no answer within {setting}{}ms", limit.as_millis()),
+        )
     }
 
     pub(crate) fn subscribe(
@@ -115,7 +143,11 @@ impl Nodes {
         keys: &Arc<[String]>,
         subscriber: impl Fn(usize) -> Subscriber,
     ) -> Vec<Box<dyn Send + Sync>> {
-        self.nodes.iter().enumerate().map(|(number, node)| node.subscribe(keys, subscriber(number))).collect()
+        self.nodes
+            .iter()
+            .enumerate()
+            .map(|(number, node)| node.subscribe(keys, subscriber(number)))
+            .collect()
     }
 
     /// Whether every reachable node has answered all releases, and these nodes are a quorum.
@@ -138,7 +170,8 @@ impl Nodes {
             return;
         }
         let start = std::time::Instant::now();
-        let is_open = |status: NodeStatus| status.connection == ConnectionState::Up && status.undelivered > 0;
+        let is_open =
+            |status: NodeStatus| status.connection == ConnectionState::Up && status.undelivered > 0;
         while start.elapsed() < self.limits.node_timeout && self.statuses().any(is_open) {
             std::thread::sleep(LOOK);
         }

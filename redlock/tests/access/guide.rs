@@ -5,6 +5,12 @@ use redlock::redis::{Client, TlsCertificates};
 
 /// Returns a node for `Builder::node` that trusts the CA in this PEM file.
 pub(crate) fn tls_node(url: &str, ca_file: &str) -> Result<RedisNode, Box<dyn std::error::Error>> {
-    let certificates = TlsCertificates { client_tls: None, root_cert: Some(std::fs::read(ca_file)?) };
-    Ok(RedisNode::from_client(Client::build_with_tls(url, certificates)?))
+    let certificates = TlsCertificates {
+        client_tls: None,
+        root_cert: Some(std::fs::read(ca_file)?),
+    };
+    Ok(RedisNode::from_client(Client::build_with_tls(
+        url,
+        certificates,
+    )?))
 }

@@ -47,10 +47,22 @@ async fn a_short_job_runs_once_on_three_hosts_that_start_at_the_same_moment() {
 #[tokio::test]
 async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    servers[0].command(&["SET", "job", "another host"]).await.unwrap();
+    servers[0]
+        .command(&["SET", "job", "another host"])
+        .await
+        .unwrap();
     servers[2].pause().await.unwrap();
-    let host = script(&servers, &["--if-held", "skip", "--wait", "1900ms"], "exit 3").spawn().unwrap();
-    eventually(30 * SECOND, async || !servers[1].keys("job").await.is_empty()).await;
+    let host = script(
+        &servers,
+        &["--if-held", "skip", "--wait", "1900ms"],
+        "exit 3",
+    )
+    .spawn()
+    .unwrap();
+    eventually(30 * SECOND, async || {
+        !servers[1].keys("job").await.is_empty()
+    })
+    .await;
     servers[0].command(&["DEL", "job"]).await.unwrap();
     assert_status(&ended(host).await, 3);
 }
@@ -61,11 +73,23 @@ async fn skipping_waits_for_nodes_but_not_for_the_holder() {
     let held = manager(&servers).lock("job").await.unwrap();
     let skipped = output(script(&servers, &["--if-held", "skip", "--json"], "exit 3")).await;
     assert_status(&skipped, 0);
-    assert!(stderr(&skipped).contains(r#""event":"skipped""#), "{skipped:?}");
+    assert!(
+        stderr(&skipped).contains(r#""event":"skipped""#),
+        "{skipped:?}"
+    );
     held.release().await.unwrap();
 
     // Fresh nodes vote after the longest lease, one second, and the drift.
-    let fresh = ["--if-held", "skip", "--restart-guard", "max-ttl", "--ttl", "2s", "--max-ttl", "2s"];
+    let fresh = [
+        "--if-held",
+        "skip",
+        "--restart-guard",
+        "max-ttl",
+        "--ttl",
+        "2s",
+        "--max-ttl",
+        "2s",
+    ];
     let servers = RedisServer::fleet(3).await.unwrap();
     assert_status(&output(script(&servers, &fresh, "exit 3")).await, 3);
 
@@ -73,7 +97,12 @@ async fn skipping_waits_for_nodes_but_not_for_the_holder() {
         server.kill().await.unwrap();
     }
     let started = std::time::Instant::now();
-    let out = output(script(&servers, &["--if-held", "skip", "--wait", "1s"], "exit 3")).await;
+    let out = output(script(
+        &servers,
+        &["--if-held", "skip", "--wait", "1s"],
+        "exit 3",
+    ))
+    .await;
     assert_status(&out, 69);
     assert!(started.elapsed() >= SECOND, "nodes may come back");
 }

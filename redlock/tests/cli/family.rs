@@ -18,9 +18,14 @@ async fn a_loss_reaches_everything_a_script_has_started() {
         notes.path("pids").display()
     );
     // The kernel cuts names at 15 bytes, so this one ends inside a character.
-    let cut = format!("printf резервная > /proc/$$/comm; echo $$ >> \"$0\"; {}", notes.until_end().replace('\'', "\""));
+    let cut = format!(
+        "printf резервная > /proc/$$/comm; echo $$ >> \"$0\"; {}",
+        notes.until_end().replace('\'', "\"")
+    );
     let work = format!("setsid sh -c '{cut}' {pids} > /dev/null 2>&1 & {work}");
-    let child = script(&servers, &["--ttl", "3s", "--grace", "200ms"], &work).spawn().unwrap();
+    let child = script(&servers, &["--ttl", "3s", "--grace", "200ms"], &work)
+        .spawn()
+        .unwrap();
     let pids = notes.lines("pids", 6).await;
     assert!(pids.iter().all(|pid| state(pid).is_some()), "{pids:?}");
     servers[0].pause().await.unwrap();
@@ -39,7 +44,9 @@ async fn a_process_that_handles_sigterm_gets_the_grace_period() {
         notes.until_end()
     );
     let started = Instant::now();
-    let child = script(&servers, &["--max-hold", "2s", "--grace", "30s"], &work).spawn().unwrap();
+    let child = script(&servers, &["--max-hold", "2s", "--grace", "30s"], &work)
+        .spawn()
+        .unwrap();
     assert_status(&ended(child).await, 76);
     assert_eq!(notes.lines("log", 2).await, ["up", "cleaned"]);
     assert!(started.elapsed() < 20 * SECOND, "the grace was waited out");
@@ -53,7 +60,10 @@ async fn what_a_command_leaves_behind_when_it_ends_by_itself_is_left_alone() {
     let daemon = format!("echo $$ > {pid}; {}", notes.until_end());
     let work = format!("({daemon}) > /dev/null 2>&1 & while [ ! -s {pid} ]; do sleep 0.05; done");
     // `$$` in a subshell is the id of the script, so the daemon gets its own shell.
-    let work = work.replace(&format!("({daemon})"), &format!("sh -c \"{}\"", daemon.replace('$', "\\$")));
+    let work = work.replace(
+        &format!("({daemon})"),
+        &format!("sh -c \"{}\"", daemon.replace('$', "\\$")),
+    );
     let child = script(&servers, &[], &work).spawn().unwrap();
     assert_status(&ended(child).await, 0);
     let pid = notes.lines("pid", 1).await.remove(0);
@@ -77,7 +87,10 @@ async fn orphans_that_end_are_buried_while_the_command_goes_on() {
     notes.lines("up", 1).await;
     let pid = notes.lines("pid", 1).await.remove(0);
     // The process has ended, and is no zombie.
-    eventually(10 * SECOND, || async { !std::path::Path::new(&format!("/proc/{pid}")).exists() }).await;
+    eventually(10 * SECOND, || async {
+        !std::path::Path::new(&format!("/proc/{pid}")).exists()
+    })
+    .await;
     notes.end();
     assert_status(&ended(child).await, 0);
 }

@@ -4,7 +4,8 @@ use serde_json::Value;
 use testkit::{RedisServer, Reply, cli};
 
 use crate::support::{
-    Notes, SECOND, assert_status, ended, lock_keys, manager, output, redlock, script, stderr, stdout,
+    Notes, SECOND, assert_status, ended, lock_keys, manager, output, redlock, script, stderr,
+    stdout,
 };
 
 async fn json(servers: &[RedisServer], args: &[&str], status: i32) -> Value {
@@ -16,16 +17,25 @@ async fn json(servers: &[RedisServer], args: &[&str], status: i32) -> Value {
 #[tokio::test]
 async fn inspect_shows_free_held_foreign_and_failed_nodes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    assert_eq!(json(&servers, &["inspect", "job"], 0).await["state"], "free");
+    assert_eq!(
+        json(&servers, &["inspect", "job"], 0).await["state"],
+        "free"
+    );
 
     let _held = manager(&servers).lock("job").await.unwrap();
     let inspection = json(&servers, &["inspect", "job"], 0).await;
     assert_eq!(inspection["state"], "held");
     let own = format!(":{}:", std::process::id());
-    assert!(inspection["holder"].as_str().unwrap().contains(&own), "{inspection}");
+    assert!(
+        inspection["holder"].as_str().unwrap().contains(&own),
+        "{inspection}"
+    );
     assert!(inspection["nodes"][0]["remaining_ms"].as_u64().unwrap() <= 10_000);
     let text = stdout(&output(redlock(&servers, &["inspect", "job"])).await);
-    assert!(text.lines().next().unwrap().ends_with("on 3 of 3 nodes"), "{text}");
+    assert!(
+        text.lines().next().unwrap().ends_with("on 3 of 3 nodes"),
+        "{text}"
+    );
     assert_eq!(text.lines().count(), 4, "{text}");
 
     cli(servers[0].addr(), &["SET", "other", "a\"b\n"]).await;
@@ -51,11 +61,22 @@ async fn release_needs_force_and_shows_the_holder() {
 
     let released = output(redlock(&servers, &["release", "--force", "job"])).await;
     assert_status(&released, 0);
-    assert!(stdout(&released).contains(&format!(":{}:", std::process::id())), "{}", stdout(&released));
+    assert!(
+        stdout(&released).contains(&format!(":{}:", std::process::id())),
+        "{}",
+        stdout(&released)
+    );
     assert_eq!(lock_keys(&servers).await, [""; 0]);
 
     let nothing = json(&servers, &["release", "--force", "job"], 0).await;
-    assert!(nothing["nodes"].as_array().unwrap().iter().all(|node| node["outcome"] == "free"), "{nothing}");
+    assert!(
+        nothing["nodes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|node| node["outcome"] == "free"),
+        "{nothing}"
+    );
 }
 
 #[tokio::test]
@@ -64,7 +85,12 @@ async fn release_takes_away_foreign_locks_and_what_never_expires() {
     for server in &servers {
         cli(server.addr(), &["SET", "redlock:job", "of-somebody"]).await;
     }
-    let released = json(&servers, &["release", "--force", "job", "--key-prefix", "redlock:"], 0).await;
+    let released = json(
+        &servers,
+        &["release", "--force", "job", "--key-prefix", "redlock:"],
+        0,
+    )
+    .await;
     assert_eq!(released["nodes"][2]["value"], "of-somebody");
     assert_eq!(released["nodes"][2]["outcome"], "released");
     assert_eq!(lock_keys(&servers).await, [""; 0]);
@@ -75,9 +101,18 @@ async fn release_leaves_a_lock_that_changed_hands() {
     let server = RedisServer::start().await.unwrap();
     cli(server.addr(), &["SET", "job", "theirs"]).await;
     let script = include_str!("../../src/bin/redlock/release.lua");
-    assert_eq!(cli(server.addr(), &["EVAL", script, "1", "job", "seen before"]).await, Reply::Int(0));
-    assert_eq!(cli(server.addr(), &["GET", "job"]).await, Reply::from("theirs"));
-    assert_eq!(cli(server.addr(), &["EVAL", script, "1", "job", "theirs"]).await, Reply::Int(1));
+    assert_eq!(
+        cli(server.addr(), &["EVAL", script, "1", "job", "seen before"]).await,
+        Reply::Int(0)
+    );
+    assert_eq!(
+        cli(server.addr(), &["GET", "job"]).await,
+        Reply::from("theirs")
+    );
+    assert_eq!(
+        cli(server.addr(), &["EVAL", script, "1", "job", "theirs"]).await,
+        Reply::Int(1)
+    );
     assert_eq!(cli(server.addr(), &["GET", "job"]).await, Reply::Nil);
 }
 
@@ -99,11 +134,18 @@ async fn a_command_whose_lock_is_taken_away_is_ended_at_its_next_renewal() {
     let work = format!("echo up > {}; exec sleep 300", notes.quoted("up"));
     let child = script(&servers, &["--ttl", "3s"], &work).spawn().unwrap();
     notes.lines("up", 1).await;
-    assert_status(&output(redlock(&servers, &["release", "--force", "job"])).await, 0);
+    assert_status(
+        &output(redlock(&servers, &["release", "--force", "job"])).await,
+        0,
+    );
     let started = std::time::Instant::now();
     let ended = ended(child).await;
     assert_status(&ended, 76);
-    assert!(stderr(&ended).contains("a quorum of nodes no longer holds it"), "{}", stderr(&ended));
+    assert!(
+        stderr(&ended).contains("a quorum of nodes no longer holds it"),
+        "{}",
+        stderr(&ended)
+    );
     assert!(started.elapsed() < 30 * SECOND);
 }
 
@@ -113,20 +155,50 @@ async fn preflight_shows_which_nodes_vote() {
     let preflight = json(&servers, &["preflight"], 0).await;
     assert_eq!(preflight["quorum"], true);
     for node in preflight["nodes"].as_array().unwrap() {
-        assert_eq!((&node["votes"], &node["info"]["role"]), (&true.into(), &"master".into()));
+        assert_eq!(
+            (&node["votes"], &node["info"]["role"]),
+            (&true.into(), &"master".into())
+        );
     }
-    assert_eq!(stdout(&output(redlock(&servers, &["preflight"])).await), "all 3 nodes vote\n");
+    assert_eq!(
+        stdout(&output(redlock(&servers, &["preflight"])).await),
+        "all 3 nodes vote\n"
+    );
     let text = stdout(&output(redlock(&servers, &["preflight", "--verbose"])).await);
     assert!(text.starts_with("all 3 nodes vote\n"), "{text}");
-    assert!(servers.iter().all(|server| text.contains(&server.url())), "{text}");
+    assert!(
+        servers.iter().all(|server| text.contains(&server.url())),
+        "{text}"
+    );
 
     // With the guard, fresh servers do not vote.
     let guarded = json(&servers, &["preflight", "--restart-guard", "max-ttl"], 69).await;
     assert_eq!(guarded["quorum"], false);
     assert_eq!(guarded["nodes"][0]["ineligible"]["cause"], "quarantined");
-    let text = stdout(&output(redlock(&servers, &["preflight", "--restart-guard", "max-ttl"])).await);
-    assert!(text.starts_with("0 of 3 nodes vote: no lock can be taken\n"), "{text}");
-    let remaining = |value: &Value| value["nodes"][0]["ineligible"]["remaining_ms"].as_u64().unwrap();
-    let longer = json(&servers, &["preflight", "--restart-guard", "max-ttl", "--max-ttl", "1h"], 69).await;
-    assert!(remaining(&longer) > remaining(&guarded) + 3_000_000, "{longer}");
+    let text = stdout(
+        &output(redlock(
+            &servers,
+            &["preflight", "--restart-guard", "max-ttl"],
+        ))
+        .await,
+    );
+    assert!(
+        text.starts_with("0 of 3 nodes vote: no lock can be taken\n"),
+        "{text}"
+    );
+    let remaining = |value: &Value| {
+        value["nodes"][0]["ineligible"]["remaining_ms"]
+            .as_u64()
+            .unwrap()
+    };
+    let longer = json(
+        &servers,
+        &["preflight", "--restart-guard", "max-ttl", "--max-ttl", "1h"],
+        69,
+    )
+    .await;
+    assert!(
+        remaining(&longer) > remaining(&guarded) + 3_000_000,
+        "{longer}"
+    );
 }

@@ -7,7 +7,9 @@ use testkit::{RedisServer, eventually};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use crate::support::{Notes, SECOND, assert_status, bare, ended, lock_keys, manager, script, send, state};
+use crate::support::{
+    Notes, SECOND, assert_status, bare, ended, lock_keys, manager, script, send, state,
+};
 
 #[tokio::test]
 async fn signals_are_passed_on_to_the_command() {
@@ -21,7 +23,11 @@ async fn signals_are_passed_on_to_the_command() {
         ("USR2", Signal::USR2),
     ] {
         let notes = Notes::new();
-        let work = format!("trap 'exit 7' {name}; echo up > {}; {}", notes.quoted("up"), notes.until_end());
+        let work = format!(
+            "trap 'exit 7' {name}; echo up > {}; {}",
+            notes.quoted("up"),
+            notes.until_end()
+        );
         let child = script(&servers, &[], &work).spawn().unwrap();
         notes.lines("up", 1).await;
         send(&child, signal);
@@ -47,7 +53,9 @@ async fn a_command_ended_by_a_signal_is_128_and_its_number() {
 async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();
-    let child = script(&servers, &["--wait", "forever"], "true").spawn().unwrap();
+    let child = script(&servers, &["--wait", "forever"], "true")
+        .spawn()
+        .unwrap();
     let pid = child.id().unwrap().to_string();
     eventually(10 * SECOND, || async { listens_for(&pid, Signal::TERM) }).await;
     send(&child, Signal::TERM);
@@ -60,12 +68,27 @@ async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
 async fn what_is_ignored_stays_ignored() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
-    let work = format!("echo up > {}; {}; exit 4", notes.quoted("up"), notes.until_end());
+    let work = format!(
+        "echo up > {}; {}; exit 4",
+        notes.quoted("up"),
+        notes.until_end()
+    );
     let redlock = script(&servers, &[], &work);
     let mut command = Command::new("sh");
-    command.args(["-c", "trap '' HUP; exec \"$@\"", "sh"]).arg(redlock.as_std().get_program());
-    command.args(redlock.as_std().get_args()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-    command.envs(redlock.as_std().get_envs().filter_map(|(name, value)| Some((name, value?))));
+    command
+        .args(["-c", "trap '' HUP; exec \"$@\"", "sh"])
+        .arg(redlock.as_std().get_program());
+    command
+        .args(redlock.as_std().get_args())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
+    command.envs(
+        redlock
+            .as_std()
+            .get_envs()
+            .filter_map(|(name, value)| Some((name, value?))),
+    );
     let child = command.spawn().unwrap();
     notes.lines("up", 1).await;
     send(&child, Signal::HUP);
@@ -79,13 +102,21 @@ async fn both_stop_and_both_go_on() {
     let notes = Notes::new();
     // The work is one long command. A shell that is stopped while it starts a short command does not appear as stopped.
     let work = format!("echo $$ > {}; exec sleep 300", notes.quoted("pid"));
-    let child = script(&servers, &["--ttl", "60s", "--max-ttl", "60s"], &work).spawn().unwrap();
+    let child = script(&servers, &["--ttl", "60s", "--max-ttl", "60s"], &work)
+        .spawn()
+        .unwrap();
     let command = notes.lines("pid", 1).await.remove(0);
     let own = child.id().unwrap().to_string();
     send(&child, Signal::TSTP);
-    eventually(10 * SECOND, || async { state(&own) == Some('T') && state(&command) == Some('T') }).await;
+    eventually(10 * SECOND, || async {
+        state(&own) == Some('T') && state(&command) == Some('T')
+    })
+    .await;
     send(&child, Signal::CONT);
-    eventually(10 * SECOND, || async { state(&own) != Some('T') && state(&command) != Some('T') }).await;
+    eventually(10 * SECOND, || async {
+        state(&own) != Some('T') && state(&command) != Some('T')
+    })
+    .await;
     send(&child, Signal::TERM);
     assert_status(&ended(child).await, 143);
 }
@@ -102,11 +133,21 @@ async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
     );
     std::fs::write(notes.path("work.sh"), work).unwrap();
     let program = env!("CARGO_BIN_EXE_redlock");
-    let redlock = format!("exec '{program}' run -r job -- sh {}", notes.quoted("work.sh"));
+    let redlock = format!(
+        "exec '{program}' run -r job -- sh {}",
+        notes.quoted("work.sh")
+    );
     let mut command = Command::new("script");
-    command.args(["--quiet", "--return", "--command", &redlock, "/dev/null"]).kill_on_drop(true);
-    command.env("REDLOCK_NODES", servers[0].url()).env("REDLOCK_RESTART_GUARD", "off");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(["--quiet", "--return", "--command", &redlock, "/dev/null"])
+        .kill_on_drop(true);
+    command
+        .env("REDLOCK_NODES", servers[0].url())
+        .env("REDLOCK_RESTART_GUARD", "off");
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let mut keyboard = child.stdin.take().unwrap();
     keyboard.write_all(b"typed\n").await.unwrap();
@@ -122,7 +163,10 @@ async fn in_a_terminal_the_command_can_be_typed_to_and_gets_one_interrupt() {
 #[tokio::test]
 async fn the_wait_for_nodes_that_are_down_can_be_ended_too() {
     let mut command = bare(&["run", "-r", "job", "--wait", "forever", "--", "true"]);
-    let child = command.env("REDLOCK_NODES", "redis://127.0.0.1:1").spawn().unwrap();
+    let child = command
+        .env("REDLOCK_NODES", "redis://127.0.0.1:1")
+        .spawn()
+        .unwrap();
     let pid = child.id().unwrap().to_string();
     eventually(10 * SECOND, || async { listens_for(&pid, Signal::INT) }).await;
     send(&child, Signal::INT);
@@ -133,6 +177,8 @@ async fn the_wait_for_nodes_that_are_down_can_be_ended_too() {
 fn listens_for(pid: &str, signal: Signal) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
-    let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
+    let caught = caught
+        .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .unwrap_or(0);
     caught & (1 << (signal.as_raw() - 1)) != 0
 }

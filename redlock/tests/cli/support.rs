@@ -17,15 +17,24 @@ pub(crate) fn redlock(servers: &[RedisServer], args: &[&str]) -> Command {
     let (verb, rest) = args.split_at(1);
     let mut command = bare(&[verb, &["--node-timeout", "2s"], rest].concat());
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
-    command.env("REDLOCK_NODES", urls.join(",")).env("REDLOCK_RESTART_GUARD", "off");
+    command
+        .env("REDLOCK_NODES", urls.join(","))
+        .env("REDLOCK_RESTART_GUARD", "off");
     command
 }
 
 /// The command without any settings.
 pub(crate) fn bare(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_redlock"));
-    command.args(args).env_remove("REDLOCK_NODES").env_remove("REDLOCK_RESTART_GUARD");
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    command
+        .args(args)
+        .env_remove("REDLOCK_NODES")
+        .env_remove("REDLOCK_RESTART_GUARD");
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     command
 }
 
@@ -38,11 +47,17 @@ pub(crate) fn script(servers: &[RedisServer], options: &[&str], script: &str) ->
 }
 
 pub(crate) async fn output(mut command: Command) -> Output {
-    tokio::time::timeout(60 * SECOND, command.output()).await.expect("it ends within a minute").unwrap()
+    tokio::time::timeout(60 * SECOND, command.output())
+        .await
+        .expect("it ends within a minute")
+        .unwrap()
 }
 
 pub(crate) async fn ended(child: Child) -> Output {
-    tokio::time::timeout(60 * SECOND, child.wait_with_output()).await.expect("it ends within a minute").unwrap()
+    tokio::time::timeout(60 * SECOND, child.wait_with_output())
+        .await
+        .expect("it ends within a minute")
+        .unwrap()
 }
 
 pub(crate) fn stdout(output: &Output) -> String {
@@ -56,13 +71,23 @@ pub(crate) fn stderr(output: &Output) -> String {
 /// Checks the exit status. Otherwise shows all output.
 #[track_caller]
 pub(crate) fn assert_status(output: &Output, status: i32) {
-    assert_eq!(output.status.code(), Some(status), "{}{}", stdout(output), stderr(output));
+    assert_eq!(
+        output.status.code(),
+        Some(status),
+        "{}{}",
+        stdout(output),
+        stderr(output)
+    );
 }
 
 /// A lock manager on the same servers.
 pub(crate) fn manager(servers: &[RedisServer]) -> Redlock {
     let builder = Redlock::builder().nodes(servers.iter().map(RedisServer::url));
-    builder.node_timeout(2 * SECOND).restart_guard(RestartGuard::Off).build().unwrap()
+    builder
+        .node_timeout(2 * SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap()
 }
 
 pub(crate) async fn lock_keys(servers: &[RedisServer]) -> Vec<String> {
@@ -93,7 +118,11 @@ impl Notes {
 
     /// A shell loop that waits for [`Self::end`]. It also ends with this folder, so a failed test leaves no process.
     pub(crate) fn until_end(&self) -> String {
-        format!("while [ -d {} ] && [ ! -e {} ]; do sleep 0.02; done", self.quoted(""), self.quoted("end"))
+        format!(
+            "while [ -d {} ] && [ ! -e {} ]; do sleep 0.02; done",
+            self.quoted(""),
+            self.quoted("end")
+        )
     }
 
     /// Ends the loop of [`Self::until_end`].
@@ -107,7 +136,10 @@ impl Notes {
 
     /// Waits until the file has this many lines.
     pub(crate) async fn lines(&self, name: &str, count: usize) -> Vec<String> {
-        eventually(30 * SECOND, || async { self.read(name).lines().count() >= count }).await;
+        eventually(30 * SECOND, || async {
+            self.read(name).lines().count() >= count
+        })
+        .await;
         self.read(name).lines().map(str::to_owned).collect()
     }
 }

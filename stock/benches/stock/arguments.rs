@@ -70,7 +70,11 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     let (nodes, levels) = tokio::try_join!(RedisServer::fleet(5), RedisServer::start())?;
     let nodes: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     if let Some(database) = &arguments.database {
-        sheets.push(arguments.run(database.clone(), &nodes, levels.url()).await?);
+        sheets.push(
+            arguments
+                .run(database.clone(), &nodes, levels.url())
+                .await?,
+        );
     } else {
         for &engine in &arguments.engine {
             if engine == Engine::Mysql9 && !testkit::containers_available() {
@@ -89,7 +93,12 @@ pub(super) async fn measure() -> anyhow::Result<()> {
 }
 
 impl Arguments {
-    async fn run(&self, database: String, nodes: &[String], redis: String) -> anyhow::Result<Sheet> {
+    async fn run(
+        &self,
+        database: String,
+        nodes: &[String],
+        redis: String,
+    ) -> anyhow::Result<Sheet> {
         let plan = Plan {
             database,
             nodes: nodes.to_vec(),
@@ -119,7 +128,10 @@ async fn start(engine: Engine) -> anyhow::Result<(SqlServer, String)> {
             Ok((server, url))
         }
         Engine::Mysql9 => {
-            let server = builder.arg("--innodb-redo-log-capacity=1G").start_container().await?;
+            let server = builder
+                .arg("--innodb-redo-log-capacity=1G")
+                .start_container()
+                .await?;
             let url = server.direct_url("test").await?;
             Ok((server, url))
         }

@@ -40,10 +40,22 @@ impl Instance {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true);
-        let mut process = command.spawn().context("this program cannot be started again")?;
+        let mut process = command
+            .spawn()
+            .context("this program cannot be started again")?;
         let input = process.stdin.take().context("an instance without input")?;
-        let output = BufReader::new(process.stdout.take().context("an instance without output")?).lines();
-        let mut instance = Self { _process: process, input, output };
+        let output = BufReader::new(
+            process
+                .stdout
+                .take()
+                .context("an instance without output")?,
+        )
+        .lines();
+        let mut instance = Self {
+            _process: process,
+            input,
+            output,
+        };
         // Sent over standard input, because other users can see arguments, and the orders contain passwords.
         instance.say(&serde_json::to_string(orders)?).await?;
         let line = instance.line(PATIENCE).await?;
@@ -63,19 +75,28 @@ impl Instance {
     }
 
     async fn say(&mut self, line: &str) -> anyhow::Result<()> {
-        self.input.write_all(format!("{line}\n").as_bytes()).await.context("an instance has ended early")
+        self.input
+            .write_all(format!("{line}\n").as_bytes())
+            .await
+            .context("an instance has ended early")
     }
 
     /// The next line for the parent.
     async fn line(&mut self, within: Duration) -> anyhow::Result<String> {
         let line = async {
             loop {
-                let line = self.output.next_line().await?.context("an instance has ended early")?;
+                let line = self
+                    .output
+                    .next_line()
+                    .await?
+                    .context("an instance has ended early")?;
                 if let Some((_, said)) = line.split_once(MARK) {
                     return Ok(said.to_owned());
                 }
             }
         };
-        timeout(within, line).await.context("an instance takes too long")?
+        timeout(within, line)
+            .await
+            .context("an instance takes too long")?
     }
 }

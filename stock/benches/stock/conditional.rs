@@ -44,22 +44,43 @@ pub(super) struct Conditional {
 
 impl Conditional {
     pub(super) fn new(url: &DatabaseUrl, store: Arc<Store>) -> anyhow::Result<Self> {
-        Ok(Self { store, pool: pool(url)? })
+        Ok(Self {
+            store,
+            pool: pool(url)?,
+        })
     }
 
     async fn lock(&self, request: &Request) -> Result<Answer, RepositoryError> {
         let change = &request.changes[0];
         let mut connection = self.pool.acquire().await.map_err(StoreError::from)?;
-        connection.execute("BEGIN").await.map_err(StoreError::from)?;
+        connection
+            .execute("BEGIN")
+            .await
+            .map_err(StoreError::from)?;
         let written = write(&mut connection, request, change).await;
-        let end = if matches!(written, Ok(true)) { "COMMIT" } else { "ROLLBACK" };
+        let end = if matches!(written, Ok(true)) {
+            "COMMIT"
+        } else {
+            "ROLLBACK"
+        };
         connection.execute(end).await.map_err(StoreError::from)?;
         if !written.map_err(StoreError::from)? {
             let (available, quantity) = (0, change.quantity.get());
-            return Err(Rejection::refused(change.key, LevelsError::InsufficientStock { available, quantity }).into());
+            return Err(Rejection::refused(
+                change.key,
+                LevelsError::InsufficientStock {
+                    available,
+                    quantity,
+                },
+            )
+            .into());
         }
         // The bench does not use the record after the change. Reading it would cost another round trip.
-        Ok(Answer { request_id: request.request_id.clone(), records: Vec::new(), replayed: false })
+        Ok(Answer {
+            request_id: request.request_id.clone(),
+            records: Vec::new(),
+            replayed: false,
+        })
     }
 }
 
@@ -68,10 +89,14 @@ pub(super) fn pool(url: &DatabaseUrl) -> anyhow::Result<MySqlPool> {
     let DatabaseUrl::MySql(url) = url else {
         bail!("statements written by hand are measured on MySQL and MariaDB only")
     };
-    let pool = MySqlPoolOptions::new().max_connections(MAX_CONNECTIONS).test_before_acquire(false);
+    let pool = MySqlPoolOptions::new()
+        .max_connections(MAX_CONNECTIONS)
+        .test_before_acquire(false);
     let pool = pool.after_connect(|connection, _| {
         Box::pin(async move {
-            connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED").await?;
+            connection
+                .execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+                .await?;
             Ok(())
         })
     });
@@ -79,17 +104,36 @@ pub(super) fn pool(url: &DatabaseUrl) -> anyhow::Result<MySqlPool> {
 }
 
 /// Returns whether there were enough units.
-async fn write(connection: &mut MySqlConnection, request: &Request, change: &Change) -> Result<bool, sqlx::Error> {
-    let StockKey { variant_id, warehouse_id } = change.key;
+async fn write(
+    connection: &mut MySqlConnection,
+    request: &Request,
+    change: &Change,
+) -> Result<bool, sqlx::Error> {
+    let StockKey {
+        variant_id,
+        warehouse_id,
+    } = change.key;
     let number = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
     let (variant, warehouse) = (number(variant_id.get()), number(warehouse_id.get()));
     let units = number(change.quantity.get());
-    let update = sqlx::query(UPDATE).bind(units).bind(units).bind(variant).bind(warehouse).bind(units);
+    let update = sqlx::query(UPDATE)
+        .bind(units)
+        .bind(units)
+        .bind(variant)
+        .bind(warehouse)
+        .bind(units);
     if update.execute(&mut *connection).await?.rows_affected() == 0 {
         return Ok(false);
     }
-    let log = sqlx::query(LOG).bind(request.request_id.as_str()).bind(units).bind(units).bind(units);
-    log.bind(variant).bind(warehouse).execute(&mut *connection).await?;
+    let log = sqlx::query(LOG)
+        .bind(request.request_id.as_str())
+        .bind(units)
+        .bind(units)
+        .bind(units);
+    log.bind(variant)
+        .bind(warehouse)
+        .execute(&mut *connection)
+        .await?;
     Ok(true)
 }
 

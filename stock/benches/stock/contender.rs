@@ -45,18 +45,29 @@ impl Contender {
         let url: DatabaseUrl = orders.database.parse()?;
         // The same setting as in production.
         let writers = match self {
-            Self::Repository(RepositoryKind::Redlock | RepositoryKind::Resident) => Writers::HoldLeases,
+            Self::Repository(RepositoryKind::Redlock | RepositoryKind::Resident) => {
+                Writers::HoldLeases
+            }
             _ => Writers::Queue,
         };
-        let access = Access { writers, ..Access::default() };
-        let store = store::open_with(&url, access).await.with_context(|| format!("{url} cannot be opened"))?;
+        let access = Access {
+            writers,
+            ..Access::default()
+        };
+        let store = store::open_with(&url, access)
+            .await
+            .with_context(|| format!("{url} cannot be opened"))?;
         let kind = match self {
             Self::Repository(kind) => kind,
-            Self::Conditional => return Ok(Opened::Plain(Arc::new(Conditional::new(&url, store)?))),
+            Self::Conditional => {
+                return Ok(Opened::Plain(Arc::new(Conditional::new(&url, store)?)));
+            }
             Self::UnitRows => return Ok(Opened::Plain(Arc::new(UnitRows::new(&url, store)?))),
         };
         if orders.http {
-            return Ok(Opened::Http(Box::new(OverHttp::open(kind, orders, store).await?)));
+            return Ok(Opened::Http(Box::new(
+                OverHttp::open(kind, orders, store).await?,
+            )));
         }
         Ok(match kind {
             RepositoryKind::RowLock => Opened::Plain(Arc::new(RowLock::new(store))),
@@ -65,9 +76,15 @@ impl Contender {
                 Opened::Redlock(Box::new(Redlocked::new(store, redlock.clone())), redlock)
             }
             RepositoryKind::Resident => {
-                let redis = orders.redis.as_deref().context("there is no Redis for resident levels")?;
+                let redis = orders
+                    .redis
+                    .as_deref()
+                    .context("there is no Redis for resident levels")?;
                 let lag = Duration::from_millis(orders.lag_ms);
-                let config = ResidentConfig { lag, ..ResidentConfig::new(redis) };
+                let config = ResidentConfig {
+                    lag,
+                    ..ResidentConfig::new(redis)
+                };
                 let resident = Resident::open(store, locks(orders).await?, config).await?;
                 Opened::Resident(Arc::new(resident))
             }
@@ -120,7 +137,9 @@ async fn locks(orders: &Orders) -> anyhow::Result<Redlock> {
         false => redlock::RestartGuard::Off,
     };
     let builder = Redlock::builder().nodes(&orders.nodes).restart_guard(guard);
-    let redlock = builder.build().map_err(|error| SettingsError::of_nodes(&orders.nodes, error))?;
+    let redlock = builder
+        .build()
+        .map_err(|error| SettingsError::of_nodes(&orders.nodes, error))?;
     // Connects now, because connecting is not a part of the measurement.
     redlock.preflight().await;
     Ok(redlock)
@@ -143,7 +162,9 @@ impl FromStr for Contender {
         match name {
             CONDITIONAL => Ok(Self::Conditional),
             UNIT_ROWS => Ok(Self::UnitRows),
-            _ => clap::ValueEnum::from_str(name, false).map(Self::Repository).map_err(|_| InvalidContender),
+            _ => clap::ValueEnum::from_str(name, false)
+                .map(Self::Repository)
+                .map_err(|_| InvalidContender),
         }
     }
 }

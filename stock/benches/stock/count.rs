@@ -11,12 +11,20 @@ use stock::operation::StockKey;
 use stock::store;
 
 /// Checks that the log explains the levels, and that it agrees with the answers.
-pub(super) async fn reconcile(database: &Database, orders: &Orders, records: &[Record]) -> anyhow::Result<()> {
-    let entries = futures_util::stream::iter(&orders.variants).map(async |variant| match orders.contender {
-        Contender::UnitRows => unit_rows::count(database, *variant).await,
-        _ => entries(database, *variant).await,
-    });
-    let entries: u64 = entries.buffer_unordered(AT_ONCE).try_fold(0, async |sum, entries| Ok(sum + entries)).await?;
+pub(super) async fn reconcile(
+    database: &Database,
+    orders: &Orders,
+    records: &[Record],
+) -> anyhow::Result<()> {
+    let entries =
+        futures_util::stream::iter(&orders.variants).map(async |variant| match orders.contender {
+            Contender::UnitRows => unit_rows::count(database, *variant).await,
+            _ => entries(database, *variant).await,
+        });
+    let entries: u64 = entries
+        .buffer_unordered(AT_ONCE)
+        .try_fold(0, async |sum, entries| Ok(sum + entries))
+        .await?;
     let lines = orders.lines as u64;
     let done = lines * records.iter().map(|record| record.done).sum::<u64>();
     let unknown = lines * records.iter().map(|record| record.unknown).sum::<u64>();
@@ -30,8 +38,13 @@ pub(super) async fn reconcile(database: &Database, orders: &Orders, records: &[R
 /// The number of changes in the log of a record. The log must explain the levels.
 async fn entries(database: &Database, variant: u64) -> anyhow::Result<u64> {
     let key = StockKey::new(variant, 0)?;
-    let audit = store::audit(database.store(), key).await?.with_context(|| format!("{key} is gone"))?;
+    let audit = store::audit(database.store(), key)
+        .await?
+        .with_context(|| format!("{key} is gone"))?;
     audit.reconcile().with_context(|| key.to_string())?;
-    ensure!(audit.record.levels.locked() == audit.log.entries, "{key}: one unit was locked by each request");
+    ensure!(
+        audit.record.levels.locked() == audit.log.entries,
+        "{key}: one unit was locked by each request"
+    );
     Ok(audit.log.entries)
 }

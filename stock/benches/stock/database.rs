@@ -26,11 +26,18 @@ impl Database {
     /// Connects, and creates missing tables.
     pub(super) async fn open(url: &str) -> anyhow::Result<Self> {
         let url: DatabaseUrl = url.parse()?;
-        let store = store::open(&url).await.with_context(|| format!("{url} cannot be opened"))?;
-        store.migrate().await.with_context(|| format!("{url} cannot be migrated"))?;
+        let store = store::open(&url)
+            .await
+            .with_context(|| format!("{url} cannot be opened"))?;
+        store
+            .migrate()
+            .await
+            .with_context(|| format!("{url} cannot be migrated"))?;
         match url {
             DatabaseUrl::MySql(url) => Ok(Self { url, store }),
-            DatabaseUrl::Sqlite(_) => bail!("{url} is a file with one writer; measured are MySQL and MariaDB"),
+            DatabaseUrl::Sqlite(_) => {
+                bail!("{url} is a file with one writer; measured are MySQL and MariaDB")
+            }
         }
     }
 
@@ -54,20 +61,31 @@ impl Database {
             flush == 1,
             "innodb_flush_log_at_trx_commit is {flush}: commits are not durable, so nothing is measured"
         );
-        let name = if version.contains("MariaDB") { "" } else { "MySQL " };
+        let name = if version.contains("MariaDB") {
+            ""
+        } else {
+            "MySQL "
+        };
         Ok(format!("{name}{version}"))
     }
 
     /// Creates records with unused variants, in the order of their variants.
     pub(super) async fn new_records(&self, count: u64) -> anyhow::Result<Vec<u64>> {
         let first = rand::random_range(0..MAX_INTEGER - count);
-        let making = futures_util::stream::iter(first..first + count).map(|variant| self.new_record(variant));
+        let making = futures_util::stream::iter(first..first + count)
+            .map(|variant| self.new_record(variant));
         making.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
         Ok((first..first + count).collect())
     }
 
     async fn new_record(&self, variant: u64) -> anyhow::Result<()> {
-        self.store.create(Id::new(variant)?, StockKey::new(variant, 0)?, Quantity::new(PLENTY)?).await?;
+        self.store
+            .create(
+                Id::new(variant)?,
+                StockKey::new(variant, 0)?,
+                Quantity::new(PLENTY)?,
+            )
+            .await?;
         Ok(())
     }
 

@@ -67,28 +67,83 @@ fn goal(
     figure: fn(&Measured) -> f64,
     bound: Bound,
 ) -> Goal {
-    Goal { scene, what, of, to, figure, bound }
+    Goal {
+        scene,
+        what,
+        of,
+        to,
+        figure,
+        bound,
+    }
 }
 
 /// Every goal.
 pub(super) fn goals() -> Vec<Goal> {
-    let rate = |scene, what, to, least| goal(scene, what, REDLOCK, to, |one| one.rate, Bound::AtLeast(least));
-    let p99 = |scene, what, to, most| goal(scene, what, REDLOCK, to, |one| one.p99, Bound::AtMost(most));
+    let rate = |scene, what, to, least| {
+        goal(
+            scene,
+            what,
+            REDLOCK,
+            to,
+            |one| one.rate,
+            Bound::AtLeast(least),
+        )
+    };
+    let p99 =
+        |scene, what, to, most| goal(scene, what, REDLOCK, to, |one| one.p99, Bound::AtMost(most));
     let share = |scene| {
         let what = "each instance ≥ 1/2 of an even share";
-        goal(scene, what, REDLOCK, None, |one| one.least_share, Bound::AtLeast(0.5))
+        goal(
+            scene,
+            what,
+            REDLOCK,
+            None,
+            |one| one.least_share,
+            Bound::AtLeast(0.5),
+        )
     };
     let burst = |scene| {
         let at_least = Bound::AtLeast(2.0);
-        goal(scene, "resident ≥ 2 × redlock", RESIDENT, Some(REDLOCK), |one| one.rate, at_least)
+        goal(
+            scene,
+            "resident ≥ 2 × redlock",
+            RESIDENT,
+            Some(REDLOCK),
+            |one| one.rate,
+            at_least,
+        )
     };
-    let drained = |scene| goal(scene, IN_DATABASE, RESIDENT, None, |one| one.drained, Bound::AtMost(30.0));
+    let drained = |scene| {
+        goal(
+            scene,
+            IN_DATABASE,
+            RESIDENT,
+            None,
+            |one| one.drained,
+            Bound::AtMost(30.0),
+        )
+    };
     vec![
         rate(Scene::HOT, "redlock ≥ 15 × row-lock", ROW_LOCK, 15.0),
-        rate(Scene::HOT, "redlock ≥ 12 × conditional-update", CONDITIONAL, 12.0),
+        rate(
+            Scene::HOT,
+            "redlock ≥ 12 × conditional-update",
+            CONDITIONAL,
+            12.0,
+        ),
         rate(Scene::HOT, "redlock ≥ 5 × unit-rows", UNIT_ROWS, 5.0),
-        p99(Scene::HOT, "p99 of redlock ≤ 1/8 of row-lock's", ROW_LOCK, 0.125),
-        p99(Scene::HOT, "p99 of redlock ≤ 1/8 of conditional-update's", CONDITIONAL, 0.125),
+        p99(
+            Scene::HOT,
+            "p99 of redlock ≤ 1/8 of row-lock's",
+            ROW_LOCK,
+            0.125,
+        ),
+        p99(
+            Scene::HOT,
+            "p99 of redlock ≤ 1/8 of conditional-update's",
+            CONDITIONAL,
+            0.125,
+        ),
         rate(Scene::HOT_CROWD, "redlock ≥ 30 × row-lock", ROW_LOCK, 30.0),
         rate(Scene::MANY, "redlock ≥ 4 × row-lock", ROW_LOCK, 4.0),
         rate(Scene::HOT_TWO, "redlock ≥ 6 × row-lock", ROW_LOCK, 6.0),
@@ -120,9 +175,19 @@ impl Goal {
             }
             None => (of, None),
         };
-        let (least, most) = (ratios.iter().copied().reduce(f64::min)?, ratios.iter().copied().reduce(f64::max)?);
+        let (least, most) = (
+            ratios.iter().copied().reduce(f64::min)?,
+            ratios.iter().copied().reduce(f64::max)?,
+        );
         let found = median(ratios);
         let (scene, reached) = (self.scene.to_string(), self.bound.is_reached(found));
-        Some(Verdict { scene, goal: self.what.into(), found, range: (least, most), between, reached })
+        Some(Verdict {
+            scene,
+            goal: self.what.into(),
+            found,
+            range: (least, most),
+            between,
+            reached,
+        })
     }
 }

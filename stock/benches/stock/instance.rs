@@ -40,10 +40,17 @@ pub(crate) async fn serve() -> anyhow::Result<()> {
     let orders: Orders = serde_json::from_str(&orders)?;
     let opened = orders.contender.open(&orders).await?;
     let repository = opened.repository();
-    let keys: Result<Vec<_>, _> = orders.variants.iter().map(|&variant| StockKey::new(variant, 0)).collect();
+    let keys: Result<Vec<_>, _> = orders
+        .variants
+        .iter()
+        .map(|&variant| StockKey::new(variant, 0))
+        .collect();
     let keys: Arc<[StockKey]> = keys?.into();
     println!("{MARK}{READY}");
-    lines.recv().await.context("the bench closed standard input before the start")?;
+    lines
+        .recv()
+        .await
+        .context("the bench closed standard input before the start")?;
     let mut record = rush(&repository, &keys, &orders).await?;
     let since = Instant::now();
     opened.close(DRAIN).await?;
@@ -158,7 +165,11 @@ impl Client {
     /// Sends one request. Its latency counts from `planned`.
     async fn ask(&self, planned: Instant) -> Answered {
         let answer = self.repository.apply(self.request()).await;
-        Answered { planned, took: planned.elapsed(), answer }
+        Answered {
+            planned,
+            took: planned.elapsed(),
+            answer,
+        }
     }
 
     /// Returns whether the request was carried out.
@@ -174,7 +185,9 @@ impl Client {
             Err(error) => {
                 record.unknown += u64::from(error.code() == "outcome_unknown");
                 record.failed += 1;
-                record.error.get_or_insert_with(|| format!("{:#}", anyhow::Error::from(error)));
+                record
+                    .error
+                    .get_or_insert_with(|| format!("{:#}", anyhow::Error::from(error)));
                 false
             }
         }
@@ -185,7 +198,10 @@ impl Client {
         let (hot, others) = self.keys.split_at(usize::from(self.has_hot));
         let others = others.sample(&mut rand::rng(), self.lines - hot.len());
         let one = Quantity::new(1).expect("small");
-        let changes = hot.iter().chain(others).map(|key| Change::new(*key, Operation::Lock, one));
+        let changes = hot
+            .iter()
+            .chain(others)
+            .map(|key| Change::new(*key, Operation::Lock, one));
         Request::batch(changes.collect()).id(RequestId::make())
     }
 }

@@ -13,7 +13,14 @@
 //! For comparison there is plain SQL: one conditional `UPDATE` with a log row in a transaction
 //! ([`Contender::Conditional`]), and a row for each unit ([`Contender::UnitRows`]).
 
-#![cfg_attr(test, allow(dead_code, unused_imports, reason = "its own tests run in tests/bench_runs.rs"))]
+#![cfg_attr(
+    test,
+    allow(
+        dead_code,
+        unused_imports,
+        reason = "its own tests run in tests/bench_runs.rs"
+    )
+)]
 
 mod arguments;
 mod child;
@@ -97,10 +104,21 @@ pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Sheet> {
     let mut sheet = Sheet::new(server, plan);
     for &scene in &plan.scenes {
         for round in 1..=plan.rounds {
-            for &contender in plan.contenders.iter().filter(|contender| scene.has(**contender)) {
-                let turn = Turn { plan, scene, contender };
+            for &contender in plan
+                .contenders
+                .iter()
+                .filter(|contender| scene.has(**contender))
+            {
+                let turn = Turn {
+                    plan,
+                    scene,
+                    contender,
+                };
                 let measured = turn.run(&database).await?;
-                eprintln!("{scene}, round {round} of {}: {contender} {measured}", plan.rounds);
+                eprintln!(
+                    "{scene}, round {round} of {}: {contender} {measured}",
+                    plan.rounds
+                );
                 sheet.add(scene, contender, measured);
             }
         }

@@ -54,38 +54,91 @@ impl Scene {
         consumers: 0,
     };
     /// The same with more clients.
-    pub(crate) const HOT_CROWD: Self = Self { clients: 512, ..Self::HOT };
+    pub(crate) const HOT_CROWD: Self = Self {
+        clients: 512,
+        ..Self::HOT
+    };
     /// 200 records, one instance.
-    pub(crate) const MANY: Self = Self { records: 200, ..Self::HOT };
+    pub(crate) const MANY: Self = Self {
+        records: 200,
+        ..Self::HOT
+    };
     /// One record, two instances.
-    pub(crate) const HOT_TWO: Self = Self { instances: 2, ..Self::HOT };
+    pub(crate) const HOT_TWO: Self = Self {
+        instances: 2,
+        ..Self::HOT
+    };
     /// One record, four instances.
-    pub(crate) const HOT_FOUR: Self = Self { instances: 4, ..Self::HOT };
+    pub(crate) const HOT_FOUR: Self = Self {
+        instances: 4,
+        ..Self::HOT
+    };
     /// One record, one client.
-    pub(crate) const ALONE: Self = Self { clients: 1, ..Self::HOT };
+    pub(crate) const ALONE: Self = Self {
+        clients: 1,
+        ..Self::HOT
+    };
     /// One record, one instance, for the usual length of bursts.
-    pub(crate) const BURST: Self = Self { burst: true, ..Self::HOT };
+    pub(crate) const BURST: Self = Self {
+        burst: true,
+        ..Self::HOT
+    };
     /// The same, written to the database afterwards.
-    pub(crate) const BURST_BEHIND: Self = Self { behind: true, ..Self::BURST };
+    pub(crate) const BURST_BEHIND: Self = Self {
+        behind: true,
+        ..Self::BURST
+    };
     /// One record, over HTTP.
-    pub(crate) const HTTP: Self = Self { http: true, ..Self::HOT };
+    pub(crate) const HTTP: Self = Self {
+        http: true,
+        ..Self::HOT
+    };
     /// The same, while three consumers follow the change feed.
-    pub(crate) const HTTP_CHANGES: Self = Self { consumers: 3, ..Self::HTTP };
+    pub(crate) const HTTP_CHANGES: Self = Self {
+        consumers: 3,
+        ..Self::HTTP
+    };
 
     /// Baskets of three records: the same one in all baskets, and two of 200 others.
-    pub(crate) const BASKETS: Self = Self { records: 201, lines: 3, has_hot: true, clients: 256, ..Self::HOT };
+    pub(crate) const BASKETS: Self = Self {
+        records: 201,
+        lines: 3,
+        has_hot: true,
+        clients: 256,
+        ..Self::HOT
+    };
     /// The same over HTTP.
-    pub(crate) const BASKETS_HTTP: Self = Self { http: true, ..Self::BASKETS };
+    pub(crate) const BASKETS_HTTP: Self = Self {
+        http: true,
+        ..Self::BASKETS
+    };
     /// The same in two instances.
-    pub(crate) const BASKETS_TWO: Self = Self { instances: 2, ..Self::BASKETS };
+    pub(crate) const BASKETS_TWO: Self = Self {
+        instances: 2,
+        ..Self::BASKETS
+    };
     /// The same in four instances.
-    pub(crate) const BASKETS_FOUR: Self = Self { instances: 4, ..Self::BASKETS };
+    pub(crate) const BASKETS_FOUR: Self = Self {
+        instances: 4,
+        ..Self::BASKETS
+    };
     /// Baskets of three of 10,000 records.
-    pub(crate) const BASKETS_COLD: Self = Self { records: 10_000, has_hot: false, ..Self::BASKETS };
+    pub(crate) const BASKETS_COLD: Self = Self {
+        records: 10_000,
+        has_hot: false,
+        ..Self::BASKETS
+    };
     /// One record, requests arrive at half of the rate that is possible.
-    pub(crate) const ARRIVALS: Self = Self { load: 50, clients: 256, ..Self::HOT };
+    pub(crate) const ARRIVALS: Self = Self {
+        load: 50,
+        clients: 256,
+        ..Self::HOT
+    };
     /// The same at nine tenths.
-    pub(crate) const ARRIVALS_MANY: Self = Self { load: 90, ..Self::ARRIVALS };
+    pub(crate) const ARRIVALS_MANY: Self = Self {
+        load: 90,
+        ..Self::ARRIVALS
+    };
 
     /// Every scene, with its name on the command line.
     pub(crate) const ALL: [(&str, Self); 17] = [
@@ -121,16 +174,21 @@ impl Scene {
             Self::HOT => true,
             _ if contender == Contender::UnitRows => false,
             Self { burst: true, .. } => is([RepositoryKind::Redlock, RepositoryKind::Resident]),
-            Self { http: true, .. } | Self { lines: 2.., .. } | Self { load: 1.., .. } | Self::HOT_CROWD => {
-                is([RepositoryKind::Redlock, RepositoryKind::RowLock])
-            }
+            Self { http: true, .. }
+            | Self { lines: 2.., .. }
+            | Self { load: 1.., .. }
+            | Self::HOT_CROWD => is([RepositoryKind::Redlock, RepositoryKind::RowLock]),
             _ => true,
         }
     }
 
     /// The length of a turn.
     pub(super) fn measured(self, plan: &Plan) -> Duration {
-        if self.burst { plan.burst } else { plan.measured }
+        if self.burst {
+            plan.burst
+        } else {
+            plan.measured
+        }
     }
 }
 
@@ -140,7 +198,9 @@ impl fmt::Display for Scene {
             write!(f, "baskets of {}, ", self.lines)?;
         }
         match self.records {
-            records if self.has_hot => write!(f, "one record in all of them, {} others", records - 1)?,
+            records if self.has_hot => {
+                write!(f, "one record in all of them, {} others", records - 1)?
+            }
             1 => f.write_str("one record")?,
             records => write!(f, "{records} records")?,
         }
@@ -174,7 +234,10 @@ impl FromStr for Scene {
     type Err = InvalidScene;
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
-        Self::ALL.into_iter().find_map(|(known, scene)| (known == name).then_some(scene)).ok_or(InvalidScene)
+        Self::ALL
+            .into_iter()
+            .find_map(|(known, scene)| (known == name).then_some(scene))
+            .ok_or(InvalidScene)
     }
 }
 
@@ -230,7 +293,14 @@ pub(super) struct Record {
 
 impl Record {
     pub(super) fn new() -> Self {
-        Self { times: Times::new(), done: 0, unknown: 0, failed: 0, drained_ms: 0, error: None }
+        Self {
+            times: Times::new(),
+            done: 0,
+            unknown: 0,
+            failed: 0,
+            drained_ms: 0,
+            error: None,
+        }
     }
 
     /// Adds the figures of another client.

@@ -38,7 +38,11 @@ pub(super) struct OverHttp {
 
 impl OverHttp {
     /// Opens a service with this repository.
-    pub(super) async fn open(kind: RepositoryKind, orders: &Orders, store: Arc<Store>) -> anyhow::Result<Self> {
+    pub(super) async fn open(
+        kind: RepositoryKind,
+        orders: &Orders,
+        store: Arc<Store>,
+    ) -> anyhow::Result<Self> {
         let guard = if orders.quarantine { "max-ttl" } else { "off" };
         let (nodes, name) = (orders.nodes.join(","), kind.to_string());
         let settings = Settings::from_variables(&[
@@ -48,7 +52,10 @@ impl OverHttp {
             ("STOCK_REPOSITORY", &name),
             ("STOCK_BIND", "127.0.0.1:0"),
         ])?;
-        ensure!(kind != RepositoryKind::Resident, "resident levels are not measured over HTTP");
+        ensure!(
+            kind != RepositoryKind::Resident,
+            "resident levels are not measured over HTTP"
+        );
         let listener = BoundListener::take(&settings).await?;
         // Opened as a demo, because the database of the bench has no agreed lock nodes.
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
@@ -58,12 +65,22 @@ impl OverHttp {
         for _ in 0..orders.consumers {
             tokio::spawn(follow(client.clone(), url.clone()));
         }
-        Ok(Self { store, client, url, service: Arc::new(Mutex::new(Some(service))), instance })
+        Ok(Self {
+            store,
+            client,
+            url,
+            service: Arc::new(Mutex::new(Some(service))),
+            instance,
+        })
     }
 
     /// Closes the service and its instance.
     pub(super) async fn close(&self, within: Duration) {
-        let service = self.service.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let service = self
+            .service
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
         if let Some(service) = service {
             service.close().await;
         }
@@ -75,33 +92,57 @@ impl OverHttp {
         let id = request.request_id.as_str();
         let (path, body) = match &request.changes[..] {
             [change] => {
-                let (StockKey { variant_id, warehouse_id }, operation) = (change.key, change.operation);
+                let (
+                    StockKey {
+                        variant_id,
+                        warehouse_id,
+                    },
+                    operation,
+                ) = (change.key, change.operation);
                 let body = json!({"quantity": change.quantity.get(), "request_id": id});
-                (format!("stocks/{variant_id}/{warehouse_id}/{operation}"), body)
+                (
+                    format!("stocks/{variant_id}/{warehouse_id}/{operation}"),
+                    body,
+                )
             }
             changes => {
                 let operation = |change: &Change| {
-                    let (variant, warehouse) = (change.key.variant_id.get(), change.key.warehouse_id.get());
+                    let (variant, warehouse) =
+                        (change.key.variant_id.get(), change.key.warehouse_id.get());
                     let (operation, quantity) = (change.operation.name(), change.quantity.get());
                     json!({"variant_id": variant, "warehouse_id": warehouse, "operation": operation, "quantity": quantity})
                 };
                 let operations: Vec<_> = changes.iter().map(operation).collect();
-                ("operations".to_owned(), json!({"request_id": id, "operations": operations}))
+                (
+                    "operations".to_owned(),
+                    json!({"request_id": id, "operations": operations}),
+                )
             }
         };
         let request = HttpRequest::post(format!("{}/v1/{path}", self.url));
-        let request = request.header(header::CONTENT_TYPE, "application/json").body(Body::from(body.to_string()))?;
-        let response = self.client.request(request).await.context("the service does not answer")?;
+        let request = request
+            .header(header::CONTENT_TYPE, "application/json")
+            .body(Body::from(body.to_string()))?;
+        let response = self
+            .client
+            .request(request)
+            .await
+            .context("the service does not answer")?;
         let status = response.status();
         let body = to_bytes(Body::new(response.into_body()), MOST_BYTES).await?;
-        ensure!(status == StatusCode::OK, "{status}: {}", String::from_utf8_lossy(&body));
+        ensure!(
+            status == StatusCode::OK,
+            "{status}: {}",
+            String::from_utf8_lossy(&body)
+        );
         Ok(())
     }
 }
 
 /// Reads all changes until the service ends.
 async fn follow(client: Client<HttpConnector, Body>, url: String) -> anyhow::Result<()> {
-    let request = HttpRequest::get(format!("{url}/v1/changes")).header(header::ACCEPT, "text/event-stream");
+    let request =
+        HttpRequest::get(format!("{url}/v1/changes")).header(header::ACCEPT, "text/event-stream");
     let response = client.request(request.body(Body::empty())?).await?;
     ensure!(response.status() == StatusCode::OK, "{}", response.status());
     let mut events = Body::new(response.into_body()).into_data_stream();
@@ -119,9 +160,15 @@ impl StockRepository for OverHttp {
             let (answer, request_id) = (self.post(&request).await, request.request_id);
             match answer {
                 // Clients of the bench do not look at the records.
-                Ok(()) => Ok(Answer { request_id, records: Vec::new(), replayed: false }),
+                Ok(()) => Ok(Answer {
+                    request_id,
+                    records: Vec::new(),
+                    replayed: false,
+                }),
                 Err(error) => {
-                    let source = StoreError::from(sqlx::Error::Io(std::io::Error::other(format!("{error:#}"))));
+                    let source = StoreError::from(sqlx::Error::Io(std::io::Error::other(format!(
+                        "{error:#}"
+                    ))));
                     Err(RepositoryError::OutcomeUnknown { request_id, source })
                 }
             }

@@ -32,21 +32,37 @@ struct Row {
 
 impl Sheet {
     pub(super) fn new(server: String, plan: &Plan) -> Self {
-        Self { server, clients: plan.clients, rounds: plan.rounds, measured: plan.measured, rows: Vec::new() }
+        Self {
+            server,
+            clients: plan.clients,
+            rounds: plan.rounds,
+            measured: plan.measured,
+            rows: Vec::new(),
+        }
     }
 
     pub(super) fn add(&mut self, scene: Scene, contender: Contender, measured: Measured) {
         if self.rounds_of(scene, contender).is_empty() {
-            self.rows.push(Row { scene, contender, rounds: Vec::new() });
+            self.rows.push(Row {
+                scene,
+                contender,
+                rounds: Vec::new(),
+            });
         }
-        let row = self.rows.iter_mut().find(|row| (row.scene, row.contender) == (scene, contender));
+        let row = self
+            .rows
+            .iter_mut()
+            .find(|row| (row.scene, row.contender) == (scene, contender));
         if let Some(row) = row {
             row.rounds.push(measured);
         }
     }
 
     fn rounds_of(&self, scene: Scene, contender: Contender) -> &[Measured] {
-        let row = self.rows.iter().find(|row| (row.scene, row.contender) == (scene, contender));
+        let row = self
+            .rows
+            .iter()
+            .find(|row| (row.scene, row.contender) == (scene, contender));
         row.map_or(&[], |row| &row.rounds)
     }
 
@@ -56,14 +72,33 @@ impl Sheet {
         let rounds = |scene, contender| self.rounds_of(scene, contender);
         goals::goals()
             .iter()
-            .filter_map(|goal| goal.verdict(rounds(goal.scene, goal.of), goal.to.map(|to| rounds(goal.scene, to))))
+            .filter_map(|goal| {
+                goal.verdict(
+                    rounds(goal.scene, goal.of),
+                    goal.to.map(|to| rounds(goal.scene, to)),
+                )
+            })
             .collect()
     }
 
     fn figures(&self) -> Table {
-        let mut table =
-            table(["", "", "requests/s", "p50 ms", "p99 ms", "least share", "drained s", "sustained/s", "failed"]);
-        for Row { scene, contender, rounds } in &self.rows {
+        let mut table = table([
+            "",
+            "",
+            "requests/s",
+            "p50 ms",
+            "p99 ms",
+            "least share",
+            "drained s",
+            "sustained/s",
+            "failed",
+        ]);
+        for Row {
+            scene,
+            contender,
+            rounds,
+        } in &self.rows
+        {
             let figure = |of: fn(&Measured) -> f64| median(rounds.iter().map(of).collect());
             table.add_row([
                 scene.to_string(),
@@ -82,12 +117,29 @@ impl Sheet {
 
     fn goals(&self) -> Table {
         let mut table = table(["", "goal", "found", "rounds", "figures", ""]);
-        for Verdict { scene, goal, found, range, between, reached } in self.verdicts() {
+        for Verdict {
+            scene,
+            goal,
+            found,
+            range,
+            between,
+            reached,
+        } in self.verdicts()
+        {
             let verdict = if reached { "reached" } else { "NOT reached" };
             let range = format!("{:.2} … {:.2}", range.0, range.1);
             let short = |figure: f64| format!("{figure:.*}", usize::from(figure < 100.0));
-            let figures = between.map(|(of, to)| format!("{} / {}", short(of), short(to))).unwrap_or_default();
-            table.add_row([scene, goal, format!("{found:.2}"), range, figures, verdict.into()]);
+            let figures = between
+                .map(|(of, to)| format!("{} / {}", short(of), short(to)))
+                .unwrap_or_default();
+            table.add_row([
+                scene,
+                goal,
+                format!("{found:.2}"),
+                range,
+                figures,
+                verdict.into(),
+            ]);
         }
         table
     }
@@ -95,7 +147,13 @@ impl Sheet {
 
 impl fmt::Display for Sheet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { server, clients, rounds, measured, .. } = self;
+        let Self {
+            server,
+            clients,
+            rounds,
+            measured,
+            ..
+        } = self;
         let clients = clients.map_or(format!("{CLIENTS} clients if none are named"), |clients| {
             format!("{clients} clients in every scene")
         });
@@ -136,7 +194,16 @@ mod tests {
 
     fn measured(rate: f64, p99: f64) -> Measured {
         let (drained, sustained) = (0.0, rate);
-        Measured { rate, p50: 1.0, p99, least_share: 1.0, drained, sustained, failed: 0, error: None }
+        Measured {
+            rate,
+            p50: 1.0,
+            p99,
+            least_share: 1.0,
+            drained,
+            sustained,
+            failed: 0,
+            error: None,
+        }
     }
 
     fn sheet(redlock: [f64; 3]) -> Sheet {
@@ -148,21 +215,45 @@ mod tests {
             rows: Vec::new(),
         };
         for rate in redlock {
-            sheet.add(Scene::HOT, Contender::Repository(RepositoryKind::RowLock), measured(100.0, 80.0));
-            sheet.add(Scene::HOT, Contender::Repository(RepositoryKind::Redlock), measured(rate, 8.0));
+            sheet.add(
+                Scene::HOT,
+                Contender::Repository(RepositoryKind::RowLock),
+                measured(100.0, 80.0),
+            );
+            sheet.add(
+                Scene::HOT,
+                Contender::Repository(RepositoryKind::Redlock),
+                measured(rate, 8.0),
+            );
         }
         sheet
     }
 
     #[test]
     fn the_median_round_decides() {
-        for (rates, reached) in [([900.0, 1_500.0, 2_000.0], true), ([1_499.0, 1.0, 9_999.0], false)] {
+        for (rates, reached) in [
+            ([900.0, 1_500.0, 2_000.0], true),
+            ([1_499.0, 1.0, 9_999.0], false),
+        ] {
             let sheet = sheet(rates);
             let verdicts = sheet.verdicts();
-            let found: Vec<_> = verdicts.iter().map(|verdict| (verdict.goal.as_str(), verdict.reached)).collect();
-            let expected = [("redlock ≥ 15 × row-lock", reached), ("p99 of redlock ≤ 1/8 of row-lock's", true)];
-            assert_eq!(found, expected, "goals of contenders that were not measured are left out");
-            assert_eq!(sheet.to_string().contains("NOT reached"), !reached, "{sheet}");
+            let found: Vec<_> = verdicts
+                .iter()
+                .map(|verdict| (verdict.goal.as_str(), verdict.reached))
+                .collect();
+            let expected = [
+                ("redlock ≥ 15 × row-lock", reached),
+                ("p99 of redlock ≤ 1/8 of row-lock's", true),
+            ];
+            assert_eq!(
+                found, expected,
+                "goals of contenders that were not measured are left out"
+            );
+            assert_eq!(
+                sheet.to_string().contains("NOT reached"),
+                !reached,
+                "{sheet}"
+            );
         }
     }
 

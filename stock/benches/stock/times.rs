@@ -19,7 +19,8 @@ impl Times {
     }
 
     pub(super) fn record(&mut self, time: Duration) {
-        self.0.saturating_record(u64::try_from(time.as_micros()).unwrap_or(LONGEST).max(1));
+        self.0
+            .saturating_record(u64::try_from(time.as_micros()).unwrap_or(LONGEST).max(1));
     }
 
     pub(super) fn add(&mut self, other: &Self) {
@@ -39,7 +40,9 @@ impl Times {
     }
 
     fn pairs(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.0.iter_recorded().map(|step| (step.value_iterated_to(), step.count_at_value()))
+        self.0
+            .iter_recorded()
+            .map(|step| (step.value_iterated_to(), step.count_at_value()))
     }
 }
 
@@ -75,7 +78,10 @@ mod tests {
         assert_eq!(twice.count(), 2_000);
         for percent in [50.0, 99.0, 100.0] {
             let (there, here) = (twice.percentile(percent), times.percentile(percent));
-            assert!((there / here - 1.0).abs() < 0.01, "{percent} %: {there} and {here}");
+            assert!(
+                (there / here - 1.0).abs() < 0.01,
+                "{percent} %: {there} and {here}"
+            );
         }
     }
 }

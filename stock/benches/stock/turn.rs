@@ -30,21 +30,34 @@ impl Turn<'_> {
         if self.scene.load == 0 {
             return Ok(measured);
         }
-        #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rate is small and not negative")]
+        #[allow(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "a rate is small and not negative"
+        )]
         let arrivals = measured.rate as u64 * self.scene.load / 100 / self.scene.instances as u64;
-        self.rush(database, &Orders { arrivals, ..self.orders(database).await? }).await
+        self.rush(
+            database,
+            &Orders {
+                arrivals,
+                ..self.orders(database).await?
+            },
+        )
+        .await
     }
 
     async fn rush(&self, database: &Database, orders: &Orders) -> anyhow::Result<Measured> {
         let starting = (0..self.scene.instances).map(|_| Instance::start(orders));
-        let mut instances =
-            try_join_all(starting).await.with_context(|| format!("{} could not begin", self.contender))?;
+        let mut instances = try_join_all(starting)
+            .await
+            .with_context(|| format!("{} could not begin", self.contender))?;
         for instance in &mut instances {
             instance.go().await?;
         }
         let measured = self.scene.measured(self.plan);
         let work = WARM_UP + measured + DRAIN;
-        let records = try_join_all(instances.into_iter().map(|instance| instance.record(work))).await?;
+        let records =
+            try_join_all(instances.into_iter().map(|instance| instance.record(work))).await?;
         let reconciled = count::reconcile(database, orders, &records).await;
         reconciled.with_context(|| format!("{} in scene `{}`", self.contender, self.scene))?;
         Ok(Measured::new(&records, measured))
@@ -54,9 +67,15 @@ impl Turn<'_> {
     async fn orders(&self, database: &Database) -> anyhow::Result<Orders> {
         let variants = database.new_records(self.scene.records).await?;
         if self.contender == Contender::UnitRows {
-            unit_rows::make(database, variants[0], WARM_UP + self.scene.measured(self.plan)).await?;
+            unit_rows::make(
+                database,
+                variants[0],
+                WARM_UP + self.scene.measured(self.plan),
+            )
+            .await?;
         }
-        let millis = |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let millis =
+            |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Ok(Orders {
             database: self.plan.database.clone(),
             nodes: self.plan.nodes.clone(),
@@ -65,7 +84,11 @@ impl Turn<'_> {
             contender: self.contender,
             http: self.scene.http,
             consumers: self.scene.consumers,
-            lag_ms: if self.scene.behind { millis(WARM_UP + self.scene.measured(self.plan)) } else { 0 },
+            lag_ms: if self.scene.behind {
+                millis(WARM_UP + self.scene.measured(self.plan))
+            } else {
+                0
+            },
             variants,
             lines: self.scene.lines,
             has_hot: self.scene.has_hot,
@@ -102,15 +125,27 @@ impl Measured {
     fn new(records: &[Record], measured: Duration) -> Self {
         let mut times = Times::new();
         records.iter().for_each(|record| times.add(&record.times));
-        let least = records.iter().map(|record| record.times.count()).min().unwrap_or_default();
+        let least = records
+            .iter()
+            .map(|record| record.times.count())
+            .min()
+            .unwrap_or_default();
         let even = number(times.count()) / number(records.len() as u64);
-        let drained = records.iter().map(|record| Duration::from_millis(record.drained_ms)).max().unwrap_or_default();
+        let drained = records
+            .iter()
+            .map(|record| Duration::from_millis(record.drained_ms))
+            .max()
+            .unwrap_or_default();
         let done = records.iter().map(|record| record.done).sum();
         Self {
             rate: number(times.count()) / measured.as_secs_f64(),
             p50: times.percentile(50.0),
             p99: times.percentile(99.0),
-            least_share: if even > 0.0 { number(least) / even } else { 0.0 },
+            least_share: if even > 0.0 {
+                number(least) / even
+            } else {
+                0.0
+            },
             drained: drained.as_secs_f64(),
             sustained: number(done) / (WARM_UP + measured + drained).as_secs_f64(),
             failed: records.iter().map(|record| record.failed).sum(),
@@ -121,7 +156,11 @@ impl Measured {
 
 impl fmt::Display for Measured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.0}/s, p50 {:.1} ms, p99 {:.1} ms", self.rate, self.p50, self.p99)?;
+        write!(
+            f,
+            "{:.0}/s, p50 {:.1} ms, p99 {:.1} ms",
+            self.rate, self.p50, self.p99
+        )?;
         match &self.error {
             Some(error) => write!(f, ", {} failed, the first with: {error}", self.failed),
             None => Ok(()),

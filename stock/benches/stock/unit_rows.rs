@@ -39,9 +39,11 @@ SELECT ? FROM number a, number b, number c LIMIT ?";
 const FIND: &str = "\
 SELECT id FROM bench_units WHERE variant_id = ? AND request_id IS NULL LIMIT 1 FOR UPDATE SKIP LOCKED";
 
-const CLAIM: &str = "UPDATE bench_units SET request_id = ?, claimed_at = UTC_TIMESTAMP(6) WHERE id = ?";
+const CLAIM: &str =
+    "UPDATE bench_units SET request_id = ?, claimed_at = UTC_TIMESTAMP(6) WHERE id = ?";
 
-const COUNT: &str = "SELECT COUNT(*) FROM bench_units WHERE variant_id = ? AND request_id IS NOT NULL";
+const COUNT: &str =
+    "SELECT COUNT(*) FROM bench_units WHERE variant_id = ? AND request_id IS NOT NULL";
 
 /// The contender with a row for each unit.
 #[derive(Debug)]
@@ -52,44 +54,86 @@ pub(super) struct UnitRows {
 
 impl UnitRows {
     pub(super) fn new(url: &DatabaseUrl, store: Arc<Store>) -> anyhow::Result<Self> {
-        Ok(Self { store, pool: pool(url)? })
+        Ok(Self {
+            store,
+            pool: pool(url)?,
+        })
     }
 
     async fn lock(&self, request: &Request) -> Result<Answer, RepositoryError> {
         let change = &request.changes[0];
         let mut connection = self.pool.acquire().await.map_err(StoreError::from)?;
-        connection.execute("BEGIN").await.map_err(StoreError::from)?;
+        connection
+            .execute("BEGIN")
+            .await
+            .map_err(StoreError::from)?;
         let claimed = claim(&mut connection, request, change).await;
-        let end = if matches!(claimed, Ok(true)) { "COMMIT" } else { "ROLLBACK" };
+        let end = if matches!(claimed, Ok(true)) {
+            "COMMIT"
+        } else {
+            "ROLLBACK"
+        };
         connection.execute(end).await.map_err(StoreError::from)?;
         if !claimed.map_err(StoreError::from)? {
             let (available, quantity) = (0, change.quantity.get());
-            return Err(Rejection::refused(change.key, LevelsError::InsufficientStock { available, quantity }).into());
+            return Err(Rejection::refused(
+                change.key,
+                LevelsError::InsufficientStock {
+                    available,
+                    quantity,
+                },
+            )
+            .into());
         }
-        Ok(Answer { request_id: request.request_id.clone(), records: Vec::new(), replayed: false })
+        Ok(Answer {
+            request_id: request.request_id.clone(),
+            records: Vec::new(),
+            replayed: false,
+        })
     }
 }
 
 /// Returns whether there was a free unit.
-async fn claim(connection: &mut MySqlConnection, request: &Request, change: &Change) -> Result<bool, sqlx::Error> {
+async fn claim(
+    connection: &mut MySqlConnection,
+    request: &Request,
+    change: &Change,
+) -> Result<bool, sqlx::Error> {
     let find = sqlx::query_scalar::<_, u64>(FIND).bind(change.key.variant_id.get());
-    let Some(unit) = find.fetch_optional(&mut *connection).await? else { return Ok(false) };
-    sqlx::query(CLAIM).bind(request.request_id.as_str()).bind(unit).execute(connection).await?;
+    let Some(unit) = find.fetch_optional(&mut *connection).await? else {
+        return Ok(false);
+    };
+    sqlx::query(CLAIM)
+        .bind(request.request_id.as_str())
+        .bind(unit)
+        .execute(connection)
+        .await?;
     Ok(true)
 }
 
 /// Creates enough free units of this variant for a turn of this length.
 pub(super) async fn make(database: &Database, variant: u64, turn: Duration) -> anyhow::Result<()> {
     let mut connection = database.connect().await?;
-    connection.execute(TABLE).await.context("the table of units cannot be made")?;
+    connection
+        .execute(TABLE)
+        .await
+        .context("the table of units cannot be made")?;
     let units = UNITS_A_SECOND * (turn.as_secs() + 1);
-    sqlx::query(FILL).bind(variant).bind(units).execute(&mut connection).await.context("units cannot be made")?;
+    sqlx::query(FILL)
+        .bind(variant)
+        .bind(units)
+        .execute(&mut connection)
+        .await
+        .context("units cannot be made")?;
     Ok(())
 }
 
 /// The number of claimed units of this variant.
 pub(super) async fn count(database: &Database, variant: u64) -> anyhow::Result<u64> {
-    let count: i64 = sqlx::query_scalar(COUNT).bind(variant).fetch_one(&mut database.connect().await?).await?;
+    let count: i64 = sqlx::query_scalar(COUNT)
+        .bind(variant)
+        .fetch_one(&mut database.connect().await?)
+        .await?;
     Ok(count.try_into()?)
 }
 

@@ -63,13 +63,20 @@ impl Cached {
             let task = redis_task::run(shared.clone(), address, settings.clone());
             Arc::new(AbortOnDropHandle::new(tokio::spawn(task)))
         });
-        Self { inner, shared, _task: task }
+        Self {
+            inner,
+            shared,
+            _task: task,
+        }
     }
 
     /// Returns the same cache in front of another repository on the same database.
     #[must_use]
     pub fn over(&self, inner: Arc<dyn StockRepository>) -> Self {
-        Self { inner, ..self.clone() }
+        Self {
+            inner,
+            ..self.clone()
+        }
     }
 
     /// Waits until Redis has everything that was committed so far. False if that takes longer than `within`.
@@ -100,16 +107,25 @@ impl Cached {
         for keys in keys.chunks(MAX_PAGE as usize) {
             let stamp = self.shared.local.stamp();
             let found = self.ask_redis(keys).await;
-            found.iter().flatten().for_each(|record| self.shared.local.put(*record, stamp));
-            let missing = keys.iter().zip(&found).filter_map(|(key, record)| record.is_none().then_some(*key));
+            found
+                .iter()
+                .flatten()
+                .for_each(|record| self.shared.local.put(*record, stamp));
+            let missing = keys
+                .iter()
+                .zip(&found)
+                .filter_map(|(key, record)| record.is_none().then_some(*key));
             let missing: Vec<_> = missing.collect();
             warmed.redis += keys.len() - missing.len();
             if missing.is_empty() {
                 continue;
             }
             let rows = self.inner.store().read_many(&missing).await?;
-            let records: Vec<_> =
-                rows.iter().filter(|row| row.resident_epoch.is_none()).map(|row| row.record).collect();
+            let records: Vec<_> = rows
+                .iter()
+                .filter(|row| row.resident_epoch.is_none())
+                .map(|row| row.record)
+                .collect();
             records.iter().for_each(|record| self.keep(*record, stamp));
             warmed.database += records.len();
             warmed.missing += missing.len() - records.len();
@@ -119,10 +135,13 @@ impl Cached {
 
     /// Reads these records from Redis. Leaves out those of which this instance knows a newer version.
     async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
-        let Some((generation, mut found)) = self.shared.redis.read(keys).await else { return vec![None; keys.len()] };
+        let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
+            return vec![None; keys.len()];
+        };
         self.shared.adopt(generation);
         for record in &mut found {
-            *record = record.filter(|record| record.version >= self.shared.local.min_version(record.key));
+            *record =
+                record.filter(|record| record.version >= self.shared.local.min_version(record.key));
         }
         found
     }
@@ -135,7 +154,10 @@ impl Cached {
 
     async fn look(&self, key: StockKey) -> Result<Read, RepositoryError> {
         if let Some(record) = self.shared.local.get(key) {
-            return Ok(Read { record, level: Level::Local });
+            return Ok(Read {
+                record,
+                level: Level::Local,
+            });
         }
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
@@ -149,7 +171,10 @@ impl Cached {
         let stamp = self.shared.local.stamp();
         if let [Some(record)] = self.ask_redis(&[key]).await[..] {
             self.shared.local.put(record, stamp);
-            return Ok(Read { record, level: Level::Redis });
+            return Ok(Read {
+                record,
+                level: Level::Redis,
+            });
         }
         self.fetch_from_database(key).await
     }
@@ -161,7 +186,10 @@ impl Cached {
         if asked.elapsed() < FRESH {
             self.shared.send(key, Some(record));
         }
-        Ok(Read { record, level: Level::Database })
+        Ok(Read {
+            record,
+            level: Level::Database,
+        })
     }
 
     /// Carries out a request, and caches the records of the answer.
@@ -171,7 +199,10 @@ impl Cached {
         let outcome = self.inner.apply(request).await;
         match &outcome {
             // The records of a repeated answer may be old.
-            Ok(answer) if !answer.replayed => answer.records.iter().for_each(|record| self.committed(*record, stamp)),
+            Ok(answer) if !answer.replayed => answer
+                .records
+                .iter()
+                .for_each(|record| self.committed(*record, stamp)),
             Err(RepositoryError::OutcomeUnknown { .. }) => self.invalidate(keys),
             _ => {}
         }
@@ -278,7 +309,8 @@ impl Shared {
             has_redis: settings.redis.is_some(),
             pending: PendingWrites::new(settings.ttl),
             single_flight: SingleFlight::default(),
-            reads: Level::ALL.map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
+            reads: Level::ALL
+                .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
         }
     }
 
@@ -305,7 +337,10 @@ impl Shared {
             Some(Hint::Doubtful(key)) => self.local.forget(key),
             // The next heartbeat returns the new generation.
             Some(Hint::Cleared) => self.start_over(),
-            None => tracing::debug!(message, "an instance of another version sends unknown messages"),
+            None => tracing::debug!(
+                message,
+                "an instance of another version sends unknown messages"
+            ),
         }
     }
 

@@ -46,7 +46,10 @@ pub(super) struct ReadStamp {
 impl Local {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
-            known: Cache::builder().max_capacity(settings.capacity).time_to_live(settings.ttl).build(),
+            known: Cache::builder()
+                .max_capacity(settings.capacity)
+                .time_to_live(settings.ttl)
+                .build(),
             epoch: AtomicU64::new(0),
             era: AtomicU64::new(0),
             hears: AtomicBool::new(false),
@@ -60,13 +63,18 @@ impl Local {
         // NOTE: the epoch must be read first, because it is raised last. A stamp with a new epoch then has the new
         // `era` and `hears` too.
         let epoch = self.epoch.load(Ordering::SeqCst);
-        ReadStamp { epoch, era: self.era.load(Ordering::SeqCst), hears: self.hears() }
+        ReadStamp {
+            epoch,
+            era: self.era.load(Ordering::SeqCst),
+            hears: self.hears(),
+        }
     }
 
     /// Returns the record, if it is here and may be used.
     pub(super) fn get(&self, key: StockKey) -> Option<StockRecord> {
         let known = self.known.get(&key)?;
-        let is_good = known.epoch == self.epoch.load(Ordering::SeqCst) && Instant::now() < known.until;
+        let is_good =
+            known.epoch == self.epoch.load(Ordering::SeqCst) && Instant::now() < known.until;
         known.record.filter(|_| is_good)
     }
 
@@ -83,7 +91,12 @@ impl Local {
             if record.version < min_version || stamp.era != self.era.load(Ordering::SeqCst) {
                 return Op::Nop;
             }
-            Op::Put(Known { min_version: record.version, record: Some(record), epoch: stamp.epoch, until })
+            Op::Put(Known {
+                min_version: record.version,
+                record: Some(record),
+                epoch: stamp.epoch,
+                until,
+            })
         });
     }
 
@@ -91,14 +104,22 @@ impl Local {
     pub(super) fn raise(&self, key: StockKey, version: u64) {
         self.known.entry(key).and_compute_with(|known| match known {
             Some(known) if known.value().min_version >= version => Op::Nop,
-            _ => Op::Put(Known { min_version: version, record: None, epoch: 0, until: Instant::now() }),
+            _ => Op::Put(Known {
+                min_version: version,
+                record: None,
+                epoch: 0,
+                until: Instant::now(),
+            }),
         });
     }
 
     /// Drops the record, because its version is unknown.
     pub(super) fn forget(&self, key: StockKey) {
         self.known.entry(key).and_compute_with(|known| match known {
-            Some(known) => Op::Put(Known { record: None, ..*known.value() }),
+            Some(known) => Op::Put(Known {
+                record: None,
+                ..*known.value()
+            }),
             None => Op::Nop,
         });
     }
@@ -135,7 +156,13 @@ mod tests {
 
     fn record(version: u64) -> StockRecord {
         let levels = StockLevels::new(version, 0, 0).unwrap();
-        StockRecord { id: 1, product_id: Id::new(1).unwrap(), key: key(), levels, version }
+        StockRecord {
+            id: 1,
+            product_id: Id::new(1).unwrap(),
+            key: key(),
+            levels,
+            version,
+        }
     }
 
     fn local() -> Local {
@@ -167,7 +194,11 @@ mod tests {
         assert_eq!(local.min_version(key()), 5);
         local.put(record(5), local.stamp());
         local.raise(key(), 5);
-        assert_eq!(local.get(key()), Some(record(5)), "a hint of what is here changes nothing");
+        assert_eq!(
+            local.get(key()),
+            Some(record(5)),
+            "a hint of what is here changes nothing"
+        );
     }
 
     #[test]
@@ -189,7 +220,10 @@ mod tests {
 
     #[test]
     fn without_hints_records_are_kept_for_a_moment_only() {
-        let settings = Settings { blind: Duration::ZERO, ..Settings::default() };
+        let settings = Settings {
+            blind: Duration::ZERO,
+            ..Settings::default()
+        };
         let local = Local::new(&settings);
         local.put(record(3), local.stamp());
         assert_eq!(local.get(key()), None);
@@ -207,7 +241,11 @@ mod tests {
         local.start_over();
         assert_eq!((local.get(key()), local.min_version(key())), (None, 0));
         local.put(record(9), before);
-        assert_eq!((local.get(key()), local.min_version(key())), (None, 0), "its reader had begun before");
+        assert_eq!(
+            (local.get(key()), local.min_version(key())),
+            (None, 0),
+            "its reader had begun before"
+        );
         local.put(record(2), local.stamp());
         assert_eq!(local.get(key()), Some(record(2)));
     }

@@ -63,7 +63,12 @@ impl RedisLevel {
             link: RwLock::new(None),
             generation: AtomicU64::new(0),
             patience: settings.patience,
-            channel: channel(settings.redis.as_ref().map_or(0, |address| address.db.into())),
+            channel: channel(
+                settings
+                    .redis
+                    .as_ref()
+                    .map_or(0, |address| address.db.into()),
+            ),
         }
     }
 
@@ -80,12 +85,19 @@ impl RedisLevel {
     /// Reads the generation of Redis and these records. Returns `None` without an answer in time. Then reads skip Redis
     /// until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
-        let mut link = self.link.read().unwrap_or_else(PoisonError::into_inner).clone()?;
+        let mut link = self
+            .link
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
         let mut pipeline = redis::pipe();
         pipeline.get(GENERATION);
         for &key in keys {
-            pipeline.cmd("HMGET").arg(name(generation, key)).arg(&FIELDS);
+            pipeline
+                .cmd("HMGET")
+                .arg(name(generation, key))
+                .arg(&FIELDS);
         }
         let answers = pipeline.query_async::<Vec<Value>>(&mut link);
         let Ok(Ok(answers)) = tokio::time::timeout(self.patience, answers).await else {
@@ -93,7 +105,9 @@ impl RedisLevel {
             return None;
         };
         let (stored, records) = answers.split_first()?;
-        let stored = redis::from_redis_value_ref::<Option<u64>>(stored).ok()?.unwrap_or_default();
+        let stored = redis::from_redis_value_ref::<Option<u64>>(stored)
+            .ok()?
+            .unwrap_or_default();
         let record = |(&key, values): (&StockKey, &Value)| match values {
             Value::Array(values) if stored == generation => redis_record::record(key, values),
             _ => None,
@@ -102,25 +116,60 @@ impl RedisLevel {
     }
 
     /// Writes records, or removes those whose version is unknown. Returns what `put.lua` says of each.
-    pub(super) async fn write(&self, link: &mut MultiplexedConnection, writes: &[Write]) -> RedisResult<Vec<i64>> {
+    pub(super) async fn write(
+        &self,
+        link: &mut MultiplexedConnection,
+        writes: &[Write],
+    ) -> RedisResult<Vec<i64>> {
         let (generation, now) = (self.generation.load(Ordering::SeqCst), Instant::now());
         let mut pipeline = redis::pipe();
         // The script is loaded each time, because a restarted server has lost it.
         pipeline.cmd("SCRIPT").arg("LOAD").arg(PUT_CODE).ignore();
-        for Write { key, record, expires } in writes {
-            let ttl = expires.saturating_duration_since(now).as_millis().to_string();
-            let hint = record.map_or(Hint::Doubtful(*key), |record| Hint::Changed(*key, record.version));
-            let version = record.map(|record| record.version.to_string()).unwrap_or_default();
-            pipeline.cmd("EVALSHA").arg(PUT.get_hash()).arg(2).arg(name(generation, *key)).arg(GENERATION);
-            pipeline.arg(generation).arg(&self.channel).arg(hint.to_string()).arg(ttl).arg(version);
-            pipeline.arg(record.iter().flat_map(redis_record::fields).collect::<Vec<_>>());
+        for Write {
+            key,
+            record,
+            expires,
+        } in writes
+        {
+            let ttl = expires
+                .saturating_duration_since(now)
+                .as_millis()
+                .to_string();
+            let hint = record.map_or(Hint::Doubtful(*key), |record| {
+                Hint::Changed(*key, record.version)
+            });
+            let version = record
+                .map(|record| record.version.to_string())
+                .unwrap_or_default();
+            pipeline
+                .cmd("EVALSHA")
+                .arg(PUT.get_hash())
+                .arg(2)
+                .arg(name(generation, *key))
+                .arg(GENERATION);
+            pipeline
+                .arg(generation)
+                .arg(&self.channel)
+                .arg(hint.to_string())
+                .arg(ttl)
+                .arg(version);
+            pipeline.arg(
+                record
+                    .iter()
+                    .flat_map(redis_record::fields)
+                    .collect::<Vec<_>>(),
+            );
         }
         pipeline.query_async(link).await
     }
 
     /// Checks whether Redis can be used. Returns its generation.
     pub(super) async fn heartbeat(&self, link: &mut MultiplexedConnection) -> RedisResult<u64> {
-        HEARTBEAT.key(GENERATION).arg(self.generation.load(Ordering::SeqCst)).invoke_async(link).await
+        HEARTBEAT
+            .key(GENERATION)
+            .arg(self.generation.load(Ordering::SeqCst))
+            .invoke_async(link)
+            .await
     }
 }
 
@@ -132,20 +181,36 @@ impl RedisLevel {
 /// If the server does not answer or refuses. Once the generation has risen, old records are not used any more, even if
 /// some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
-    let mut link = Connection::open(&address.clone().into_connection_info()?, ANSWER, |_| ()).await?.commands;
+    let mut link = Connection::open(&address.clone().into_connection_info()?, ANSWER, |_| ())
+        .await?
+        .commands;
     let mut begin = redis::pipe();
-    begin.atomic().cmd("INCR").arg(GENERATION).del(DATABASE).ignore();
-    begin.publish(channel(address.db.into()), Hint::Cleared.to_string()).ignore();
+    begin
+        .atomic()
+        .cmd("INCR")
+        .arg(GENERATION)
+        .del(DATABASE)
+        .ignore();
+    begin
+        .publish(channel(address.db.into()), Hint::Cleared.to_string())
+        .ignore();
     let (generation,): (u64,) = begin.query_async(&mut link).await?;
     let current = format!("product_stock:g{generation}:");
     let (mut removed, mut cursor) = (0, 0);
     loop {
         let mut scan = redis::cmd("SCAN");
-        scan.arg(cursor).arg("MATCH").arg(RECORDS).arg("COUNT").arg(STEP);
+        scan.arg(cursor)
+            .arg("MATCH")
+            .arg(RECORDS)
+            .arg("COUNT")
+            .arg(STEP);
         let (next, mut keys): (u64, Vec<String>) = scan.query_async(&mut link).await?;
         keys.retain(|key| !key.starts_with(&current));
         if !keys.is_empty() {
-            removed += redis::cmd("UNLINK").arg(keys).query_async::<u64>(&mut link).await?;
+            removed += redis::cmd("UNLINK")
+                .arg(keys)
+                .query_async::<u64>(&mut link)
+                .await?;
         }
         if next == 0 {
             return Ok((generation, removed));
@@ -156,7 +221,10 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
 
 /// The key of a record.
 fn name(generation: u64, key: StockKey) -> String {
-    let StockKey { variant_id, warehouse_id } = key;
+    let StockKey {
+        variant_id,
+        warehouse_id,
+    } = key;
     match generation {
         0 => format!("product_stock:{variant_id}:{warehouse_id}"),
         _ => format!("product_stock:g{generation}:{variant_id}:{warehouse_id}"),

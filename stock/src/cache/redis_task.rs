@@ -33,7 +33,11 @@ const BATCH: usize = 256;
 /// # Errors
 ///
 /// If the client library refuses the address.
-pub(super) async fn run(shared: Arc<Shared>, address: RedisAddress, settings: Settings) -> RedisResult<Infallible> {
+pub(super) async fn run(
+    shared: Arc<Shared>,
+    address: RedisAddress,
+    settings: Settings,
+) -> RedisResult<Infallible> {
     let info = address.into_connection_info()?;
     let mut failures = Failures::default();
     loop {
@@ -48,7 +52,11 @@ pub(super) async fn run(shared: Arc<Shared>, address: RedisAddress, settings: Se
 }
 
 /// Connects, and works until something fails.
-async fn session(shared: &Arc<Shared>, info: &ConnectionInfo, settings: &Settings) -> RedisResult<Infallible> {
+async fn session(
+    shared: &Arc<Shared>,
+    info: &ConnectionInfo,
+    settings: &Settings,
+) -> RedisResult<Infallible> {
     // The connection must not keep the cache alive.
     let hearing = Arc::downgrade(shared);
     let hear = move |message: &str| {
@@ -70,7 +78,11 @@ async fn session(shared: &Arc<Shared>, info: &ConnectionInfo, settings: &Setting
 
 /// Repeatedly checks whether Redis can be used. Messages of other instances arrive on the same connection, so they
 /// arrive as long as the checks succeed.
-async fn heartbeat(shared: &Shared, interval: Duration, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
+async fn heartbeat(
+    shared: &Shared,
+    interval: Duration,
+    mut link: MultiplexedConnection,
+) -> RedisResult<Infallible> {
     loop {
         shared.adopt(shared.redis.heartbeat(&mut link).await?);
         shared.set_connection(Some(link.clone()));
@@ -80,7 +92,8 @@ async fn heartbeat(shared: &Shared, interval: Duration, mut link: MultiplexedCon
 
 /// Writes committed records.
 async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<Infallible> {
-    let outcomes = |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
+    let outcomes =
+        |outcome: &'static str| counter!("stock_cache_writes_total", "outcome" => outcome);
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
         let writes = shared.pending.some(BATCH).await;
@@ -89,7 +102,10 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
             shared.adopt(shared.redis.heartbeat(&mut link).await?);
             continue;
         }
-        let refused = answers.iter().filter(|answer| **answer == NEWER_RECORD).count() as u64;
+        let refused = answers
+            .iter()
+            .filter(|answer| **answer == NEWER_RECORD)
+            .count() as u64;
         older.increment(refused);
         written.increment(answers.len() as u64 - refused);
         shared.pending.done(&writes);
@@ -109,7 +125,11 @@ pub(super) struct PendingWrites {
 
 impl PendingWrites {
     pub(super) fn new(ttl: Duration) -> Self {
-        Self { writes: Mutex::default(), arrived: Notify::new(), ttl }
+        Self {
+            writes: Mutex::default(),
+            arrived: Notify::new(),
+            ttl,
+        }
     }
 
     /// Adds a write, unless a newer one waits. False if too many wait.
@@ -122,7 +142,14 @@ impl PendingWrites {
             (Some(None), Some(_)) => return true,
             _ => {}
         }
-        writes.insert(key, Write { key, record, expires: Instant::now() + self.ttl });
+        writes.insert(
+            key,
+            Write {
+                key,
+                record,
+                expires: Instant::now() + self.ttl,
+            },
+        );
         drop(writes);
         self.arrived.notify_one();
         true
@@ -156,7 +183,9 @@ impl PendingWrites {
     /// Expires all waiting writes. Each then removes its record, unless Redis has a newer version.
     pub(super) fn expire(&self) {
         let now = Instant::now();
-        self.writes().values_mut().for_each(|write| write.expires = now);
+        self.writes()
+            .values_mut()
+            .for_each(|write| write.expires = now);
     }
 
     fn writes(&self) -> MutexGuard<'_, HashMap<StockKey, Write>> {

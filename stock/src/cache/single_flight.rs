@@ -37,7 +37,11 @@ impl SingleFlight {
             self.cut(key);
             read
         };
-        self.0.get_with(key, Arc::default).get_or_init(|| read).await.clone()
+        self.0
+            .get_with(key, Arc::default)
+            .get_or_init(|| read)
+            .await
+            .clone()
     }
 
     /// Later callers do not join a read that began before this call.
@@ -56,7 +60,8 @@ mod tests {
     async fn a_caller_that_goes_away_leaves_the_read_to_the_next() {
         let (single_flight, key) = (SingleFlight::default(), StockKey::new(1, 0).unwrap());
         let mut first = Box::pin(single_flight.join(key, std::future::pending()));
-        let mut second = Box::pin(single_flight.join(key, async { Err(RepositoryError::Overloaded) }));
+        let mut second =
+            Box::pin(single_flight.join(key, async { Err(RepositoryError::Overloaded) }));
         assert!((&mut first).now_or_never().is_none() && (&mut second).now_or_never().is_none());
         drop(first);
         assert!(matches!(second.await, Err(RepositoryError::Overloaded)));

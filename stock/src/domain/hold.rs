@@ -31,10 +31,22 @@ impl Held {
     fn apply(self, operation: Operation, units: u64) -> Option<Self> {
         let Self { locked, reserved } = self;
         Some(match operation {
-            Operation::Lock => Self { locked: locked.checked_add(units)?, reserved },
-            Operation::Unlock => Self { locked: locked.checked_sub(units)?, reserved },
-            Operation::Reserve => Self { locked: locked.checked_sub(units)?, reserved: reserved.checked_add(units)? },
-            Operation::Release | Operation::Deduct => Self { locked, reserved: reserved.checked_sub(units)? },
+            Operation::Lock => Self {
+                locked: locked.checked_add(units)?,
+                reserved,
+            },
+            Operation::Unlock => Self {
+                locked: locked.checked_sub(units)?,
+                reserved,
+            },
+            Operation::Reserve => Self {
+                locked: locked.checked_sub(units)?,
+                reserved: reserved.checked_add(units)?,
+            },
+            Operation::Release | Operation::Deduct => Self {
+                locked,
+                reserved: reserved.checked_sub(units)?,
+            },
             Operation::Add | Operation::Reset => self,
         })
     }
@@ -146,13 +158,19 @@ impl Hold {
     pub fn expire(&self) -> Option<Request> {
         let (id, ended_at) = (self.id?, self.ends_at()?);
         let quantity = Quantity::new(self.held.locked).ok()?;
-        let mut change = Change::new(self.key, Operation::Unlock, quantity).order(self.order_id.clone());
+        let mut change =
+            Change::new(self.key, Operation::Unlock, quantity).order(self.order_id.clone());
         change.ended_at = Some(ended_at);
         Some(Request::one(change).id(RequestId::of_expiry(id, ended_at, self.held.locked)))
     }
 
     /// The hold after a change. `hold` is `None` if the order had none.
-    fn after(hold: Option<&Self>, stock_id: u64, order_id: &OrderId, change: &Change) -> Result<Self, Refusal> {
+    fn after(
+        hold: Option<&Self>,
+        stock_id: u64,
+        order_id: &OrderId,
+        change: &Change,
+    ) -> Result<Self, Refusal> {
         let (operation, quantity) = (change.operation, change.quantity.get());
         let Some(hold) = hold.filter(|hold| hold.state == HoldState::Open) else {
             return Self::open(hold, stock_id, order_id, change);
@@ -160,9 +178,14 @@ impl Hold {
         if let Some(ended_at) = change.ended_at
             && (hold.ends_at() != Some(ended_at) || hold.held.locked != quantity)
         {
-            return Err(Refusal::HoldChanged { order_id: order_id.clone() });
+            return Err(Refusal::HoldChanged {
+                order_id: order_id.clone(),
+            });
         }
-        let mut held = hold.held.apply(operation, quantity).ok_or_else(|| hold.exceeded(operation, quantity))?;
+        let mut held = hold
+            .held
+            .apply(operation, quantity)
+            .ok_or_else(|| hold.exceeded(operation, quantity))?;
         if change.ended_at.is_some() && planted("holds-kept-when-over") {
             held = hold.held;
         }
@@ -178,25 +201,49 @@ impl Hold {
             (_, None) => hold.expiry,
         };
         let lapsed = change.ended_at.is_some() || (hold.lapsed && operation != Operation::Lock);
-        Ok(Self { held, state, expiry, lapsed, ..hold.clone() })
+        Ok(Self {
+            held,
+            state,
+            expiry,
+            lapsed,
+            ..hold.clone()
+        })
     }
 
     /// The error for a request of more units than the order holds, or still holds.
     fn exceeded(&self, operation: Operation, quantity: u64) -> Refusal {
         let order_id = self.order_id.clone();
         match operation {
-            Operation::Unlock | Operation::Reserve if self.lapsed => Refusal::HoldExpired { order_id },
-            _ => Refusal::HoldExceeded { order_id, held: self.held, operation, quantity },
+            Operation::Unlock | Operation::Reserve if self.lapsed => {
+                Refusal::HoldExpired { order_id }
+            }
+            _ => Refusal::HoldExceeded {
+                order_id,
+                held: self.held,
+                operation,
+                quantity,
+            },
         }
     }
 
     /// The hold of an order that holds no units. Only a lock opens it.
-    fn open(closed: Option<&Self>, stock_id: u64, order_id: &OrderId, change: &Change) -> Result<Self, Refusal> {
+    fn open(
+        closed: Option<&Self>,
+        stock_id: u64,
+        order_id: &OrderId,
+        change: &Change,
+    ) -> Result<Self, Refusal> {
         if change.operation != Operation::Lock {
             return Err(match closed {
-                None => Refusal::HoldNotFound { order_id: order_id.clone() },
-                Some(_) if change.ended_at.is_some() => Refusal::HoldChanged { order_id: order_id.clone() },
-                Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired { order_id: order_id.clone() },
+                None => Refusal::HoldNotFound {
+                    order_id: order_id.clone(),
+                },
+                Some(_) if change.ended_at.is_some() => Refusal::HoldChanged {
+                    order_id: order_id.clone(),
+                },
+                Some(hold) if hold.state == HoldState::Expired => Refusal::HoldExpired {
+                    order_id: order_id.clone(),
+                },
                 Some(hold) => hold.exceeded(change.operation, change.quantity.get()),
             });
         }
@@ -205,7 +252,10 @@ impl Hold {
             order_id: order_id.clone(),
             stock_id,
             key: change.key,
-            held: Held { locked: change.quantity.get(), reserved: 0 },
+            held: Held {
+                locked: change.quantity.get(),
+                reserved: 0,
+            },
             state: HoldState::Open,
             expiry: change.expires_in.map_or(Expiry::Never, Expiry::In),
             lapsed: false,
@@ -226,17 +276,31 @@ pub(crate) fn apply(
         if row.held.is_part_of(levels) {
             return Ok((levels, row.held, None));
         }
-        let all = Held { locked: before.locked(), reserved: before.reserved() };
+        let all = Held {
+            locked: before.locked(),
+            reserved: before.reserved(),
+        };
         let ((units, level), (held, _)) = (all.source(operation), row.held.source(operation));
-        return Err(Refusal::IsHeld { units, level, held, quantity: quantity.get() });
+        return Err(Refusal::IsHeld {
+            units,
+            level,
+            held,
+            quantity: quantity.get(),
+        });
     };
     // The hold is checked first, because its errors are more precise: if it has expired, the levels may lack the units
     // too.
     let hold = Hold::after(hold, row.record.id, order_id, change)?;
     let levels = before.apply(operation, quantity)?;
-    let held = row.held.apply(operation, quantity.get()).filter(|held| held.is_part_of(levels));
+    let held = row
+        .held
+        .apply(operation, quantity.get())
+        .filter(|held| held.is_part_of(levels));
     // Only a damaged row leads here, because the sum is at least as large as each of its parts.
-    let held = held.ok_or(LevelsError::Overflow { stock: levels.stock(), quantity: MAX_INTEGER })?;
+    let held = held.ok_or(LevelsError::Overflow {
+        stock: levels.stock(),
+        quantity: MAX_INTEGER,
+    })?;
     Ok((levels, held, Some(hold)))
 }
 
@@ -245,7 +309,9 @@ impl Change {
     /// orders.
     #[must_use]
     pub fn hold_of(&self) -> Option<&OrderId> {
-        self.order_id.as_ref().filter(|_| !matches!(self.operation, Operation::Add | Operation::Reset))
+        self.order_id
+            .as_ref()
+            .filter(|_| !matches!(self.operation, Operation::Add | Operation::Reset))
     }
 }
 
@@ -256,12 +322,24 @@ impl Change {
 pub enum Refusal {
     #[error(transparent)]
     Levels(#[from] LevelsError),
-    #[error("{quantity} units asked for, {units} {level}, of which orders hold {held}: name the order in `order_id`")]
-    IsHeld { units: u64, level: &'static str, held: u64, quantity: u64 },
+    #[error(
+        "{quantity} units asked for, {units} {level}, of which orders hold {held}: name the order in `order_id`"
+    )]
+    IsHeld {
+        units: u64,
+        level: &'static str,
+        held: u64,
+        quantity: u64,
+    },
     #[error("order {order_id} has no units of this article: lock some with this `order_id` first")]
     HoldNotFound { order_id: OrderId },
     #[error("{quantity} units asked for, order {order_id} has {}", held.shortage(*operation))]
-    HoldExceeded { order_id: OrderId, held: Held, operation: Operation, quantity: u64 },
+    HoldExceeded {
+        order_id: OrderId,
+        held: Held,
+        operation: Operation,
+        quantity: u64,
+    },
     #[error("the hold of order {order_id} has expired: lock the units again")]
     HoldExpired { order_id: OrderId },
     #[error("the record has version {version}, not {expected}: read it again")]
@@ -279,7 +357,9 @@ impl Refusal {
     pub fn code(&self) -> Code {
         match self {
             Self::Levels(error) => error.code(),
-            Self::IsHeld { level: "reserved", .. } => Code::InsufficientReserved,
+            Self::IsHeld {
+                level: "reserved", ..
+            } => Code::InsufficientReserved,
             Self::IsHeld { .. } => Code::InsufficientLocked,
             Self::HoldNotFound { .. } => Code::HoldNotFound,
             Self::HoldExceeded { .. } => Code::HoldExceeded,

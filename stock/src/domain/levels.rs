@@ -26,15 +26,24 @@ impl StockLevels {
     pub fn new(available: u64, locked: u64, reserved: u64) -> Result<Self, LevelsError> {
         let stock = available.saturating_add(locked).saturating_add(reserved);
         if stock > MAX_INTEGER {
-            return Err(LevelsError::Overflow { stock: 0, quantity: stock });
+            return Err(LevelsError::Overflow {
+                stock: 0,
+                quantity: stock,
+            });
         }
-        Ok(Self { available, locked, reserved })
+        Ok(Self {
+            available,
+            locked,
+            reserved,
+        })
     }
 
     /// Levels from stored figures, including the stock. `None` if they do not add up or are too large.
     #[must_use]
     pub fn from_figures(stock: u64, available: u64, locked: u64, reserved: u64) -> Option<Self> {
-        Self::new(available, locked, reserved).ok().filter(|levels| levels.stock() == stock)
+        Self::new(available, locked, reserved)
+            .ok()
+            .filter(|levels| levels.stock() == stock)
     }
 
     /// Units on hand: available, locked and reserved ones.
@@ -68,25 +77,71 @@ impl StockLevels {
     /// [`LevelsError`], with the figures.
     pub fn apply(self, operation: Operation, quantity: Quantity) -> Result<Self, LevelsError> {
         let (quantity, stock) = (quantity.for_operation(operation)?, self.stock());
-        let Self { available, locked, reserved } = self;
+        let Self {
+            available,
+            locked,
+            reserved,
+        } = self;
         let take_available = || match available.checked_sub(quantity) {
             None if planted("levels-oversold") => Ok(0),
-            left => left.ok_or(LevelsError::InsufficientStock { available, quantity }),
+            left => left.ok_or(LevelsError::InsufficientStock {
+                available,
+                quantity,
+            }),
         };
-        let take_locked = || locked.checked_sub(quantity).ok_or(LevelsError::InsufficientLocked { locked, quantity });
-        let take_reserved =
-            || reserved.checked_sub(quantity).ok_or(LevelsError::InsufficientReserved { reserved, quantity });
+        let take_locked = || {
+            locked
+                .checked_sub(quantity)
+                .ok_or(LevelsError::InsufficientLocked { locked, quantity })
+        };
+        let take_reserved = || {
+            reserved
+                .checked_sub(quantity)
+                .ok_or(LevelsError::InsufficientReserved { reserved, quantity })
+        };
         Ok(match operation {
-            Operation::Lock => Self { available: take_available()?, locked: locked + quantity, reserved },
-            Operation::Unlock => Self { locked: take_locked()?, available: available + quantity, reserved },
-            Operation::Reserve => Self { locked: take_locked()?, reserved: reserved + quantity, available },
-            Operation::Release => Self { reserved: take_reserved()?, available: available + quantity, locked },
-            Operation::Deduct => Self { reserved: take_reserved()?, available, locked },
-            Operation::Add if quantity > MAX_INTEGER - stock => return Err(LevelsError::Overflow { stock, quantity }),
-            Operation::Add => Self { available: available + quantity, ..self },
+            Operation::Lock => Self {
+                available: take_available()?,
+                locked: locked + quantity,
+                reserved,
+            },
+            Operation::Unlock => Self {
+                locked: take_locked()?,
+                available: available + quantity,
+                reserved,
+            },
+            Operation::Reserve => Self {
+                locked: take_locked()?,
+                reserved: reserved + quantity,
+                available,
+            },
+            Operation::Release => Self {
+                reserved: take_reserved()?,
+                available: available + quantity,
+                locked,
+            },
+            Operation::Deduct => Self {
+                reserved: take_reserved()?,
+                available,
+                locked,
+            },
+            Operation::Add if quantity > MAX_INTEGER - stock => {
+                return Err(LevelsError::Overflow { stock, quantity });
+            }
+            Operation::Add => Self {
+                available: available + quantity,
+                ..self
+            },
             Operation::Reset => {
-                let committed = LevelsError::BelowCommitted { locked, reserved, quantity };
-                Self { available: quantity.checked_sub(locked + reserved).ok_or(committed)?, ..self }
+                let committed = LevelsError::BelowCommitted {
+                    locked,
+                    reserved,
+                    quantity,
+                };
+                Self {
+                    available: quantity.checked_sub(locked + reserved).ok_or(committed)?,
+                    ..self
+                }
             }
         })
     }
@@ -105,8 +160,14 @@ pub enum LevelsError {
     InsufficientReserved { reserved: u64, quantity: u64 },
     #[error("{quantity} units on top of {stock} are more than {MAX_INTEGER}")]
     Overflow { stock: u64, quantity: u64 },
-    #[error("{quantity} units counted, but {locked} are locked and {reserved} reserved: count those too")]
-    BelowCommitted { locked: u64, reserved: u64, quantity: u64 },
+    #[error(
+        "{quantity} units counted, but {locked} are locked and {reserved} reserved: count those too"
+    )]
+    BelowCommitted {
+        locked: u64,
+        reserved: u64,
+        quantity: u64,
+    },
     #[error(transparent)]
     InvalidQuantity(#[from] InvalidQuantity),
 }

@@ -51,7 +51,13 @@ impl LogEntry {
     /// The record after the change.
     #[must_use]
     pub fn record_after(&self, product_id: Id) -> StockRecord {
-        StockRecord { id: self.stock_id, product_id, key: self.key, levels: self.after, version: self.version }
+        StockRecord {
+            id: self.stock_id,
+            product_id,
+            key: self.key,
+            levels: self.after,
+            version: self.version,
+        }
     }
 }
 
@@ -87,7 +93,9 @@ pub struct LogSummary {
 impl LogSummary {
     /// Adds the next entry.
     pub fn add(&mut self, entry: &LogEntry) {
-        let follows = self.levels.is_none_or(|levels| (self.next_version, levels) == (entry.version, entry.before));
+        let follows = self
+            .levels
+            .is_none_or(|levels| (self.next_version, levels) == (entry.version, entry.before));
         let is_stale = entry.fence.is_some_and(|fence| fence < self.fence);
         self.breaks += u64::from(is_stale || !follows);
         self.entries += u64::from(entry.version > 0);
@@ -123,10 +131,19 @@ impl Audit {
     /// [`Discrepancy`], with the figures of both sides.
     pub fn reconcile(&self) -> Result<(), Discrepancy> {
         let agrees = self.log.breaks == 0
-            && self.log.levels.is_none_or(|levels| levels == self.record.levels)
+            && self
+                .log
+                .levels
+                .is_none_or(|levels| levels == self.record.levels)
             && self.pruned_version + self.log.entries == self.record.version
             && self.held == self.holds;
-        if agrees { Ok(()) } else { Err(Discrepancy { audit: Box::new(*self) }) }
+        if agrees {
+            Ok(())
+        } else {
+            Err(Discrepancy {
+                audit: Box::new(*self),
+            })
+        }
     }
 }
 
@@ -160,7 +177,14 @@ mod tests {
             pruned_version: 0,
             held: Held::default(),
             holds: Held::default(),
-            log: LogSummary { entries: 3, breaks: 0, deducted: 3, next_version: 4, levels: Some(levels), fence: 0 },
+            log: LogSummary {
+                entries: 3,
+                breaks: 0,
+                deducted: 3,
+                next_version: 4,
+                levels: Some(levels),
+                fence: 0,
+            },
         }
     }
 

@@ -30,8 +30,15 @@ pub enum Operation {
 
 impl Operation {
     /// Every operation, in the order an order lives through them.
-    pub const ALL: [Self; 7] =
-        [Self::Lock, Self::Unlock, Self::Reserve, Self::Release, Self::Deduct, Self::Add, Self::Reset];
+    pub const ALL: [Self; 7] = [
+        Self::Lock,
+        Self::Unlock,
+        Self::Reserve,
+        Self::Release,
+        Self::Deduct,
+        Self::Add,
+        Self::Reset,
+    ];
 
     /// The name used in URLs, logs and the database.
     #[must_use]
@@ -59,7 +66,10 @@ impl FromStr for Operation {
 
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         let unknown = || InvalidOperation(name.escape_debug().take(20).collect());
-        Self::ALL.into_iter().find(|operation| operation.name() == name).ok_or_else(unknown)
+        Self::ALL
+            .into_iter()
+            .find(|operation| operation.name() == name)
+            .ok_or_else(unknown)
     }
 }
 
@@ -82,7 +92,10 @@ impl Quantity {
     /// [`InvalidQuantity`] above 2^53 − 1.
     pub fn new(units: u64) -> Result<Self, InvalidQuantity> {
         if units > MAX_INTEGER {
-            return Err(InvalidQuantity { quantity: units, least: 0 });
+            return Err(InvalidQuantity {
+                quantity: units,
+                least: 0,
+            });
         }
         Ok(Self(units))
     }
@@ -102,7 +115,10 @@ impl Quantity {
         // A stock-take may count zero units. All other operations move at least one.
         let least = u64::from(operation != Operation::Reset);
         if self.0 < least {
-            return Err(InvalidQuantity { quantity: self.0, least });
+            return Err(InvalidQuantity {
+                quantity: self.0,
+                least,
+            });
         }
         Ok(self.0)
     }
@@ -172,13 +188,19 @@ impl StockKey {
     ///
     /// [`InvalidId`] if either number is above 2^53 − 1.
     pub fn new(variant_id: u64, warehouse_id: u64) -> Result<Self, InvalidId> {
-        Ok(Self { variant_id: Id::new(variant_id)?, warehouse_id: Id::new(warehouse_id)? })
+        Ok(Self {
+            variant_id: Id::new(variant_id)?,
+            warehouse_id: Id::new(warehouse_id)?,
+        })
     }
 
     /// The lock resource of this record. It is the same in every program that shares the stock.
     #[must_use]
     pub fn lock_key(self) -> String {
-        format!("lock:product_stock:{}:{}", self.variant_id, self.warehouse_id)
+        format!(
+            "lock:product_stock:{}:{}",
+            self.variant_id, self.warehouse_id
+        )
     }
 }
 
@@ -187,10 +209,12 @@ impl FromStr for StockKey {
 
     /// `VARIANT/WAREHOUSE`, as in paths.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let numbers = text
-            .split_once('/')
-            .and_then(|(variant, warehouse)| Some((variant.parse().ok()?, warehouse.parse().ok()?)));
-        numbers.and_then(|(variant, warehouse)| Self::new(variant, warehouse).ok()).ok_or(InvalidStockKey)
+        let numbers = text.split_once('/').and_then(|(variant, warehouse)| {
+            Some((variant.parse().ok()?, warehouse.parse().ok()?))
+        });
+        numbers
+            .and_then(|(variant, warehouse)| Self::new(variant, warehouse).ok())
+            .ok_or(InvalidStockKey)
     }
 }
 
@@ -201,7 +225,11 @@ pub struct InvalidStockKey;
 
 impl fmt::Display for StockKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "variant {} in warehouse {}", self.variant_id, self.warehouse_id)
+        write!(
+            f,
+            "variant {} in warehouse {}",
+            self.variant_id, self.warehouse_id
+        )
     }
 }
 
@@ -214,12 +242,21 @@ mod tests {
         for operation in Operation::ALL {
             assert_eq!(operation.to_string().parse(), Ok(operation));
         }
-        assert!("Lock".parse::<Operation>().unwrap_err().to_string().starts_with("unknown operation `Lock`; use lock"));
+        assert!(
+            "Lock"
+                .parse::<Operation>()
+                .unwrap_err()
+                .to_string()
+                .starts_with("unknown operation `Lock`; use lock")
+        );
     }
 
     #[test]
     fn quantities_end_where_doubles_stop_being_exact() {
-        assert_eq!(Quantity::new(MAX_INTEGER).map(Quantity::get), Ok(MAX_INTEGER));
+        assert_eq!(
+            Quantity::new(MAX_INTEGER).map(Quantity::get),
+            Ok(MAX_INTEGER)
+        );
         let error = Quantity::new(MAX_INTEGER + 1).unwrap_err();
         assert!(error.to_string().contains("9007199254740992"), "{error}");
     }
@@ -235,8 +272,19 @@ mod tests {
 
     #[test]
     fn records_are_named_as_in_paths() {
-        assert_eq!("42/7".parse(), StockKey::new(42, 7).map_err(|_| InvalidStockKey));
-        for wrong in ["42", "42/", "/0", "-1/0", "42/0/1", "42 / 0", "9007199254740992/0"] {
+        assert_eq!(
+            "42/7".parse(),
+            StockKey::new(42, 7).map_err(|_| InvalidStockKey)
+        );
+        for wrong in [
+            "42",
+            "42/",
+            "/0",
+            "-1/0",
+            "42/0/1",
+            "42 / 0",
+            "9007199254740992/0",
+        ] {
             assert_eq!(wrong.parse::<StockKey>(), Err(InvalidStockKey), "{wrong}");
         }
     }

@@ -50,6 +50,10 @@ impl RowWrite {
     /// Replaces `before`, which was read, by `after`.
     #[must_use]
     pub fn new(before: &StockRow, after: StockRow) -> Self {
-        Self { version: before.record.version, fence: before.fence, row: after }
+        Self {
+            version: before.record.version,
+            fence: before.fence,
+            row: after,
+        }
     }
 }

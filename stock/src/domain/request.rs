@@ -33,7 +33,10 @@ impl RequestId {
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         let id = checked("request id", text)?;
         if text.starts_with(EXPIRY) {
-            return Err(InvalidRequest::Id { which: "request id", reason: "begins with `expire:`" });
+            return Err(InvalidRequest::Id {
+                which: "request id",
+                reason: "begins with `expire:`",
+            });
         }
         Ok(Self(id))
     }
@@ -41,8 +44,14 @@ impl RequestId {
     /// Makes a new id. Consecutive ids are similar, which is good for database indexes.
     #[must_use]
     pub fn make() -> Self {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let id = format!("{:014x}{:018x}", since.as_micros(), rand::random_range(0..1_u128 << 72));
+        let since = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
+        let id = format!(
+            "{:014x}{:018x}",
+            since.as_micros(),
+            rand::random_range(0..1_u128 << 72)
+        );
         Self(id.into())
     }
 
@@ -192,7 +201,9 @@ impl Change {
 
     fn check(&self) -> Result<(), InvalidRequest> {
         self.quantity.for_operation(self.operation)?;
-        if self.expires_in.is_some() && (self.operation != Operation::Lock || self.order_id.is_none()) {
+        if self.expires_in.is_some()
+            && (self.operation != Operation::Lock || self.order_id.is_none())
+        {
             return Err(InvalidRequest::NothingExpires);
         }
         if self.expected_stock.is_some() && self.operation != Operation::Reset {
@@ -244,7 +255,11 @@ impl Request {
     /// Makes a request with several changes and a new id.
     #[must_use]
     pub fn batch(changes: Vec<Change>) -> Self {
-        Self { request_id: RequestId::make(), changes, resident_access: ResidentAccess::Denied }
+        Self {
+            request_id: RequestId::make(),
+            changes,
+            resident_access: ResidentAccess::Denied,
+        }
     }
 
     /// Sets the id.
@@ -261,7 +276,9 @@ impl Request {
     /// [`InvalidRequest`].
     pub fn check(&self) -> Result<(), InvalidRequest> {
         if !(1..=MAX_CHANGES).contains(&self.changes.len()) {
-            return Err(InvalidRequest::Changes { count: self.changes.len() });
+            return Err(InvalidRequest::Changes {
+                count: self.changes.len(),
+            });
         }
         self.changes.iter().try_for_each(Change::check)
     }
@@ -282,7 +299,10 @@ impl Request {
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum InvalidRequest {
     #[error("the {which} {reason}; expected 1 to {MAX_ID} visible ASCII characters")]
-    Id { which: &'static str, reason: &'static str },
+    Id {
+        which: &'static str,
+        reason: &'static str,
+    },
     #[error("{count} changes in one request; expected 1 to {MAX_CHANGES}")]
     Changes { count: usize },
     #[error("a hold cannot expire in {seconds} seconds; expected 1 to {MAX_EXPIRES_IN}")]
@@ -317,7 +337,10 @@ mod tests {
     fn ids_are_checked_and_not_repeated() {
         let large = "x".repeat(100_000);
         for bad in ["", " ", "a b", "a\n", "ä", large.as_str(), &"x".repeat(65)] {
-            for error in [RequestId::new(bad).unwrap_err(), OrderId::new(bad).unwrap_err()] {
+            for error in [
+                RequestId::new(bad).unwrap_err(),
+                OrderId::new(bad).unwrap_err(),
+            ] {
                 assert_eq!(error.code(), "invalid_request");
                 assert!(error.to_string().len() < 200, "{error}");
             }
@@ -326,7 +349,10 @@ mod tests {
             assert_eq!(RequestId::new(good).unwrap().as_str(), good);
             assert_eq!(OrderId::new(good).unwrap().to_string(), good);
         }
-        assert!(RequestId::new("expire:1:2:3").is_err(), "it is the sweeper's");
+        assert!(
+            RequestId::new("expire:1:2:3").is_err(),
+            "it is the sweeper's"
+        );
     }
 
     #[test]
@@ -344,14 +370,27 @@ mod tests {
         let order = OrderId::new("o").unwrap();
         for (changes, code) in [
             (vec![], "invalid_request"),
-            (vec![change(Operation::Add, 1); MAX_CHANGES + 1], "invalid_request"),
+            (
+                vec![change(Operation::Add, 1); MAX_CHANGES + 1],
+                "invalid_request",
+            ),
             (vec![change(Operation::Lock, 0)], "invalid_quantity"),
-            (vec![change(Operation::Lock, 1).expires_in(soon)], "invalid_request"),
-            (vec![change(Operation::Unlock, 1).order(order).expires_in(soon)], "invalid_request"),
+            (
+                vec![change(Operation::Lock, 1).expires_in(soon)],
+                "invalid_request",
+            ),
+            (
+                vec![change(Operation::Unlock, 1).order(order).expires_in(soon)],
+                "invalid_request",
+            ),
         ] {
             assert_eq!(Request::batch(changes).check().unwrap_err().code(), code);
         }
         assert!(ExpiresIn::seconds(0).is_err() && ExpiresIn::seconds(MAX_EXPIRES_IN + 1).is_err());
-        assert!(Request::batch(vec![change(Operation::Add, 1); MAX_CHANGES]).check().is_ok());
+        assert!(
+            Request::batch(vec![change(Operation::Add, 1); MAX_CHANGES])
+                .check()
+                .is_ok()
+        );
     }
 }

@@ -33,15 +33,30 @@ impl Locks {
     pub(super) fn new(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
         let urls = settings.nodes()?;
         let local: Vec<_> = match urls.len() {
-            0 => (1..=LOCAL_NODES).map(|number| LocalNode::new(number, mode)).collect(),
+            0 => (1..=LOCAL_NODES)
+                .map(|number| LocalNode::new(number, mode))
+                .collect(),
             _ => Vec::new(),
         };
-        let lease = if mode == Mode::Demo && !local.is_empty() { DEMO_LEASE } else { LEASE };
+        let lease = if mode == Mode::Demo && !local.is_empty() {
+            DEMO_LEASE
+        } else {
+            LEASE
+        };
         let builder = Redlock::builder().ttl(lease).max_ttl(lease).nodes(&urls);
-        let builder = local.iter().fold(builder, |builder, node| builder.node(node.handle()));
+        let builder = local
+            .iter()
+            .fold(builder, |builder, node| builder.node(node.handle()));
         let builder = builder.restart_guard(settings.redlock_restart_guard);
-        let redlock = builder.build().map_err(|error| SettingsError::of_nodes(&urls, error))?;
-        Ok(Self { redlock, local, urls, lease })
+        let redlock = builder
+            .build()
+            .map_err(|error| SettingsError::of_nodes(&urls, error))?;
+        Ok(Self {
+            redlock,
+            local,
+            urls,
+            lease,
+        })
     }
 
     /// Waits until all leases are released on the nodes. False if that takes longer than `within`.
@@ -54,17 +69,27 @@ impl Locks {
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        self.redlock.close(until.saturating_duration_since(Instant::now())).await
+        self.redlock
+            .close(until.saturating_duration_since(Instant::now()))
+            .await
     }
 
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
-        let builder = || Redlock::builder().ttl(self.lease).max_ttl(self.lease).node_timeout(patience);
+        let builder = || {
+            Redlock::builder()
+                .ttl(self.lease)
+                .max_ttl(self.lease)
+                .node_timeout(patience)
+        };
         let builder = || builder().restart_guard(redlock::RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
         let local = self.local.iter().map(|node| builder().node(node.handle()));
         // These URLs were accepted before.
-        named.chain(local).filter_map(|builder| builder.build().ok()).collect()
+        named
+            .chain(local)
+            .filter_map(|builder| builder.build().ok())
+            .collect()
     }
 }
 
@@ -77,7 +102,9 @@ pub fn lock_nodes(urls: &[String]) -> LockNodes {
 }
 
 fn identity(url: &str) -> String {
-    let Ok(mut parsed) = Url::parse(url) else { return url.to_owned() };
+    let Ok(mut parsed) = Url::parse(url) else {
+        return url.to_owned();
+    };
     // This fails only for URLs without a host. They have no password.
     let _ = (parsed.set_password(None), parsed.set_username(""));
     parsed.into()
@@ -94,12 +121,17 @@ pub struct LocalNode {
 impl LocalNode {
     fn new(number: usize, mode: Mode) -> Self {
         let ways = (mode == Mode::Demo).then(Mutex::default);
-        Self { node: SimNode::new(format!("node-{number}")), ways }
+        Self {
+            node: SimNode::new(format!("node-{number}")),
+            ways,
+        }
     }
 
     /// Opens another connection to it.
     fn handle(&self) -> SimNode {
-        let Some(ways) = &self.ways else { return self.node.clone() };
+        let Some(ways) = &self.ways else {
+            return self.node.clone();
+        };
         let mut ways = ways.lock().unwrap_or_else(PoisonError::into_inner);
         let handle = self.node.over(SimNetwork::new(), ways.len() as u64);
         ways.push(handle.link());
@@ -140,7 +172,10 @@ impl LocalNode {
     }
 
     fn ways(&self) -> Vec<SimLink> {
-        self.ways.as_ref().map(|ways| ways.lock().unwrap_or_else(PoisonError::into_inner).clone()).unwrap_or_default()
+        self.ways
+            .as_ref()
+            .map(|ways| ways.lock().unwrap_or_else(PoisonError::into_inner).clone())
+            .unwrap_or_default()
     }
 }
 
@@ -150,7 +185,10 @@ mod tests {
 
     #[test]
     fn nodes_are_the_same_with_any_password() {
-        assert_eq!(identity("redis://me:one@a:1/2"), identity("redis://:two@a:1/2"));
+        assert_eq!(
+            identity("redis://me:one@a:1/2"),
+            identity("redis://:two@a:1/2")
+        );
         assert_ne!(identity("redis://a:1/2"), identity("redis://a:1/3"));
         assert_ne!(identity("redis://a:1"), identity("redis://b:1"));
     }

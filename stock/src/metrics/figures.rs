@@ -18,7 +18,12 @@ impl Figures {
             let (name, value) = line.rsplit_once(' ')?;
             Some((name.to_owned(), value.parse().ok()?))
         };
-        Self(text.lines().filter(|line| !line.starts_with('#')).filter_map(figure).collect())
+        Self(
+            text.lines()
+                .filter(|line| !line.starts_with('#'))
+                .filter_map(figure)
+                .collect(),
+        )
     }
 
     /// A metric, with its labels as Prometheus writes them. Zero if it was never reported.
@@ -39,9 +44,19 @@ impl Figures {
         let prefix = format!("{name}_bucket{{");
         let bound = |key: &str| {
             let labels = key.strip_prefix(&prefix)?.strip_suffix('}')?;
-            labels.split(',').find_map(|label| label.strip_prefix("le=\"")?.strip_suffix('"')?.parse::<f64>().ok())
+            labels.split(',').find_map(|label| {
+                label
+                    .strip_prefix("le=\"")?
+                    .strip_suffix('"')?
+                    .parse::<f64>()
+                    .ok()
+            })
         };
-        let mut buckets: Vec<_> = self.0.keys().filter_map(|key| Some((bound(key)?, self.since(then, key)))).collect();
+        let mut buckets: Vec<_> = self
+            .0
+            .keys()
+            .filter_map(|key| Some((bound(key)?, self.since(then, key))))
+            .collect();
         buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
         // Prometheus also counts a value in every larger bucket.
         for index in (1..buckets.len()).rev() {
@@ -58,7 +73,11 @@ impl Figures {
         let mut lower = 0.0;
         for (upper, count) in buckets {
             if count > 0.0 && left <= count {
-                return if upper.is_finite() { lower + (upper - lower) * left / count } else { lower };
+                return if upper.is_finite() {
+                    lower + (upper - lower) * left / count
+                } else {
+                    lower
+                };
             }
             left -= count;
             lower = if upper.is_finite() { upper } else { lower };
@@ -71,7 +90,8 @@ impl Figures {
 mod tests {
     use super::*;
 
-    const THEN: &str = "a_total 2\nt_bucket{le=\"1\"} 1\nt_bucket{le=\"2\"} 1\nt_bucket{le=\"+Inf\"} 1\n";
+    const THEN: &str =
+        "a_total 2\nt_bucket{le=\"1\"} 1\nt_bucket{le=\"2\"} 1\nt_bucket{le=\"+Inf\"} 1\n";
     const NOW: &str = "# TYPE a_total counter\na_total 5\na_total{x=\"1\"} 7\n\
                        t_bucket{le=\"1\"} 1\nt_bucket{le=\"2\"} 11\nt_bucket{le=\"+Inf\"} 11\n";
 
@@ -80,8 +100,14 @@ mod tests {
         let (then, now) = (Figures::parse(THEN), Figures::parse(NOW));
         assert!((now.since(&then, "a_total") - 3.0).abs() < 1e-9);
         assert!((now.get("a_total{x=\"1\"}") - 7.0).abs() < 1e-9);
-        assert_eq!(now.buckets(&then, "t"), [(1.0, 0.0), (2.0, 10.0), (f64::INFINITY, 0.0)]);
+        assert_eq!(
+            now.buckets(&then, "t"),
+            [(1.0, 0.0), (2.0, 10.0), (f64::INFINITY, 0.0)]
+        );
         assert!((now.quantile(&then, "t", 0.5) - 1.5).abs() < 1e-9);
-        assert!((now.quantile(&now, "t", 0.5) - 0.0).abs() < 1e-9, "nothing has come");
+        assert!(
+            (now.quantile(&now, "t", 0.5) - 0.0).abs() < 1e-9,
+            "nothing has come"
+        );
     }
 }

@@ -44,7 +44,12 @@ pub(super) struct BatchRequest {
 
 impl BatchRequest {
     pub(super) fn new(request: Request) -> Self {
-        Self { keys: request.keys(), request, arrived: Instant::now(), outcome: None }
+        Self {
+            keys: request.keys(),
+            request,
+            arrived: Instant::now(),
+            outcome: None,
+        }
     }
 
     /// The record whose lease the request needs. Baskets need none, because they lock their rows. Requests for resident
@@ -58,7 +63,10 @@ impl BatchRequest {
 
     /// The error for a request with an unknown outcome.
     fn unknown(&self, source: StoreError) -> RepositoryError {
-        RepositoryError::OutcomeUnknown { request_id: self.request.request_id.clone(), source }
+        RepositoryError::OutcomeUnknown {
+            request_id: self.request.request_id.clone(),
+            source,
+        }
     }
 }
 
@@ -125,12 +133,17 @@ type Answers = Vec<Result<Answer, RepositoryError>>;
 impl Batch<'_> {
     /// Carries the requests out, each completely or not at all. Afterwards each has its outcome.
     pub(super) async fn run(&self, requests: Vec<&mut BatchRequest>) {
-        let mut groups = vec![Group { requests, ..Group::default() }];
+        let mut groups = vec![Group {
+            requests,
+            ..Group::default()
+        }];
         while let Some(mut group) = groups.pop() {
             match self.attempt(&mut group).await {
                 Ok(answers) => {
                     let finished = group.requests.into_iter().zip(answers);
-                    finished.for_each(|(request, answer)| request.outcome = Some(Outcome::Finished(answer)));
+                    finished.for_each(|(request, answer)| {
+                        request.outcome = Some(Outcome::Finished(answer))
+                    });
                 }
                 Err(_) if group.requests.is_empty() => {}
                 Err(error) => groups.extend(self.recover(group, &error).await),
@@ -160,12 +173,17 @@ impl Batch<'_> {
         self.meters.commits.record(sent.elapsed());
         match committed {
             Ok(()) => {}
-            Err(StoreError::Unknown(_)) if failpoint::planted("redlocked-lost-commit-answered") => {}
+            Err(StoreError::Unknown(_)) if failpoint::planted("redlocked-lost-commit-answered") => {
+            }
             // All requests were repeated ones, so this transaction changed nothing.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
                 let Some(was_committed) = find_commit(self.store, &entries).await else {
-                    return Ok(group.requests.iter().map(|request| Err(request.unknown((*error).clone()))).collect());
+                    return Ok(group
+                        .requests
+                        .iter()
+                        .map(|request| Err(request.unknown((*error).clone())))
+                        .collect());
                 };
                 self.meters.settled.increment(1);
                 if !was_committed {
@@ -190,7 +208,10 @@ impl Batch<'_> {
         self.reached("claimed");
         let (work, answers) = self.apply(transaction, &rows, group).await?;
         let is_repeated = answers.iter().flatten().any(|answer| answer.replayed);
-        let answers = answers.into_iter().map(|answer| answer.map_err(RepositoryError::from)).collect();
+        let answers = answers
+            .into_iter()
+            .map(|answer| answer.map_err(RepositoryError::from))
+            .collect();
         let mut writes = work.into_writes();
         if writes.entries.is_empty() {
             if !is_repeated {
@@ -198,15 +219,23 @@ impl Batch<'_> {
             }
             // Other sessions can see a commit a moment before it is on disk. A commit of this transaction reaches the
             // disk after that one, so the repeated answer is durable too.
-            writes.rows.extend(rows.first().map(|row| RowWrite::new(row, *row)));
+            writes
+                .rows
+                .extend(rows.first().map(|row| RowWrite::new(row, *row)));
         }
         planted::spoil(transaction, &mut writes).await?;
         transaction.put(&writes).await?;
         self.reached("written");
         let has_lost_leases = group.leave(|request| {
-            let error = RepositoryError::LeaseLost { key: request.keys[0] };
-            let is_lost = !self.lease_of(request)?.is_valid() && !planted::compares_at_write_time_only();
-            is_lost.then_some(Outcome::NeedsLease { fence_floor: 0, error })
+            let error = RepositoryError::LeaseLost {
+                key: request.keys[0],
+            };
+            let is_lost =
+                !self.lease_of(request)?.is_valid() && !planted::compares_at_write_time_only();
+            is_lost.then_some(Outcome::NeedsLease {
+                fence_floor: 0,
+                error,
+            })
         });
         if has_lost_leases {
             return Err(StoreError::Conflict(None));
@@ -222,7 +251,12 @@ impl Batch<'_> {
         transaction: &mut Transaction,
         group: &mut Group<'_>,
     ) -> Result<Vec<StockRow>, StoreError> {
-        let mut keys: Vec<_> = group.requests.iter().flat_map(|request| &request.keys).copied().collect();
+        let mut keys: Vec<_> = group
+            .requests
+            .iter()
+            .flat_map(|request| &request.keys)
+            .copied()
+            .collect();
         keys.sort_unstable();
         keys.dedup();
         if planted::compares_at_write_time_only() {
@@ -243,9 +277,15 @@ impl Batch<'_> {
             let fence = self.lease_of(request)?.fence().get();
             let (key, stored) = (request.keys[0], *fences.get(&request.keys[0])?);
             let error = RepositoryError::StaleFence { key, fence, stored };
-            (stored > fence).then_some(Outcome::NeedsLease { fence_floor: stored, error })
+            (stored > fence).then_some(Outcome::NeedsLease {
+                fence_floor: stored,
+                error,
+            })
         });
-        group.requests.iter().for_each(|request| self.meters.waits.record(request.arrived.elapsed()));
+        group
+            .requests
+            .iter()
+            .for_each(|request| self.meters.waits.record(request.arrived.elapsed()));
         Ok(rows)
     }
 
@@ -259,14 +299,28 @@ impl Batch<'_> {
         let rows = transaction.lock_free_rows(keys).await?;
         let free: HashSet<_> = rows.iter().map(|row| row.record.key).collect();
         // Some of the others may not exist.
-        let others: Vec<_> = keys.iter().filter(|key| !free.contains(key)).copied().collect();
-        let others = if others.is_empty() { Vec::new() } else { transaction.read_rows(&others).await? };
+        let others: Vec<_> = keys
+            .iter()
+            .filter(|key| !free.contains(key))
+            .copied()
+            .collect();
+        let others = if others.is_empty() {
+            Vec::new()
+        } else {
+            transaction.read_rows(&others).await?
+        };
         if !others.is_empty() {
             self.meters.conflicts.increment(1);
         }
-        let locked: HashMap<_, _> = others.iter().map(|row| (row.record.key, row.record.version)).collect();
+        let locked: HashMap<_, _> = others
+            .iter()
+            .map(|row| (row.record.key, row.record.version))
+            .collect();
         group.leave(|request| {
-            let locked = request.keys.iter().filter_map(|key| Some((*key, *locked.get(key)?)));
+            let locked = request
+                .keys
+                .iter()
+                .filter_map(|key| Some((*key, *locked.get(key)?)));
             let locked: Vec<_> = locked.collect();
             (!locked.is_empty()).then_some(Outcome::RowsLocked(locked))
         });
@@ -283,24 +337,34 @@ impl Batch<'_> {
         let requests = || group.requests.iter().map(|request| &request.request);
         let mut work = UnitOfWork::default();
         for row in rows {
-            let fence = self.leases.get(&row.record.key).map(|lease| lease.fence().get());
+            let fence = self
+                .leases
+                .get(&row.record.key)
+                .map(|lease| lease.fence().get());
             // A smaller token than the stored one is that of a stale lease.
             work.put_row(*row, fence.filter(|fence| *fence >= row.fence));
         }
         let places = work.needed_holds(requests());
         if !places.is_empty() {
-            transaction.find_holds(&places).await?.into_iter().for_each(|hold| work.put_hold(hold));
+            transaction
+                .find_holds(&places)
+                .await?
+                .into_iter()
+                .for_each(|hold| work.put_hold(hold));
         }
         if !group.check_log_first {
             let mut work = work.clone();
             let answers: Vec<_> = requests().map(|request| work.apply(request)).collect();
-            let is_refused = |answer: &Result<_, _>| !matches!(answer, Ok(_) | Err(Rejection::Conflict { .. }));
+            let is_refused =
+                |answer: &Result<_, _>| !matches!(answer, Ok(_) | Err(Rejection::Conflict { .. }));
             if !answers.iter().any(is_refused) {
                 return Ok((work, answers));
             }
         }
         // A request that was carried out before may be refused now. So the log is searched first.
-        let mut ids: Vec<_> = requests().map(|request| request.request_id.clone()).collect();
+        let mut ids: Vec<_> = requests()
+            .map(|request| request.request_id.clone())
+            .collect();
         ids.sort_unstable();
         ids.dedup();
         work.put_known(transaction.find_requests(&ids).await?);
@@ -317,30 +381,50 @@ impl Batch<'_> {
     async fn recover<'r>(&self, mut group: Group<'r>, error: &StoreError) -> Vec<Group<'r>> {
         tracing::debug!(%error, requests = group.requests.len(), "a transaction was rolled back");
         let is_single = group.requests.len() == 1;
-        let is_conflict = matches!(error, StoreError::Conflict(_) | StoreError::DuplicateRequest(_));
+        let is_conflict = matches!(
+            error,
+            StoreError::Conflict(_) | StoreError::DuplicateRequest(_)
+        );
         if is_conflict {
             self.meters.conflicts.increment(1);
             group.conflicts += 1;
             group.check_log_first |= matches!(error, StoreError::DuplicateRequest(_));
-            if group.conflicts < if is_single { ATTEMPTS } else { ATTEMPTS_TOGETHER } {
+            if group.conflicts
+                < if is_single {
+                    ATTEMPTS
+                } else {
+                    ATTEMPTS_TOGETHER
+                }
+            {
                 pause(group.conflicts).await;
                 return vec![group];
             }
         }
-        let may_concern_one = is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
+        let may_concern_one =
+            is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
         if is_single || !may_concern_one {
             group.leave(|_| Some(Outcome::Finished(Err(error.clone().into()))));
             return Vec::new();
         }
         let half = group.requests.split_off(group.requests.len() / 2);
         let check_log_first = group.check_log_first;
-        [half, group.requests].map(|requests| Group { requests, check_log_first, ..Group::default() }).into()
+        [half, group.requests]
+            .map(|requests| Group {
+                requests,
+                check_log_first,
+                ..Group::default()
+            })
+            .into()
     }
 
     /// Marks a point at which tests can stop the process. Its name begins with that of the repository.
     fn reached(&self, moment: &str) {
         if cfg!(feature = "failpoints") {
-            let repository = if self.lock_wait == LockWait::Long { "row-lock" } else { "redlocked" };
+            let repository = if self.lock_wait == LockWait::Long {
+                "row-lock"
+            } else {
+                "redlocked"
+            };
             failpoint::reached(&format!("{repository}-{moment}"));
         }
     }

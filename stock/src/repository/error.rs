@@ -26,24 +26,37 @@ pub enum RepositoryError {
     #[error("the Redis that holds resident levels is unavailable")]
     ResidentUnavailable { source: RedisError },
     #[error("the outcome of request {request_id} is unknown: the answer of Redis was lost")]
-    ResidentUnknown { request_id: RequestId, source: RedisError },
+    ResidentUnknown {
+        request_id: RequestId,
+        source: RedisError,
+    },
     /// `retry_after` is the longest remaining time of the present lease.
     #[error("another instance holds the lock of {key}")]
-    LockContended { key: StockKey, retry_after: Duration },
+    LockContended {
+        key: StockKey,
+        retry_after: Duration,
+    },
     #[error("the lock nodes are unavailable")]
     LocksUnavailable { source: LockError },
     #[error("the lease on {key} ended before the commit")]
     LeaseLost { key: StockKey },
     /// No lease with a larger token was granted.
     #[error("the lease on {key} has token {fence}, but the record has the larger token {stored}")]
-    StaleFence { key: StockKey, fence: u64, stored: u64 },
+    StaleFence {
+        key: StockKey,
+        fence: u64,
+        stored: u64,
+    },
     /// Also after the repository was closed.
     #[error("too many requests are already waiting")]
     Overloaded,
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("the outcome of request {request_id} is unknown: the answer to the commit was lost")]
-    OutcomeUnknown { request_id: RequestId, source: StoreError },
+    OutcomeUnknown {
+        request_id: RequestId,
+        source: StoreError,
+    },
 }
 
 impl RepositoryError {

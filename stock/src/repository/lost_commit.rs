@@ -16,7 +16,10 @@ const PATIENCE: Duration = Duration::from_secs(5);
 ///
 /// `entries` must be sorted by record and version. One row is locked, and the next one is tried if another writer has it.
 pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<bool> {
-    tracing::warn!(entries = entries.len(), "the answer to a commit was lost; checking the change log");
+    tracing::warn!(
+        entries = entries.len(),
+        "the answer to a commit was lost; checking the change log"
+    );
     let found = async {
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
             match are_logged(store, entries, entry.key).await {
@@ -37,7 +40,11 @@ pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<b
 /// the transaction has ended, and release them only after others can see what was committed. A killed server locks them
 /// again until it has decided. So a transaction that has locked one of the rows sees the outcome. SQLite has a single
 /// lock for the whole file.
-async fn are_logged(store: &Store, entries: &[LogEntry], key: StockKey) -> Result<bool, StoreError> {
+async fn are_logged(
+    store: &Store,
+    entries: &[LogEntry],
+    key: StockKey,
+) -> Result<bool, StoreError> {
     let mut transaction = store.begin().await?;
     let rows = transaction.lock_rows(&[key]).await?;
     let firsts = entries.iter().filter(|entry| entry.position == 0);

@@ -51,8 +51,14 @@ impl Redlocked {
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
         let (commands, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(CommitLoop::new(store.clone(), redlock, Meters::new("redlock"), receiver).run());
-        Self { store, wait: WAIT, commands }
+        tokio::spawn(
+            CommitLoop::new(store.clone(), redlock, Meters::new("redlock"), receiver).run(),
+        );
+        Self {
+            store,
+            wait: WAIT,
+            commands,
+        }
     }
 
     /// How long a request may wait for leases and rows before it begins. After that it is refused and never carried out.
@@ -85,7 +91,9 @@ impl StockRepository for Redlocked {
             request.check()?;
             let request_id = request.request_id.clone();
             let (request, answer) = QueuedRequest::new(request, self.wait);
-            self.commands.send(Command::Apply(Box::new(request))).map_err(|_| RepositoryError::Overloaded)?;
+            self.commands
+                .send(Command::Apply(Box::new(request)))
+                .map_err(|_| RepositoryError::Overloaded)?;
             if failpoint::planted("redlocked-answered-early") {
                 return answer_early(request_id, answer).await;
             }
@@ -99,9 +107,16 @@ impl StockRepository for Redlocked {
 }
 
 /// A planted bug: answers before the commit if that takes more than a moment. The request goes on.
-async fn answer_early(request_id: RequestId, answer: oneshot::Receiver<AnswerOrError>) -> AnswerOrError {
+async fn answer_early(
+    request_id: RequestId,
+    answer: oneshot::Receiver<AnswerOrError>,
+) -> AnswerOrError {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(answer)).await {
         Ok(Ok(Ok(answer))) => answer,
-        _ => Ok(Answer { request_id, records: Vec::new(), replayed: false }),
+        _ => Ok(Answer {
+            request_id,
+            records: Vec::new(),
+            replayed: false,
+        }),
     }
 }

@@ -74,7 +74,13 @@ impl ResidentConfig {
     #[must_use]
     pub fn new(redis: impl IntoConnectionInfo) -> Self {
         let (lag, patience) = (Duration::ZERO, Duration::from_secs(10));
-        Self { redis: redis.into_connection_info(), database: None, backlog: 1_000_000, lag, patience }
+        Self {
+            redis: redis.into_connection_info(),
+            database: None,
+            backlog: 1_000_000,
+            lag,
+            patience,
+        }
     }
 }
 
@@ -103,15 +109,32 @@ impl Resident {
     ///
     /// [`RepositoryError::ResidentUnavailable`] if Redis does not answer or cannot keep records: it evicts, or it is a
     /// replica or a cluster.
-    pub async fn open(store: Arc<Store>, redlock: Redlock, config: ResidentConfig) -> Result<Self, RepositoryError> {
+    pub async fn open(
+        store: Arc<Store>,
+        redlock: Redlock,
+        config: ResidentConfig,
+    ) -> Result<Self, RepositoryError> {
         let redis = config.redis.map_err(redis::unavailable)?;
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
         redis.backlog().await?;
         let writer = Redlocked::new(store, redlock.clone());
-        let sync = SyncTask::new(redis.clone(), writer.clone(), redlock, config.lag, config.backlog);
+        let sync = SyncTask::new(
+            redis.clone(),
+            writer.clone(),
+            redlock,
+            config.lag,
+            config.backlog,
+        );
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());
-        Ok(Self { writer, redis, residences: Residences::new(), sync, tasks, patience: config.patience })
+        Ok(Self {
+            writer,
+            redis,
+            residences: Residences::new(),
+            sync,
+            tasks,
+            patience: config.patience,
+        })
     }
 
     /// Waits until the database has every order that was answered before.
@@ -173,7 +196,10 @@ impl StockRepository for Resident {
         Box::pin(self.promised(key))
     }
 
-    fn write_back<'a>(&'a self, keys: &'a [StockKey]) -> BoxFuture<'a, Result<(), RepositoryError>> {
+    fn write_back<'a>(
+        &'a self,
+        keys: &'a [StockKey],
+    ) -> BoxFuture<'a, Result<(), RepositoryError>> {
         Box::pin(self.sync.written(keys, self.patience))
     }
 }

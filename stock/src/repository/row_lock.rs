@@ -24,7 +24,10 @@ impl RowLock {
     /// A repository on this store.
     #[must_use]
     pub fn new(store: Arc<Store>) -> Self {
-        Self { store, meters: Meters::new("row-lock") }
+        Self {
+            store,
+            meters: Meters::new("row-lock"),
+        }
     }
 }
 
@@ -38,7 +41,12 @@ impl StockRepository for RowLock {
             request.check()?;
             let mut request = BatchRequest::new(request);
             let (store, meters) = (self.store.as_ref(), &self.meters);
-            let batch = Batch { store, meters, lock_wait: LockWait::Long, leases: Default::default() };
+            let batch = Batch {
+                store,
+                meters,
+                lock_wait: LockWait::Long,
+                leases: Default::default(),
+            };
             batch.run(vec![&mut request]).await;
             match request.outcome {
                 Some(Outcome::Finished(answer)) => answer,

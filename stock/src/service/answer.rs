@@ -51,13 +51,22 @@ pub(super) struct Records {
 
 impl Records {
     pub(super) fn new(records: Vec<StockRecord>) -> Self {
-        Self { records: records.into_iter().map(Record::from).collect(), replay: Replay::default() }
+        Self {
+            records: records.into_iter().map(Record::from).collect(),
+            replay: Replay::default(),
+        }
     }
 
     /// The first answer to a repeated request, with the present holds of its orders.
     pub(super) fn again(records: Vec<StockRecord>, holds: Vec<Hold>) -> Self {
         let holds = holds.into_iter().map(HoldItem::from).collect();
-        Self { replay: Replay { replayed: Some(true), holds: Some(holds) }, ..Self::new(records) }
+        Self {
+            replay: Replay {
+                replayed: Some(true),
+                holds: Some(holds),
+            },
+            ..Self::new(records)
+        }
     }
 }
 
@@ -72,8 +81,14 @@ pub(super) struct Changed {
 
 impl Changed {
     pub(super) fn new(answer: Records) -> Option<Self> {
-        let Records { mut records, replay } = answer;
-        Some(Self { record: records.pop()?, replay })
+        let Records {
+            mut records,
+            replay,
+        } = answer;
+        Some(Self {
+            record: records.pop()?,
+            replay,
+        })
     }
 }
 
@@ -213,7 +228,10 @@ pub(super) struct List<T> {
 
 impl<T, U: From<T>> From<Page<T>> for List<U> {
     fn from(page: Page<T>) -> Self {
-        Self { items: page.items.into_iter().map(U::from).collect(), next_cursor: page.next }
+        Self {
+            items: page.items.into_iter().map(U::from).collect(),
+            next_cursor: page.next,
+        }
     }
 }
 

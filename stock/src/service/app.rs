@@ -90,7 +90,10 @@ impl Shared {
 
     /// A permit to watch the control room, kept as long as the client watches.
     pub(super) fn watch(&self) -> Result<OwnedSemaphorePermit, Problem> {
-        self.watchers.clone().try_acquire_owned().map_err(|_| Problem::overloaded())
+        self.watchers
+            .clone()
+            .try_acquire_owned()
+            .map_err(|_| Problem::overloaded())
     }
 
     /// A permit for a change, kept from the first byte of the body until the work is done.
@@ -98,13 +101,24 @@ impl Shared {
         if failpoint::planted("service-queue-unbounded") {
             self.writes.add_permits(1);
         }
-        self.writes.clone().try_acquire_owned().map_err(|_| Problem::overloaded())
+        self.writes
+            .clone()
+            .try_acquire_owned()
+            .map_err(|_| Problem::overloaded())
     }
 
     /// Runs a read with the request timeout. Cancelled when the client disconnects.
-    pub(super) async fn read<T>(&self, read: impl Future<Output = Result<T, RepositoryError>>) -> Result<T, Problem> {
-        let _permit = self.reads.try_acquire().map_err(|_| Problem::overloaded())?;
-        Ok(tokio::time::timeout(self.settings.request_timeout, read).await.map_err(|_| too_slow())??)
+    pub(super) async fn read<T>(
+        &self,
+        read: impl Future<Output = Result<T, RepositoryError>>,
+    ) -> Result<T, Problem> {
+        let _permit = self
+            .reads
+            .try_acquire()
+            .map_err(|_| Problem::overloaded())?;
+        Ok(tokio::time::timeout(self.settings.request_timeout, read)
+            .await
+            .map_err(|_| too_slow())??)
     }
 
     /// The answer to a repeated request, with the present holds of its orders.
@@ -113,7 +127,10 @@ impl Shared {
         records: Vec<StockRecord>,
         orders: Vec<Option<OrderId>>,
     ) -> Result<Records, Problem> {
-        let places = records.iter().zip(orders).filter_map(|(record, order)| Some((record.id, order?)));
+        let places = records
+            .iter()
+            .zip(orders)
+            .filter_map(|(record, order)| Some((record.id, order?)));
         let mut places: Vec<_> = places.collect();
         places.sort_unstable();
         places.dedup();
@@ -135,11 +152,19 @@ impl Shared {
         permit: OwnedSemaphorePermit,
         work: impl Future<Output = Result<T, RepositoryError>> + Send + 'static,
     ) -> Result<T, Problem> {
-        Ok(self.begin(permit, work).await.ok_or_else(too_slow)?.map_err(|_| Problem::internal())??)
+        Ok(self
+            .begin(permit, work)
+            .await
+            .ok_or_else(too_slow)?
+            .map_err(|_| Problem::internal())??)
     }
 
     /// Carries out a request. It continues if the client disconnects. After the request timeout its outcome is unknown.
-    pub(super) async fn carry_out(&self, permit: OwnedSemaphorePermit, request: Request) -> Result<Answer, Problem> {
+    pub(super) async fn carry_out(
+        &self,
+        permit: OwnedSemaphorePermit,
+        request: Request,
+    ) -> Result<Answer, Problem> {
         failpoint::leak();
         let id = request.request_id.clone();
         let (repository, requests) = (self.repository().clone(), self.room.requests.clone());
@@ -152,8 +177,14 @@ impl Shared {
         match self.begin(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
             // A panic may come after the commit.
-            Some(Err(_)) => Err(Problem::unknown(&id, "the request was interrupted; repeat it with the same id")),
-            None => Err(Problem::unknown(&id, "the request timed out but still runs; repeat it with the same id")),
+            Some(Err(_)) => Err(Problem::unknown(
+                &id,
+                "the request was interrupted; repeat it with the same id",
+            )),
+            None => Err(Problem::unknown(
+                &id,
+                "the request timed out but still runs; repeat it with the same id",
+            )),
         }
     }
 
@@ -168,10 +199,16 @@ impl Shared {
             drop(permit);
             done
         });
-        tokio::time::timeout(self.settings.request_timeout, work).await.ok()
+        tokio::time::timeout(self.settings.request_timeout, work)
+            .await
+            .ok()
     }
 }
 
 fn too_slow() -> Problem {
-    Problem::unavailable(Code::Timeout, "the request took too long", Duration::from_secs(1))
+    Problem::unavailable(
+        Code::Timeout,
+        "the request took too long",
+        Duration::from_secs(1),
+    )
 }

@@ -38,13 +38,24 @@ impl Feed {
         let store = app.repository().store();
         let both = async { Ok((store.recent_cursor().await?, store.newest_change().await?)) };
         let (mut cursor, newest) = app.read(both).await?;
-        while !cursor.contains(newest) && !self.next(app, &mut cursor, Duration::ZERO).await?.items.is_empty() {}
+        while !cursor.contains(newest)
+            && !self
+                .next(app, &mut cursor, Duration::ZERO)
+                .await?
+                .items
+                .is_empty()
+        {}
         Ok(cursor)
     }
 
     /// Returns the changes after a cursor, and moves the cursor. Waits for a change until `wait` is over or the service
     /// ends.
-    async fn next(&self, app: &Shared, cursor: &mut ChangeCursor, wait: Duration) -> Result<ChangeList, Problem> {
+    async fn next(
+        &self,
+        app: &Shared,
+        cursor: &mut ChangeCursor,
+        wait: Duration,
+    ) -> Result<ChangeList, Problem> {
         let mut since = Instant::now();
         let until = since + wait;
         loop {
@@ -52,24 +63,49 @@ impl Feed {
             // The last read is usable if it began at or before this cursor, and found new changes for it, or none at all.
             let is_usable = |(began, last): &(Instant, Arc<Changes>)| {
                 let is_end = last.entries.is_empty() && last.next.union(cursor) == last.next;
-                let has_new = || last.entries.iter().any(|logged| !cursor.contains(logged.id));
+                let has_new = || {
+                    last.entries
+                        .iter()
+                        .any(|logged| !cursor.contains(logged.id))
+                };
                 *began > since && cursor.union(&last.after) == *cursor && (is_end || has_new())
             };
             if !last.as_ref().is_some_and(is_usable) {
                 let began = Instant::now();
-                let found = app.read(async { Ok(app.repository().store().changes(cursor).await?) }).await?;
-                let pruned = || Problem::new(Code::ChangesPruned, "old or unknown cursor: read all records again");
+                let found = app
+                    .read(async { Ok(app.repository().store().changes(cursor).await?) })
+                    .await?;
+                let pruned = || {
+                    Problem::new(
+                        Code::ChangesPruned,
+                        "old or unknown cursor: read all records again",
+                    )
+                };
                 *last = Some((began, Arc::new(found.ok_or_else(pruned)?)));
             }
-            let Some((began, changes)) = last.clone() else { continue };
+            let Some((began, changes)) = last.clone() else {
+                continue;
+            };
             drop(last);
-            let new = changes.entries.iter().filter(|logged| !cursor.contains(logged.id));
+            let new = changes
+                .entries
+                .iter()
+                .filter(|logged| !cursor.contains(logged.id));
             let items: Vec<_> = new.cloned().map(Into::into).collect();
             *cursor = cursor.union(&changes.next);
             since = began;
             let is_over = !items.is_empty() || began + PAUSE > until;
-            if is_over || app.closing.run_until_cancelled(sleep_until(began + PAUSE)).await.is_none() {
-                return Ok(ChangeList { items, next_cursor: cursor.to_string() });
+            if is_over
+                || app
+                    .closing
+                    .run_until_cancelled(sleep_until(began + PAUSE))
+                    .await
+                    .is_none()
+            {
+                return Ok(ChangeList {
+                    items,
+                    next_cursor: cursor.to_string(),
+                });
             }
         }
     }
@@ -105,13 +141,21 @@ pub(super) async fn read_changes(
     InQuery(query): InQuery<ChangesQuery>,
 ) -> Result<Response, Problem> {
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let (changes, cursor) = if let Some(after) = header("last-event-id").or(query.after.as_deref()) {
-        let mut cursor = ChangeCursor::parse(after).ok_or_else(|| Problem::invalid("after: this is not a cursor"))?;
+    let (changes, cursor) = if let Some(after) = header("last-event-id").or(query.after.as_deref())
+    {
+        let mut cursor = ChangeCursor::parse(after)
+            .ok_or_else(|| Problem::invalid("after: this is not a cursor"))?;
         let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(LONGEST_WAIT);
         (app.feed.next(&app, &mut cursor, wait).await?, cursor)
     } else {
         let cursor = app.feed.newest(&app).await?;
-        (ChangeList { items: Vec::new(), next_cursor: cursor.to_string() }, cursor)
+        (
+            ChangeList {
+                items: Vec::new(),
+                next_cursor: cursor.to_string(),
+            },
+            cursor,
+        )
     };
     if !header("accept").is_some_and(|accepted| accepted.contains("text/event-stream")) {
         return Ok(Json(changes).into_response());
@@ -121,6 +165,12 @@ pub(super) async fn read_changes(
         let changes = app.feed.next(&app, &mut cursor, LONGEST_WAIT).await.ok()?;
         (!app.closing.is_cancelled()).then_some((changes, (app, cursor)))
     });
-    let event = |changes: ChangeList| Event::default().id(&changes.next_cursor).json_data(&changes);
-    Ok(Sse::new(stream::iter([changes]).chain(later).map(event)).keep_alive(KeepAlive::default()).into_response())
+    let event = |changes: ChangeList| {
+        Event::default()
+            .id(&changes.next_cursor)
+            .json_data(&changes)
+    };
+    Ok(Sse::new(stream::iter([changes]).chain(later).map(event))
+        .keep_alive(KeepAlive::default())
+        .into_response())
 }

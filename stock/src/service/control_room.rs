@@ -79,7 +79,12 @@ impl ControlRoom {
         tokio::spawn(async move {
             let _: Option<()> = closing.run_until_cancelled(watching).await;
         });
-        Self { seen, demo, requests, is_open }
+        Self {
+            seen,
+            demo,
+            requests,
+            is_open,
+        }
     }
 }
 
@@ -99,17 +104,34 @@ impl Observer {
     fn new(instance: Arc<Instance>, requests: Arc<Requests>, is_open: bool) -> Self {
         let nodes = Watch::new(instance.locks());
         let (history, charts) = ([(Instant::now(), Figures::now())].into(), [[0.0; 5]].into());
-        Self { instance, requests, is_open, started: Instant::now(), nodes, history, charts }
+        Self {
+            instance,
+            requests,
+            is_open,
+            started: Instant::now(),
+            nodes,
+            history,
+            charts,
+        }
     }
 
     /// Adds one second to the charts.
     fn sample(&mut self) {
         self.history.push_back((Instant::now(), Figures::now()));
-        self.history.drain(..self.history.len().saturating_sub(WINDOW + 1));
+        self.history
+            .drain(..self.history.len().saturating_sub(WINDOW + 1));
         let now = self.operations();
-        let charted = [now.per_second, now.refused_per_second, now.failed_per_second, now.p50_ms, now.p99_ms];
-        self.charts.push_back(charted.map(|figure| (figure * 100.0).round() / 100.0));
-        self.charts.drain(..self.charts.len().saturating_sub(CHARTED));
+        let charted = [
+            now.per_second,
+            now.refused_per_second,
+            now.failed_per_second,
+            now.p50_ms,
+            now.p99_ms,
+        ];
+        self.charts
+            .push_back(charted.map(|figure| (figure * 100.0).round() / 100.0));
+        self.charts
+            .drain(..self.charts.len().saturating_sub(CHARTED));
     }
 
     fn look(&self, demo: Value) -> Snapshot {
@@ -130,20 +152,33 @@ impl Observer {
             demo,
             cache: self.cache(),
             batches: self.batches(),
-            records: self.requests.busiest(SHOWN).into_iter().map(Record::from).collect(),
+            records: self
+                .requests
+                .busiest(SHOWN)
+                .into_iter()
+                .map(Record::from)
+                .collect(),
         }
     }
 
     /// Returns the latest figures, those from `ticks` ticks earlier, and the seconds between them.
     fn since(&self, ticks: usize) -> (&Figures, &Figures, f64) {
         let newest = self.history.len() - 1;
-        let ((now_at, now), (then_at, then)) = (&self.history[newest], &self.history[newest.saturating_sub(ticks)]);
+        let ((now_at, now), (then_at, then)) = (
+            &self.history[newest],
+            &self.history[newest.saturating_sub(ticks)],
+        );
         (now, then, (*now_at - *then_at).as_secs_f64().max(1e-3))
     }
 
     fn operations(&self) -> Operations {
         let (now, then, seconds) = self.since(WINDOW);
-        let outcome = |outcome| now.since(then, &format!("stock_requests_total{{outcome=\"{outcome}\"}}")) / seconds;
+        let outcome = |outcome| {
+            now.since(
+                then,
+                &format!("stock_requests_total{{outcome=\"{outcome}\"}}"),
+            ) / seconds
+        };
         Operations {
             per_second: outcome("done"),
             refused_per_second: outcome("refused"),
@@ -175,7 +210,12 @@ impl Observer {
         let level = |level: Level| {
             let reads = now.get(&name(level));
             let rate = if all > 0.0 { reads / all } else { 0.0 };
-            Cache { level: level.name(), reads, per_second: now.since(then, &name(level)) / seconds, rate }
+            Cache {
+                level: level.name(),
+                reads,
+                per_second: now.since(then, &name(level)) / seconds,
+                rate,
+            }
         };
         Some(Level::ALL.map(level).into())
     }
@@ -186,11 +226,16 @@ impl Observer {
             return None;
         }
         let (now, then, seconds) = self.since(1);
-        let grown = |part: &str| now.since(then, &format!("stock_batch_requests_{part}{{{LABEL}}}"));
+        let grown =
+            |part: &str| now.since(then, &format!("stock_batch_requests_{part}{{{LABEL}}}"));
         let (transactions, requests) = (grown("count"), grown("sum"));
         Some(Batches {
             transactions_per_second: transactions / seconds,
-            requests_per_transaction: if transactions > 0.0 { requests / transactions } else { 0.0 },
+            requests_per_transaction: if transactions > 0.0 {
+                requests / transactions
+            } else {
+                0.0
+            },
         })
     }
 }

@@ -36,10 +36,14 @@ struct Description;
 pub(super) fn description(needs_token: bool) -> OpenApi {
     let mut description = Description::openapi();
     if needs_token {
-        let bearer = SecurityScheme::Http(HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build());
+        let bearer =
+            SecurityScheme::Http(HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build());
         let components = description.components.get_or_insert_default();
         components.add_security_scheme("token", bearer);
-        description.security = Some(vec![SecurityRequirement::new("token", Vec::<String>::new())]);
+        description.security = Some(vec![SecurityRequirement::new(
+            "token",
+            Vec::<String>::new(),
+        )]);
     }
     description
 }
@@ -47,24 +51,41 @@ pub(super) fn description(needs_token: bool) -> OpenApi {
 /// `/openapi.json`, and `/docs`, which loads nothing from other hosts. The HTML is ours, so that it fits on phones.
 pub(super) fn pages(description: &OpenApi) -> Router<App> {
     let mut description = serde_json::json!(description);
-    let examples = serde_json::from_str(include_str!("examples.json")).expect("the built-in file is valid JSON");
+    let examples = serde_json::from_str(include_str!("examples.json"))
+        .expect("the built-in file is valid JSON");
     add_examples(&mut description["components"], &examples);
-    let config = Config::default().validator_url("none").persist_authorization(true).use_base_layout();
-    let assets = SwaggerUi::new("/docs/assets").external_url_unchecked("/openapi.json", description).config(config);
+    let config = Config::default()
+        .validator_url("none")
+        .persist_authorization(true)
+        .use_base_layout();
+    let assets = SwaggerUi::new("/docs/assets")
+        .external_url_unchecked("/openapi.json", description)
+        .config(config);
     let page = get(Html(include_str!("page/docs.html")));
-    Router::from(assets).route("/docs", page.clone()).route("/docs/", page)
+    Router::from(assets)
+        .route("/docs", page.clone())
+        .route("/docs/", page)
 }
 
 /// Gives each field the example for its name, unless it has its own. Many answers share their field names.
 fn add_examples(schema: &mut Value, examples: &Value) {
-    for (name, field) in schema.get_mut("properties").and_then(Value::as_object_mut).into_iter().flatten() {
+    for (name, field) in schema
+        .get_mut("properties")
+        .and_then(Value::as_object_mut)
+        .into_iter()
+        .flatten()
+    {
         if let (Some(field), Some(example)) = (field.as_object_mut(), examples.get(name)) {
             field.entry("example").or_insert_with(|| example.clone());
         }
     }
     match schema {
-        Value::Array(parts) => parts.iter_mut().for_each(|part| add_examples(part, examples)),
-        Value::Object(parts) => parts.values_mut().for_each(|part| add_examples(part, examples)),
+        Value::Array(parts) => parts
+            .iter_mut()
+            .for_each(|part| add_examples(part, examples)),
+        Value::Object(parts) => parts
+            .values_mut()
+            .for_each(|part| add_examples(part, examples)),
         _ => {}
     }
 }

@@ -33,7 +33,13 @@ pub(super) async fn admit(State(app): State<App>, request: Request, next: Next) 
 
 /// Lets pages of these origins read answers.
 pub(super) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
-    let ours = ["idempotency-key", "x-request-id", "stock-request-id", "stock-replayed", "x-cache"];
+    let ours = [
+        "idempotency-key",
+        "x-request-id",
+        "stock-request-id",
+        "stock-replayed",
+        "x-cache",
+    ];
     let [id, name, answered_id, replayed, cache] = ours.map(HeaderName::from_static);
     CorsLayer::new()
         .allow_origin(origins.to_vec())
@@ -57,7 +63,8 @@ fn check(settings: &Settings, request: &Request) -> Result<(), Problem> {
     }
     match &settings.api_token {
         None if !is_known_origin(settings, request.headers(), &place) => {
-            let detail = "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
+            let detail =
+                "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
             Err(Problem::new(Code::OriginNotAllowed, detail))
         }
         Some(token) if !is_open(path) && !knows(token, request.headers()) => {
@@ -70,12 +77,20 @@ fn check(settings: &Settings, request: &Request) -> Result<(), Problem> {
 
 /// Whether a path needs no token: pages that ask for it, and the description of the service.
 fn is_open(path: &str) -> bool {
-    PATHS.contains(&path) || path == "/openapi.json" || path == "/docs" || path.starts_with("/docs/")
+    PATHS.contains(&path)
+        || path == "/openapi.json"
+        || path == "/docs"
+        || path.starts_with("/docs/")
 }
 
 /// The host and port of the request, in lower case: from the Host header, or from the address in HTTP/2.
 fn place(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
-    let refused = || Problem::new(Code::MisdirectedRequest, "exactly one Host header is needed");
+    let refused = || {
+        Problem::new(
+            Code::MisdirectedRequest,
+            "exactly one Host header is needed",
+        )
+    };
     let mut hosts = headers.get_all(HOST).iter();
     let host = match (uri.authority(), hosts.next(), hosts.next()) {
         (_, Some(_), Some(_)) | (None, None, _) => return Err(refused()),
@@ -90,28 +105,52 @@ fn is_ours(settings: &Settings, place: &str) -> bool {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => place,
     };
-    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+    let address = name
+        .strip_prefix('[')
+        .and_then(|name| name.strip_suffix(']'))
+        .unwrap_or(name);
     // An attacker cannot redirect an IP address, unlike a name.
     let is_address = address.parse::<std::net::IpAddr>().is_ok();
     let is_any_allowed = settings.api_token.is_some() && settings.hosts.is_empty();
-    is_any_allowed || is_address || name == "localhost" || settings.hosts.iter().any(|host| host == name)
+    is_any_allowed
+        || is_address
+        || name == "localhost"
+        || settings.hosts.iter().any(|host| host == name)
 }
 
 /// Whether the request comes from a page of this service, from an allowed origin, or from no page.
 fn is_known_origin(settings: &Settings, headers: &HeaderMap, place: &str) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
-    let Some(origin) = origins.next() else { return true };
+    let Some(origin) = origins.next() else {
+        return true;
+    };
     let text = origin.to_str().unwrap_or_default().to_ascii_lowercase();
-    let own = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
-    (own == Some(place) || settings.origins.iter().any(|allowed| allowed == text.as_str())) && origins.next().is_none()
+    let own = text
+        .strip_prefix("http://")
+        .or_else(|| text.strip_prefix("https://"));
+    (own == Some(place)
+        || settings
+            .origins
+            .iter()
+            .any(|allowed| allowed == text.as_str()))
+        && origins.next().is_none()
 }
 
 /// The time of the comparison reveals only the length of the token.
 fn knows(token: &Secret, headers: &HeaderMap) -> bool {
-    let given =
-        headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()).and_then(|value| value.split_once(' '));
-    let Some((scheme, given)) = given else { return false };
-    scheme.eq_ignore_ascii_case("bearer") && given.trim().as_bytes().ct_eq(token.reveal().as_bytes()).into()
+    let given = headers
+        .get(AUTHORIZATION)
+        .and_then(|value| value.to_str().ok())
+        .and_then(|value| value.split_once(' '));
+    let Some((scheme, given)) = given else {
+        return false;
+    };
+    scheme.eq_ignore_ascii_case("bearer")
+        && given
+            .trim()
+            .as_bytes()
+            .ct_eq(token.reveal().as_bytes())
+            .into()
 }
 
 #[cfg(test)]
@@ -132,19 +171,43 @@ mod tests {
     #[test]
     fn only_our_own_names_are_answered() {
         let mut settings = Settings::from_variables(&[]).unwrap();
-        for host in ["localhost", "LOCALHOST:8080", "127.0.0.1:1", "[::1]:8080", "[::1]", "192.168.0.1"] {
+        for host in [
+            "localhost",
+            "LOCALHOST:8080",
+            "127.0.0.1:1",
+            "[::1]:8080",
+            "[::1]",
+            "192.168.0.1",
+        ] {
             assert_eq!(status(&settings, "/", &[("host", host)]), 200, "{host}");
         }
-        for host in ["evil.example", "evil.example:8080", "localhost.evil.example", "", "127.0.0.1.evil.example"] {
+        for host in [
+            "evil.example",
+            "evil.example:8080",
+            "localhost.evil.example",
+            "",
+            "127.0.0.1.evil.example",
+        ] {
             assert_eq!(status(&settings, "/", &[("host", host)]), 421, "{host}");
         }
         assert_eq!(status(&settings, "/", &[]), 421);
         for path in HEALTH {
-            for headers in [&[][..], &[("host", "")], &[("host", "the-backend"), ("origin", "http://evil.example")]] {
+            for headers in [
+                &[][..],
+                &[("host", "")],
+                &[("host", "the-backend"), ("origin", "http://evil.example")],
+            ] {
                 assert_eq!(status(&settings, path, headers), 200, "{path}: {headers:?}");
             }
         }
-        assert_eq!(status(&settings, "/", &[("host", "localhost"), ("host", "evil.example")]), 421);
+        assert_eq!(
+            status(
+                &settings,
+                "/",
+                &[("host", "localhost"), ("host", "evil.example")]
+            ),
+            421
+        );
         settings.hosts = vec!["stock.example".into()];
         assert_eq!(status(&settings, "/", &[("host", "stock.example:80")]), 200);
         settings.api_token = Some(Secret::from("t".to_owned()));
@@ -155,13 +218,39 @@ mod tests {
 
     #[test]
     fn pages_of_other_sites_are_not_answered() {
-        let settings = Settings::from_variables(&[("STOCK_ORIGINS", "https://Shop.example, http://a:1")]).unwrap();
-        let from = |origin| status(&settings, "/", &[("host", "localhost:8080"), ("origin", origin)]);
-        assert_eq!((from("https://shop.example"), from("http://a:1"), from("http://shop.example")), (200, 200, 403));
-        assert_eq!((from("http://localhost:8080"), from("https://LOCALHOST:8080")), (200, 200));
-        for origin in
-            ["http://localhost", "http://localhost:80801", "http://evil.example", "null", "", "localhost:8080"]
-        {
+        let settings =
+            Settings::from_variables(&[("STOCK_ORIGINS", "https://Shop.example, http://a:1")])
+                .unwrap();
+        let from = |origin| {
+            status(
+                &settings,
+                "/",
+                &[("host", "localhost:8080"), ("origin", origin)],
+            )
+        };
+        assert_eq!(
+            (
+                from("https://shop.example"),
+                from("http://a:1"),
+                from("http://shop.example")
+            ),
+            (200, 200, 403)
+        );
+        assert_eq!(
+            (
+                from("http://localhost:8080"),
+                from("https://LOCALHOST:8080")
+            ),
+            (200, 200)
+        );
+        for origin in [
+            "http://localhost",
+            "http://localhost:80801",
+            "http://evil.example",
+            "null",
+            "",
+            "localhost:8080",
+        ] {
             assert_eq!(from(origin), 403, "{origin}");
         }
     }
@@ -169,17 +258,48 @@ mod tests {
     #[test]
     fn the_token_is_needed_for_everything_but_the_open_paths() {
         let settings = Settings::from_variables(&[("STOCK_API_TOKEN", "abc")]).unwrap();
-        let with = |path, value: &str| status(&settings, path, &[("host", "a"), ("authorization", value)]);
-        for path in HEALTH.into_iter().chain(PATHS).chain(["/docs", "/docs/x.css", "/openapi.json"]) {
+        let with =
+            |path, value: &str| status(&settings, path, &[("host", "a"), ("authorization", value)]);
+        for path in HEALTH
+            .into_iter()
+            .chain(PATHS)
+            .chain(["/docs", "/docs/x.css", "/openapi.json"])
+        {
             assert_eq!(status(&settings, path, &[("host", "a")]), 200, "{path}");
         }
-        for path in ["/v1/stocks", "/metrics", "/docsx", "/v1/room", "/nowhere", "/healthz/"] {
+        for path in [
+            "/v1/stocks",
+            "/metrics",
+            "/docsx",
+            "/v1/room",
+            "/nowhere",
+            "/healthz/",
+        ] {
             assert_eq!(status(&settings, path, &[("host", "a")]), 401, "{path}");
-            assert_eq!((with(path, "Bearer abc"), with(path, "bearer  abc")), (200, 200));
+            assert_eq!(
+                (with(path, "Bearer abc"), with(path, "bearer  abc")),
+                (200, 200)
+            );
         }
-        let shop = [("host", "upstream"), ("origin", "https://shop.example"), ("authorization", "Bearer abc")];
-        assert_eq!(status(&settings, "/metrics", &shop), 200, "the token decides");
-        for wrong in ["abc", "Bearer", "Bearer ", "Bearer ab", "Bearer abcd", "Basic abc", "Bearer ABC"] {
+        let shop = [
+            ("host", "upstream"),
+            ("origin", "https://shop.example"),
+            ("authorization", "Bearer abc"),
+        ];
+        assert_eq!(
+            status(&settings, "/metrics", &shop),
+            200,
+            "the token decides"
+        );
+        for wrong in [
+            "abc",
+            "Bearer",
+            "Bearer ",
+            "Bearer ab",
+            "Bearer abcd",
+            "Basic abc",
+            "Bearer ABC",
+        ] {
             assert_eq!(with("/metrics", wrong), 401, "{wrong}");
         }
     }

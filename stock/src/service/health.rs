@@ -35,7 +35,10 @@ const FIRST_VOTE: Duration = Duration::from_secs(30);
 const PROBE: &str = "lock:product_stock:readiness";
 
 pub(super) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(is_alive)).routes(routes!(is_ready)).routes(routes!(figures))
+    OpenApiRouter::new()
+        .routes(routes!(is_alive))
+        .routes(routes!(is_ready))
+        .routes(routes!(figures))
 }
 
 /// The last result.
@@ -100,7 +103,10 @@ struct Fault {
 
 impl Default for Readiness {
     fn default() -> Self {
-        Self { opened: Instant::now(), last: Mutex::default() }
+        Self {
+            opened: Instant::now(),
+            last: Mutex::default(),
+        }
     }
 }
 
@@ -113,12 +119,20 @@ impl Readiness {
         {
             return found.clone();
         }
-        let (had_voted, had_faults) =
-            last.as_ref().map_or((false, 0), |(_, found)| (found.has_voted, found.faults.len()));
+        let (had_voted, had_faults) = last.as_ref().map_or((false, 0), |(_, found)| {
+            (found.has_voted, found.faults.len())
+        });
         let found = look(instance, had_voted, self.opened.elapsed() < FIRST_VOTE).await;
         if found.faults.len() > had_faults {
-            for Fault { cause, is_fatal, .. } in &found.faults {
-                tracing::warn!(cause, is_ready = !is_fatal, "a part of the service does not work");
+            for Fault {
+                cause, is_fatal, ..
+            } in &found.faults
+            {
+                tracing::warn!(
+                    cause,
+                    is_ready = !is_fatal,
+                    "a part of the service does not work"
+                );
             }
         }
         *last = Some((Instant::now(), found.clone()));
@@ -147,34 +161,74 @@ async fn is_alive() -> Json<Alive> {
     ))]
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     if app.is_leaving() {
-        return Err(Problem::unavailable(Code::NotReady, "the instance is shutting down", Duration::from_secs(5)));
+        return Err(Problem::unavailable(
+            Code::NotReady,
+            "the instance is shutting down",
+            Duration::from_secs(5),
+        ));
     }
-    let Found { votes, is_schema_newer, faults, .. } = app.readiness.of(&app.instance).await;
+    let Found {
+        votes,
+        is_schema_newer,
+        faults,
+        ..
+    } = app.readiness.of(&app.instance).await;
     let problem = |Fault { why, is_fatal, .. }: &Fault| {
-        if *is_fatal { why.clone() } else { format!("writes do not work: {why}") }
+        if *is_fatal {
+            why.clone()
+        } else {
+            format!("writes do not work: {why}")
+        }
     };
     let mut problems: Vec<_> = faults.iter().map(problem).collect();
     if faults.iter().any(|fault| fault.is_fatal) {
-        let retry_after = faults.iter().map(|fault| fault.retry_after).max().unwrap_or_default();
-        return Err(Problem::unavailable(Code::NotReady, problems.join("; "), retry_after));
+        let retry_after = faults
+            .iter()
+            .map(|fault| fault.retry_after)
+            .max()
+            .unwrap_or_default();
+        return Err(Problem::unavailable(
+            Code::NotReady,
+            problems.join("; "),
+            retry_after,
+        ));
     }
     if is_schema_newer {
         problems.push("a newer version has migrated the database: update this instance".to_owned());
     }
-    let status = if problems.is_empty() { "ready" } else { "degraded" };
+    let status = if problems.is_empty() {
+        "ready"
+    } else {
+        "degraded"
+    };
     let (voting, quorum) = votes.unzip();
-    Ok(Json(Ready { status, database: "up", voting, quorum, problems }))
+    Ok(Json(Ready {
+        status,
+        database: "up",
+        voting,
+        quorum,
+        problems,
+    }))
 }
 
 /// Metrics for Prometheus
 #[utoipa::path(get, path = "/metrics", tag = "service",
     responses((status = 200, description = "Prometheus' text format", body = String, content_type = "text/plain")))]
 async fn figures(State(app): State<App>) -> Response {
-    let tasks = tokio::runtime::Handle::current().metrics().num_alive_tasks();
-    for (name, count) in [("stock_tasks", tasks), ("stock_requests_under_way", app.tasks.len())] {
+    let tasks = tokio::runtime::Handle::current()
+        .metrics()
+        .num_alive_tasks();
+    for (name, count) in [
+        ("stock_tasks", tasks),
+        ("stock_requests_under_way", app.tasks.len()),
+    ] {
         gauge!(name).set(f64::from(u32::try_from(count).unwrap_or(u32::MAX)));
     }
-    ([(CONTENT_TYPE, "text/plain; version=0.0.4")], crate::metrics::rendered()).into_response()
+    (
+        [(CONTENT_TYPE, "text/plain; version=0.0.4")],
+        crate::metrics::rendered(),
+    )
+        .into_response()
 }
 
 /// Checks all parts at the same time.
@@ -192,9 +246,17 @@ async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
     let (database, levels, locks) = tokio::join!(database, levels, locks(instance));
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
     let has_voted = had_voted || missing.is_none();
-    let missing = missing.map(|fault| Fault { is_fatal: is_new && !has_voted, ..fault });
+    let missing = missing.map(|fault| Fault {
+        is_fatal: is_new && !has_voted,
+        ..fault
+    });
     let faults = database.into_iter().chain(levels).chain(missing).collect();
-    Found { votes, has_voted, is_schema_newer, faults }
+    Found {
+        votes,
+        has_voted,
+        is_schema_newer,
+        faults,
+    }
 }
 
 /// The problem of a part, if it has one.
@@ -205,12 +267,22 @@ async fn answers(
 ) -> Option<Fault> {
     let (state, cause) = match timeout(PATIENCE, answer).await {
         Ok(Ok(())) => return None,
-        Ok(Err(error)) => (error.code().name(), format!("{place}: {:#}", anyhow::Error::from(error))),
+        Ok(Err(error)) => (
+            error.code().name(),
+            format!("{place}: {:#}", anyhow::Error::from(error)),
+        ),
         Err(_) => ("no answer", format!("{place}: no answer")),
     };
     // Reads still work.
-    let is_fatal = ![Code::StoreReadOnly, Code::StoreFull].iter().any(|code| code.name() == state);
-    Some(Fault { why: format!("{part}: {state}"), cause, retry_after: Duration::from_secs(1), is_fatal })
+    let is_fatal = ![Code::StoreReadOnly, Code::StoreFull]
+        .iter()
+        .any(|code| code.name() == state);
+    Some(Fault {
+        why: format!("{part}: {state}"),
+        cause,
+        retry_after: Duration::from_secs(1),
+        is_fatal,
+    })
 }
 
 /// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no lock is needed.
@@ -221,16 +293,37 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     let redlock = &instance.locks().redlock;
     let status = redlock.node_status();
     let (nodes, quorum) = (status.len(), status.len() / 2 + 1);
-    let asked = tokio::join!(timeout(PATIENCE, redlock.inspect(PROBE)), timeout(PATIENCE, redlock.try_lock(PROBE)));
+    let asked = tokio::join!(
+        timeout(PATIENCE, redlock.inspect(PROBE)),
+        timeout(PATIENCE, redlock.try_lock(PROBE))
+    );
     let (inspection, lock) = match asked {
         (Ok(inspection), Ok(lock)) => (inspection, lock),
         // The inspection waits for a node that is still connecting. A lock with a holder shows that a quorum votes.
-        (_, Ok(Ok(_) | Err(LockError::Contended { holder: Some(_), .. }))) => return Some(((quorum, quorum), None)),
-        _ => return Some(((0, quorum), Some(Fault::of_locks("too few lock nodes vote in time".to_owned(), None)))),
+        (
+            _,
+            Ok(
+                Ok(_)
+                | Err(LockError::Contended {
+                    holder: Some(_), ..
+                }),
+            ),
+        ) => return Some(((quorum, quorum), None)),
+        _ => {
+            return Some((
+                (0, quorum),
+                Some(Fault::of_locks(
+                    "too few lock nodes vote in time".to_owned(),
+                    None,
+                )),
+            ));
+        }
     };
     // A node can answer and still refuse every lock, for example because its memory is full.
     let refusing = match &lock {
-        Err(LockError::Unavailable { nodes, .. }) => nodes.iter().map(|failure| &failure.node).collect(),
+        Err(LockError::Unavailable { nodes, .. }) => {
+            nodes.iter().map(|failure| &failure.node).collect()
+        }
         _ => Vec::new(),
     };
     let (mut waits, mut silent, mut refused): (Vec<Duration>, _, _) = (Vec::new(), 0, 0);
@@ -249,7 +342,9 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     if wait == Some(Duration::ZERO) {
         return Some(((voting, quorum), None));
     }
-    let mut why = format!("{voting} of {nodes} lock nodes vote, the quorum is {quorum}; without an answer: {silent}");
+    let mut why = format!(
+        "{voting} of {nodes} lock nodes vote, the quorum is {quorum}; without an answer: {silent}"
+    );
     if refused > 0 {
         why += &format!("; {refused} grant no locks");
     }
@@ -261,6 +356,11 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
 
 impl Fault {
     fn of_locks(why: String, wait: Option<Duration>) -> Self {
-        Self { cause: why.clone(), why, retry_after: wait.unwrap_or(Duration::from_secs(1)), is_fatal: false }
+        Self {
+            cause: why.clone(),
+            why,
+            retry_after: wait.unwrap_or(Duration::from_secs(1)),
+            is_fatal: false,
+        }
     }
 }

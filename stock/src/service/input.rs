@@ -26,7 +26,10 @@ impl<T: DeserializeOwned> FromRequest<App> for Body<T> {
         let permit = app.permit_write()?;
         let read = Json::<T>::from_request(request, app);
         let Ok(read) = tokio::time::timeout(app.settings.request_timeout, read).await else {
-            return Err(Problem::new(Code::RequestTimeout, "the body did not arrive in time"));
+            return Err(Problem::new(
+                Code::RequestTimeout,
+                "the body did not arrive in time",
+            ));
         };
         match read {
             Ok(Json(body)) => Ok(Self(body, permit)),
@@ -51,7 +54,9 @@ impl<T: DeserializeOwned + Send> FromRequestParts<App> for InPath<T> {
 
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Problem> {
         let found = Path::from_request_parts(parts, app).await;
-        found.map(|Path(found)| Self(found)).map_err(|error| Problem::invalid(error.body_text()))
+        found
+            .map(|Path(found)| Self(found))
+            .map_err(|error| Problem::invalid(error.body_text()))
     }
 }
 
@@ -63,7 +68,9 @@ impl<T: DeserializeOwned> FromRequestParts<App> for InQuery<T> {
 
     async fn from_request_parts(parts: &mut Parts, _: &App) -> Result<Self, Problem> {
         let found = Query::try_from_uri(&parts.uri);
-        found.map(|Query(found)| Self(found)).map_err(|error| Problem::invalid(error.body_text()))
+        found
+            .map(|Query(found)| Self(found))
+            .map_err(|error| Problem::invalid(error.body_text()))
     }
 }
 
@@ -82,7 +89,10 @@ pub(super) struct RecordPath {
 
 impl RecordPath {
     pub(super) fn key(&self) -> StockKey {
-        StockKey { variant_id: self.variant_id, warehouse_id: self.warehouse_id }
+        StockKey {
+            variant_id: self.variant_id,
+            warehouse_id: self.warehouse_id,
+        }
     }
 }
 
@@ -107,21 +117,34 @@ pub(super) struct PageQuery {
 #[expect(dead_code, reason = "only described")]
 pub(super) struct IdempotencyKey {
     /// The request id, unless it is in the body.
-    #[param(rename = "idempotency-key", min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
+    #[param(
+        rename = "idempotency-key",
+        min_length = 1,
+        max_length = 64,
+        pattern = "^[!-~]+$"
+    )]
     idempotency_key: Option<String>,
 }
 
 /// Parses an id.
 pub(super) fn id<'de, D: Deserializer<'de>, T: From<Id>>(deserializer: D) -> Result<T, D::Error> {
-    parse_id(&String::deserialize(deserializer)?).map(T::from).map_err(D::Error::custom)
+    parse_id(&String::deserialize(deserializer)?)
+        .map(T::from)
+        .map_err(D::Error::custom)
 }
 
 /// Parses 1 to 1000 ids, separated by commas.
 pub(super) fn ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Id>>, D::Error> {
     let text = String::deserialize(deserializer)?;
-    let ids: Vec<_> = text.split(',').map(parse_id).collect::<Result<_, _>>().map_err(D::Error::custom)?;
+    let ids: Vec<_> = text
+        .split(',')
+        .map(parse_id)
+        .collect::<Result<_, _>>()
+        .map_err(D::Error::custom)?;
     if ids.len() > MAX_PAGE as usize {
-        return Err(D::Error::custom(format!("expected 1 to {MAX_PAGE} numbers")));
+        return Err(D::Error::custom(format!(
+            "expected 1 to {MAX_PAGE} numbers"
+        )));
     }
     Ok(Some(ids))
 }
@@ -129,13 +152,20 @@ pub(super) fn ids<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<V
 /// Parses the size of a page.
 pub(super) fn limit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PageSize, D::Error> {
     let limit = id::<_, Id>(deserializer)?.get();
-    let limit = u32::try_from(limit).ok().filter(|limit| (1..=MAX_PAGE).contains(limit));
-    limit.map(PageSize::clamped).ok_or_else(|| D::Error::custom(format!("expected 1 to {MAX_PAGE}")))
+    let limit = u32::try_from(limit)
+        .ok()
+        .filter(|limit| (1..=MAX_PAGE).contains(limit));
+    limit
+        .map(PageSize::clamped)
+        .ok_or_else(|| D::Error::custom(format!("expected 1 to {MAX_PAGE}")))
 }
 
 /// Only digits are allowed. The standard library would also accept a sign.
 fn parse_id(text: &str) -> Result<Id, String> {
-    let number = text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
+    let number = text
+        .parse()
+        .ok()
+        .filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
     let id = number.and_then(|number| Id::new(number).ok());
     id.ok_or_else(|| format!("expected whole numbers from 0 to {MAX_INTEGER}"))
 }
@@ -159,7 +189,11 @@ impl Number {
 
     /// A whole number.
     pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
-        self.whole().ok_or_else(|| Problem::invalid(format!("{name} is not a whole number from 0 to {MAX_INTEGER}")))
+        self.whole().ok_or_else(|| {
+            Problem::invalid(format!(
+                "{name} is not a whole number from 0 to {MAX_INTEGER}"
+            ))
+        })
     }
 
     /// The value, if it is a whole number from 0 to 2^53 − 1. JSON Schema also counts 3.0 as whole, and some languages
@@ -171,9 +205,13 @@ impl Number {
         reason = "every whole number up to 2^53 − 1 is exact"
     )]
     fn whole(&self) -> Option<u64> {
-        let is_whole = |number: &f64| number.fract() == 0.0 && (0.0..=MAX_INTEGER as f64).contains(number);
+        let is_whole =
+            |number: &f64| number.fract() == 0.0 && (0.0..=MAX_INTEGER as f64).contains(number);
         let written_as_float = || self.0.as_f64().filter(is_whole).map(|number| number as u64);
-        self.0.as_u64().or_else(written_as_float).filter(|number| *number <= MAX_INTEGER)
+        self.0
+            .as_u64()
+            .or_else(written_as_float)
+            .filter(|number| *number <= MAX_INTEGER)
     }
 }
 
@@ -183,18 +221,28 @@ mod tests {
 
     fn parameters(query: &str) -> Result<PageQuery, String> {
         let uri = format!("/?{query}").parse().unwrap();
-        Query::try_from_uri(&uri).map(|Query(found)| found).map_err(|error| error.body_text())
+        Query::try_from_uri(&uri)
+            .map(|Query(found)| found)
+            .map_err(|error| error.body_text())
     }
 
     #[test]
     fn parameters_are_known_and_there_once() {
         let error = parameters("b=1").unwrap_err();
-        assert!(error.contains("`b`") && error.contains("`cursor`"), "{error}");
+        assert!(
+            error.contains("`b`") && error.contains("`cursor`"),
+            "{error}"
+        );
         assert!(parameters("cursor=1&cursor=1").is_err());
         assert_eq!(parameters("cursor=7").unwrap().cursor.map(Id::get), Some(7));
         for wrong in ["", "%2B1", "-1", "1.0", "9007199254740992", "%20"] {
-            let error = parameters(&format!("cursor={wrong}")).err().unwrap_or_default();
-            assert!(error.contains("cursor: expected whole numbers"), "{wrong}: {error}");
+            let error = parameters(&format!("cursor={wrong}"))
+                .err()
+                .unwrap_or_default();
+            assert!(
+                error.contains("cursor: expected whole numbers"),
+                "{wrong}: {error}"
+            );
         }
         for wrong in ["limit=0", "limit=1001", "limit=x"] {
             assert!(parameters(wrong).is_err(), "{wrong}");
@@ -204,10 +252,23 @@ mod tests {
     #[test]
     fn whole_numbers_are_taken_however_they_are_written() {
         let read = |text: &str| serde_json::from_str::<Number>(text).unwrap().whole();
-        for (text, number) in [("0", 0), ("3.0", 3), ("1e2", 100), ("9007199254740991", MAX_INTEGER), ("-0", 0)] {
+        for (text, number) in [
+            ("0", 0),
+            ("3.0", 3),
+            ("1e2", 100),
+            ("9007199254740991", MAX_INTEGER),
+            ("-0", 0),
+        ] {
             assert_eq!(read(text), Some(number), "{text}");
         }
-        for text in ["-1", "1.5", "9007199254740992", "1e300", "18446744073709551615", "99999999999999999999"] {
+        for text in [
+            "-1",
+            "1.5",
+            "9007199254740992",
+            "1e300",
+            "18446744073709551615",
+            "99999999999999999999",
+        ] {
             assert_eq!(read(text), None, "{text}");
         }
         for text in ["\"1\"", "null", "true", "[1]"] {

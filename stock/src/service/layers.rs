@@ -23,14 +23,22 @@ use super::problem::{Code, Problem};
 use crate::metrics::Counted;
 
 /// The methods that metrics name. Clients may invent others.
-const METHODS: [Method; 7] =
-    [Method::GET, Method::HEAD, Method::PUT, Method::POST, Method::DELETE, Method::PATCH, Method::OPTIONS];
+const METHODS: [Method; 7] = [
+    Method::GET,
+    Method::HEAD,
+    Method::PUT,
+    Method::POST,
+    Method::DELETE,
+    Method::PATCH,
+    Method::OPTIONS,
+];
 
 /// The id of a request in logs. The client sends it, or the service makes one.
 const ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// JSON answers are no pages, so browsers must not load or run anything.
-const NOTHING: &str = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const NOTHING: &str =
+    "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The page for trying requests sets its own styles, and contains its pictures.
 const DOCS: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
@@ -58,10 +66,18 @@ pub(super) async fn observe(route: Option<MatchedPath>, request: Request, next: 
     let code = response.extensions().get::<Code>().map(|code| code.name());
     span.record("status", status).record("code", code);
     span.in_scope(|| tracing::info!(micros = took.as_micros(), "answered"));
-    let method = METHODS.iter().find(|known| **known == method).map_or("other", Method::as_str);
+    let method = METHODS
+        .iter()
+        .find(|known| **known == method)
+        .map_or("other", Method::as_str);
     let route = route.map_or_else(|| "none".to_owned(), |route| route.as_str().to_owned());
-    histogram!("stock_http_request_seconds", "method" => method, "route" => route.clone()).record(took.as_secs_f64());
-    let labels = [("method", method.to_owned()), ("route", route), ("status", status.to_string())];
+    histogram!("stock_http_request_seconds", "method" => method, "route" => route.clone())
+        .record(took.as_secs_f64());
+    let labels = [
+        ("method", method.to_owned()),
+        ("route", route),
+        ("status", status.to_string()),
+    ];
     counter!("stock_http_requests_total", &labels).increment(1);
     if let Some(code) = code {
         counter!("stock_http_problems_total", "code" => code).increment(1);
@@ -80,13 +96,20 @@ pub(super) fn panicked(_: Box<dyn Any + Send + 'static>) -> Response {
 fn id(headers: &HeaderMap) -> HeaderValue {
     let is_usable = |id: &&HeaderValue| {
         (1..=128).contains(&id.len())
-            && id.as_bytes().iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte))
+            && id
+                .as_bytes()
+                .iter()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte))
     };
     let made = || {
         let id = format!("{:032x}", rand::random::<u128>());
         HeaderValue::from_str(&id).unwrap_or(HeaderValue::from_static("none"))
     };
-    headers.get(ID).filter(is_usable).cloned().unwrap_or_else(made)
+    headers
+        .get(ID)
+        .filter(is_usable)
+        .cloned()
+        .unwrap_or_else(made)
 }
 
 /// Adds headers that the answer does not have.
@@ -98,18 +121,26 @@ pub(super) async fn add_headers(request: Request, next: Next) -> Response {
 }
 
 fn set(headers: &mut HeaderMap, is_docs: bool) {
-    if headers.get(CONTENT_TYPE).is_some_and(|kind| kind == "text/event-stream") {
+    if headers
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind == "text/event-stream")
+    {
         headers.insert(BUFFERING, HeaderValue::from_static("no"));
     }
     for (name, value) in [
         (CACHE_CONTROL, if is_docs { "no-cache" } else { "no-store" }),
-        (CONTENT_SECURITY_POLICY, if is_docs { DOCS } else { NOTHING }),
+        (
+            CONTENT_SECURITY_POLICY,
+            if is_docs { DOCS } else { NOTHING },
+        ),
         (REFERRER_POLICY, "no-referrer"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (X_FRAME_OPTIONS, "DENY"),
         (SAME_SITE, "same-origin"),
     ] {
-        headers.entry(name).or_insert(HeaderValue::from_static(value));
+        headers
+            .entry(name)
+            .or_insert(HeaderValue::from_static(value));
     }
 }
 
@@ -125,12 +156,18 @@ pub(super) async fn finish(State(app): State<App>, request: Request, next: Next)
         let body = Arc::new(Mutex::new(body.into_data_stream()));
         let lent = body.clone();
         let lent = stream::poll_fn(move |context| lock(&lent).poll_next_unpin(context));
-        let response = next.run(Request::from_parts(parts, Body::from_stream(lent))).await;
-        let rest = async { while let Some(Ok(_)) = poll_fn(|context| lock(&body).poll_next_unpin(context)).await {} };
+        let response = next
+            .run(Request::from_parts(parts, Body::from_stream(lent)))
+            .await;
+        let rest = async {
+            while let Some(Ok(_)) = poll_fn(|context| lock(&body).poll_next_unpin(context)).await {}
+        };
         (response, tokio::time::timeout(REST, rest).await.is_ok())
     };
     if is_http1 && (!is_read || app.is_leaving()) {
-        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        response
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
 }

@@ -54,7 +54,12 @@ pub(super) struct Connections {
 
 impl Connections {
     pub(super) fn new(tls: Option<TlsAcceptor>, router: Router, settings: &Settings) -> Self {
-        Self { tls, router, idle_timeout: settings.idle_timeout, cut: CancellationToken::new() }
+        Self {
+            tls,
+            router,
+            idle_timeout: settings.idle_timeout,
+            cut: CancellationToken::new(),
+        }
     }
 
     /// Accepts connections, at most `clients`, until `closing`. Then finishes requests in flight, for `grace` at most.
@@ -67,7 +72,10 @@ impl Connections {
         grace: Duration,
     ) -> bool {
         let graceful = GracefulShutdown::new();
-        let (places, spare) = (Arc::new(Semaphore::new(clients)), Arc::new(Semaphore::new(SPARE)));
+        let (places, spare) = (
+            Arc::new(Semaphore::new(clients)),
+            Arc::new(Semaphore::new(SPARE)),
+        );
         let _cut_at_the_end = self.cut.clone().drop_guard();
         let accepted = async || {
             let stream = listener.accept().await?.0;
@@ -86,7 +94,10 @@ impl Connections {
             };
             match accepted {
                 Ok((stream, (place, is_spare))) => {
-                    tokio::spawn(self.clone().serve(stream, place, is_spare, graceful.watcher()));
+                    tokio::spawn(
+                        self.clone()
+                            .serve(stream, place, is_spare, graceful.watcher()),
+                    );
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a connection cannot be accepted");
@@ -95,11 +106,19 @@ impl Connections {
             }
         }
         drop(listener);
-        tokio::time::timeout(grace, graceful.shutdown()).await.is_ok()
+        tokio::time::timeout(grace, graceful.shutdown())
+            .await
+            .is_ok()
     }
 
     /// Serves a connection to its end. Closes it if the first request does not come in time.
-    async fn serve(self, stream: TcpStream, _place: Option<OwnedSemaphorePermit>, is_spare: bool, watcher: Watcher) {
+    async fn serve(
+        self,
+        stream: TcpStream,
+        _place: Option<OwnedSemaphorePermit>,
+        is_spare: bool,
+        watcher: Watcher,
+    ) {
         let _open = Counted::new(gauge!("stock_http_connections"));
         let has_asked = Arc::new(AtomicBool::new(false));
         let silent = async {
@@ -134,19 +153,31 @@ impl Connections {
         watcher: Watcher,
     ) {
         let has_asked = has_asked.clone();
-        let service = self.router.clone().map_request(move |mut request: Request<Incoming>| {
-            has_asked.store(true, Ordering::Relaxed);
-            if is_spare {
-                request.extensions_mut().insert(Spare);
-            }
-            request
-        });
+        let service = self
+            .router
+            .clone()
+            .map_request(move |mut request: Request<Incoming>| {
+                has_asked.store(true, Ordering::Relaxed);
+                if is_spare {
+                    request.extensions_mut().insert(Spare);
+                }
+                request
+            });
         let mut builder = Builder::new(TokioExecutor::new());
         // The time for a head includes the time that the connection was idle before.
-        builder.http1().timer(TokioTimer::new()).header_read_timeout(self.idle_timeout).keep_alive(!is_spare);
+        builder
+            .http1()
+            .timer(TokioTimer::new())
+            .header_read_timeout(self.idle_timeout)
+            .keep_alive(!is_spare);
         let http2 = &mut builder.http2();
-        http2.timer(TokioTimer::new()).keep_alive_interval(PING).keep_alive_timeout(PING).max_concurrent_streams(32);
-        let connection = builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
+        http2
+            .timer(TokioTimer::new())
+            .keep_alive_interval(PING)
+            .keep_alive_timeout(PING)
+            .max_concurrent_streams(32);
+        let connection =
+            builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
         if let Err(error) = watcher.watch(connection).await {
             ended(&error);
         }
@@ -167,12 +198,21 @@ pub(super) fn acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
     let path = &files.certificates;
     let certificates = CertificateDer::pem_file_iter(path).and_then(Iterator::collect);
     let certificates: Vec<_> = certificates.with_context(|| path.display().to_string())?;
-    anyhow::ensure!(!certificates.is_empty(), "{}: the file has no certificate", path.display());
-    let key = PrivateKeyDer::from_pem_file(&files.key).with_context(|| files.key.display().to_string())?;
+    anyhow::ensure!(
+        !certificates.is_empty(),
+        "{}: the file has no certificate",
+        path.display()
+    );
+    let key = PrivateKeyDer::from_pem_file(&files.key)
+        .with_context(|| files.key.display().to_string())?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let config = config.with_no_client_auth().with_single_cert(certificates, key);
-    let mut config = config.with_context(|| format!("{} and {}", path.display(), files.key.display()))?;
+    let config = rustls::ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()?;
+    let config = config
+        .with_no_client_auth()
+        .with_single_cert(certificates, key);
+    let mut config =
+        config.with_context(|| format!("{} and {}", path.display(), files.key.display()))?;
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(TlsAcceptor::from(Arc::new(config)))
 }

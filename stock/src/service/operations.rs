@@ -29,7 +29,10 @@ const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const REPLAYED: HeaderName = HeaderName::from_static("stock-replayed");
 
 pub(super) fn router() -> OpenApiRouter<App> {
-    OpenApiRouter::new().routes(routes!(change_record)).routes(routes!(change_records)).routes(routes!(read_request))
+    OpenApiRouter::new()
+        .routes(routes!(change_record))
+        .routes(routes!(change_records))
+        .routes(routes!(read_request))
 }
 
 /// Makes a type for the body of an operation: the given fields, and those of every operation.
@@ -110,7 +113,12 @@ pub(super) struct OperationPath {
     {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
 pub(super) struct Batch {
     /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
-    #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-43-lock")]
+    #[schema(
+        min_length = 1,
+        max_length = 64,
+        pattern = "^[!-~]+$",
+        example = "order-43-lock"
+    )]
     request_id: Option<String>,
     /// Carried out in this order.
     #[schema(min_items = 1, max_items = 1000)]
@@ -138,9 +146,16 @@ async fn change_record(
     Body(new, permit): Body<NewOperation>,
 ) -> Result<(HeaderMap, Json<Changed>), Problem> {
     let id = request_id(new.request_id.as_deref(), &sent)?;
-    let (headers, answer) =
-        carry_out(&app, permit, Request::one(new.change(record.key(), &path.operation)?).id(id)).await?;
-    Ok((headers, Json(Changed::new(answer).ok_or_else(Problem::internal)?)))
+    let (headers, answer) = carry_out(
+        &app,
+        permit,
+        Request::one(new.change(record.key(), &path.operation)?).id(id),
+    )
+    .await?;
+    Ok((
+        headers,
+        Json(Changed::new(answer).ok_or_else(Problem::internal)?),
+    ))
 }
 
 /// Change several records, all or nothing
@@ -159,8 +174,17 @@ async fn change_records(
     Body(batch, permit): Body<Batch>,
 ) -> Result<(HeaderMap, Json<Records>), Problem> {
     let changes = batch.operations.iter().map(|part| {
-        let (variant_id, warehouse_id) = (part.variant_id.id("variant_id")?, part.warehouse_id.id("warehouse_id")?);
-        part.change(StockKey { variant_id, warehouse_id }, &part.operation)
+        let (variant_id, warehouse_id) = (
+            part.variant_id.id("variant_id")?,
+            part.warehouse_id.id("warehouse_id")?,
+        );
+        part.change(
+            StockKey {
+                variant_id,
+                warehouse_id,
+            },
+            &part.operation,
+        )
     });
     let request = Request::batch(changes.collect::<Result<_, Problem>>()?);
     let request = request.id(request_id(batch.request_id.as_deref(), &sent)?);
@@ -177,31 +201,61 @@ async fn change_records(
     params(("request_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")),
     responses((status = 200, description = "The record after each operation", body = Records))
 )]
-async fn read_request(State(app): State<App>, InPath(id): InPath<String>) -> Result<Json<Records>, Problem> {
+async fn read_request(
+    State(app): State<App>,
+    InPath(id): InPath<String>,
+) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
     let store = app.repository().store();
-    let entries = app.read(async { Ok(store.find_requests(std::slice::from_ref(&id)).await?) }).await?;
+    let entries = app
+        .read(async { Ok(store.find_requests(std::slice::from_ref(&id)).await?) })
+        .await?;
     if entries.is_empty() {
-        return Err(Problem::new(Code::NotFound, "no request was carried out under this id"));
+        return Err(Problem::new(
+            Code::NotFound,
+            "no request was carried out under this id",
+        ));
     }
     let keys: Vec<_> = entries.iter().map(|entry| entry.key).collect();
-    let rows = app.read(async { Ok(store.read_many(&keys).await?) }).await?;
-    let products: HashMap<_, _> = rows.iter().map(|row| (row.record.id, row.record.product_id)).collect();
+    let rows = app
+        .read(async { Ok(store.read_many(&keys).await?) })
+        .await?;
+    let products: HashMap<_, _> = rows
+        .iter()
+        .map(|row| (row.record.id, row.record.product_id))
+        .collect();
     let record = |entry: &LogEntry| Some(entry.record_after(*products.get(&entry.stock_id)?));
     let records = entries.iter().filter_map(record).collect();
-    Ok(Json(app.replayed(records, entries.into_iter().map(|entry| entry.order_id).collect()).await?))
+    Ok(Json(
+        app.replayed(
+            records,
+            entries.into_iter().map(|entry| entry.order_id).collect(),
+        )
+        .await?,
+    ))
 }
 
 /// Carries out a request. Returns the headers and the body of the answer.
-async fn carry_out(app: &App, permit: OwnedSemaphorePermit, request: Request) -> Result<(HeaderMap, Records), Problem> {
-    let orders: Vec<_> = request.changes.iter().map(|change| change.hold_of().cloned()).collect();
+async fn carry_out(
+    app: &App,
+    permit: OwnedSemaphorePermit,
+    request: Request,
+) -> Result<(HeaderMap, Records), Problem> {
+    let orders: Vec<_> = request
+        .changes
+        .iter()
+        .map(|change| change.hold_of().cloned())
+        .collect();
     let answer = app.carry_out(permit, request).await?;
     let mut headers = HeaderMap::new();
     // Ids are visible ASCII.
     if let Ok(id) = HeaderValue::from_str(answer.request_id.as_str()) {
         headers.insert(REQUEST, id);
     }
-    headers.insert(REPLAYED, HeaderValue::from_static(if answer.replayed { "true" } else { "false" }));
+    headers.insert(
+        REPLAYED,
+        HeaderValue::from_static(if answer.replayed { "true" } else { "false" }),
+    );
     if answer.replayed {
         return Ok((headers, app.replayed(answer.records, orders).await?));
     }
@@ -213,10 +267,18 @@ async fn carry_out(app: &App, permit: OwnedSemaphorePermit, request: Request) ->
 fn request_id(body: Option<&str>, headers: &HeaderMap) -> Result<RequestId, Problem> {
     let mut keys = headers.get_all(IDEMPOTENCY_KEY).iter();
     let header = keys.next().map(|key| key.to_str().unwrap_or_default());
-    if keys.next().is_some() || body.zip(header).is_some_and(|(body, header)| body != header) {
-        return Err(Problem::invalid("`request_id` and the header `Idempotency-Key` have different ids"));
+    if keys.next().is_some()
+        || body
+            .zip(header)
+            .is_some_and(|(body, header)| body != header)
+    {
+        return Err(Problem::invalid(
+            "`request_id` and the header `Idempotency-Key` have different ids",
+        ));
     }
     let id = body.or(header);
-    let id = id.ok_or_else(|| Problem::invalid("a `request_id` is needed, or the header `Idempotency-Key`"))?;
+    let id = id.ok_or_else(|| {
+        Problem::invalid("a `request_id` is needed, or the header `Idempotency-Key`")
+    })?;
     Ok(RequestId::new(id)?)
 }

@@ -17,16 +17,22 @@ pub(super) fn router() -> Router<App> {
     let files = [
         ("text/html; charset=utf-8", include_str!("page/room.html")),
         ("text/css; charset=utf-8", include_str!("page/room.css")),
-        ("text/javascript; charset=utf-8", include_str!("page/room.js")),
+        (
+            "text/javascript; charset=utf-8",
+            include_str!("page/room.js"),
+        ),
         ("image/svg+xml", include_str!("page/room.svg")),
     ];
-    PATHS.into_iter().zip(files).fold(Router::new(), |router, (path, (kind, text))| {
-        let headers = [
-            (CONTENT_TYPE, kind),
-            // Another version of the program may have another page.
-            (CACHE_CONTROL, "no-cache"),
-            (CONTENT_SECURITY_POLICY, POLICY),
-        ];
-        router.route(path, get(move || async move { (headers, text) }))
-    })
+    PATHS
+        .into_iter()
+        .zip(files)
+        .fold(Router::new(), |router, (path, (kind, text))| {
+            let headers = [
+                (CONTENT_TYPE, kind),
+                // Another version of the program may have another page.
+                (CACHE_CONTROL, "no-cache"),
+                (CONTENT_SECURITY_POLICY, POLICY),
+            ];
+            router.route(path, get(move || async move { (headers, text) }))
+        })
 }

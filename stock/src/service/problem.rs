@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::{
-    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, PathItem, Ref, RefOr, Response as Documented,
-    ResponseBuilder, Type,
+    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, PathItem, Ref, RefOr,
+    Response as Documented, ResponseBuilder, Type,
 };
 
 use super::answer::Record;
@@ -67,7 +67,9 @@ pub(super) struct ProblemBody {
 
 impl Problem {
     pub(super) fn new(code: Code, detail: impl Into<String>) -> Self {
-        let title = StatusCode::from_u16(code.status()).ok().and_then(|status| status.canonical_reason());
+        let title = StatusCode::from_u16(code.status())
+            .ok()
+            .and_then(|status| status.canonical_reason());
         let body = ProblemBody {
             kind: "about:blank",
             title: title.unwrap_or("Unknown"),
@@ -79,7 +81,10 @@ impl Problem {
             warehouse_id: None,
             record: None,
         };
-        Self { body: Box::new(body), retry_after: None }
+        Self {
+            body: Box::new(body),
+            retry_after: None,
+        }
     }
 
     /// An invalid request.
@@ -88,13 +93,24 @@ impl Problem {
     }
 
     /// A temporary error.
-    pub(super) fn unavailable(code: Code, detail: impl Into<String>, retry_after: Duration) -> Self {
-        Self { retry_after: Some(retry_after), ..Self::new(code, detail) }
+    pub(super) fn unavailable(
+        code: Code,
+        detail: impl Into<String>,
+        retry_after: Duration,
+    ) -> Self {
+        Self {
+            retry_after: Some(retry_after),
+            ..Self::new(code, detail)
+        }
     }
 
     /// The instance has too many requests.
     pub(super) fn overloaded() -> Self {
-        Self::unavailable(Code::Overloaded, "too many requests at once", Duration::from_secs(1))
+        Self::unavailable(
+            Code::Overloaded,
+            "too many requests at once",
+            Duration::from_secs(1),
+        )
     }
 
     /// The outcome of the request is unknown.
@@ -106,9 +122,16 @@ impl Problem {
 
     /// The record exists already, with other values than requested.
     pub(super) fn exists(record: StockRecord) -> Self {
-        let StockRecord { key, product_id, levels, .. } = record;
+        let StockRecord {
+            key,
+            product_id,
+            levels,
+            ..
+        } = record;
         let stock = levels.stock();
-        let detail = format!("{key} exists with product {product_id} and {stock} units: operations change its stock");
+        let detail = format!(
+            "{key} exists with product {product_id} and {stock} units: operations change its stock"
+        );
         let mut problem = Self::new(Code::AlreadyExists, detail).about(key);
         problem.body.record = Some(record.into());
         problem
@@ -116,7 +139,10 @@ impl Problem {
 
     /// A bug in this program.
     pub(super) fn internal() -> Self {
-        Self::new(Code::Internal, "a bug in the service; its log has the details")
+        Self::new(
+            Code::Internal,
+            "a bug in the service; its log has the details",
+        )
     }
 
     /// Names the record that caused the error.
@@ -166,9 +192,9 @@ impl From<RepositoryError> for Problem {
             _ => (code.status() == 503).then_some(Duration::from_secs(1)),
         };
         match error {
-            RepositoryError::Rejected(Rejection::Refused { key, .. } | Rejection::NotFound { key }) => {
-                problem.about(key)
-            }
+            RepositoryError::Rejected(
+                Rejection::Refused { key, .. } | Rejection::NotFound { key },
+            ) => problem.about(key),
             RepositoryError::OutcomeUnknown { request_id, .. }
             | RepositoryError::ResidentUnknown { request_id, .. } => {
                 problem.body.request_id = Some(request_id.to_string());
@@ -182,7 +208,10 @@ impl From<RepositoryError> for Problem {
 /// Adds the possible errors of each request to its description.
 pub(super) fn describe(description: &mut OpenApi) {
     for (path, item) in &mut description.paths.paths {
-        for operation in [&mut item.get, &mut item.put, &mut item.post].into_iter().flatten() {
+        for operation in [&mut item.get, &mut item.put, &mut item.post]
+            .into_iter()
+            .flatten()
+        {
             let mut statuses = vec![500];
             if !HEALTH.contains(&path.as_str()) {
                 statuses.extend([401, 403, 421, 503]);
@@ -199,7 +228,11 @@ pub(super) fn describe(description: &mut OpenApi) {
             }
             for status in statuses {
                 let problem = || RefOr::T(document(status));
-                operation.responses.responses.entry(status.to_string()).or_insert_with(problem);
+                operation
+                    .responses
+                    .responses
+                    .entry(status.to_string())
+                    .or_insert_with(problem);
             }
         }
     }
@@ -208,13 +241,24 @@ pub(super) fn describe(description: &mut OpenApi) {
 fn document(status: u16) -> Documented {
     let code = Code::ALL.iter().find(|code| code.status() == status);
     let example = code.map(|code| serde_json::json!(Problem::new(*code, code.meaning()).body));
-    let content = ContentBuilder::new().schema(Some(Ref::from_schema_name("Problem"))).example(example).build();
-    let response = ResponseBuilder::new().description(meanings(status)).content(MEDIA_TYPE, content);
+    let content = ContentBuilder::new()
+        .schema(Some(Ref::from_schema_name("Problem")))
+        .example(example)
+        .build();
+    let response = ResponseBuilder::new()
+        .description(meanings(status))
+        .content(MEDIA_TYPE, content);
     let header = |kind: Type, text: &str| {
-        HeaderBuilder::new().schema(Some(ObjectBuilder::new().schema_type(kind))).description(Some(text)).build()
+        HeaderBuilder::new()
+            .schema(Some(ObjectBuilder::new().schema_type(kind)))
+            .description(Some(text))
+            .build()
     };
     match status {
-        503 => response.header("retry-after", header(Type::Integer, "After how many seconds to try again")),
+        503 => response.header(
+            "retry-after",
+            header(Type::Integer, "After how many seconds to try again"),
+        ),
         401 => response.header("www-authenticate", header(Type::String, "Always `Bearer`")),
         _ => response,
     }
@@ -224,7 +268,10 @@ fn document(status: u16) -> Documented {
 /// Every code with this status, and its meaning.
 fn meanings(status: u16) -> String {
     let codes = Code::ALL.iter().filter(|code| code.status() == status);
-    codes.map(|code| format!("`{code}`: {}", code.meaning())).collect::<Vec<_>>().join("; ")
+    codes
+        .map(|code| format!("`{code}`: {}", code.meaning()))
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 /// Turns error answers of libraries into problems.
@@ -245,10 +292,21 @@ pub(super) async fn to_problem(response: Response) -> Response {
 
 /// The answer to a method that the path does not support. Paths that OpenAPI does not list are pages.
 pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
-    let methods = path.into_iter().flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
-    let allowed: Vec<_> = methods.filter_map(|(name, operation)| operation.as_ref().and(Some(name))).collect();
-    let allowed = if allowed.is_empty() { "GET".to_owned() } else { allowed.join(" or ") };
-    Problem::new(Code::MethodNotAllowed, format!("the path does not support this method; use {allowed}"))
+    let methods = path
+        .into_iter()
+        .flat_map(|path| [("GET", &path.get), ("PUT", &path.put), ("POST", &path.post)]);
+    let allowed: Vec<_> = methods
+        .filter_map(|(name, operation)| operation.as_ref().and(Some(name)))
+        .collect();
+    let allowed = if allowed.is_empty() {
+        "GET".to_owned()
+    } else {
+        allowed.join(" or ")
+    };
+    Problem::new(
+        Code::MethodNotAllowed,
+        format!("the path does not support this method; use {allowed}"),
+    )
 }
 
 /// The answer for an unknown path.
@@ -271,22 +329,53 @@ mod tests {
     #[test]
     fn every_refusal_is_a_conflict_and_says_why() {
         let (key, order_id) = (StockKey::new(1, 0).unwrap(), OrderId::new("o").unwrap());
-        let held = Held { locked: 2, reserved: 0 };
+        let held = Held {
+            locked: 2,
+            reserved: 0,
+        };
         let refusals: [(Refusal, &str); 4] = [
-            (LevelsError::Overflow { stock: 1, quantity: 1 }.into(), "overflow"),
-            (Refusal::HoldNotFound { order_id: order_id.clone() }, "hold_not_found"),
             (
-                Refusal::HoldExceeded { order_id: order_id.clone(), held, operation: Operation::Deduct, quantity: 1 },
+                LevelsError::Overflow {
+                    stock: 1,
+                    quantity: 1,
+                }
+                .into(),
+                "overflow",
+            ),
+            (
+                Refusal::HoldNotFound {
+                    order_id: order_id.clone(),
+                },
+                "hold_not_found",
+            ),
+            (
+                Refusal::HoldExceeded {
+                    order_id: order_id.clone(),
+                    held,
+                    operation: Operation::Deduct,
+                    quantity: 1,
+                },
                 "hold_exceeded",
             ),
             (Refusal::HoldExpired { order_id }, "hold_expired"),
         ];
         for (refusal, code) in refusals {
             let problem = Problem::from(RepositoryError::from(Rejection::refused(key, refusal)));
-            assert_eq!((parts(&problem), problem.body.variant_id), ((409, code), Some(1)));
+            assert_eq!(
+                (parts(&problem), problem.body.variant_id),
+                ((409, code), Some(1))
+            );
         }
-        assert_eq!(parts(&Problem::from(RepositoryError::from(Rejection::NotFound { key }))), (404, "not_found"));
-        assert_eq!(parts(&Problem::from(RepositoryError::Overloaded)), (503, "overloaded"));
+        assert_eq!(
+            parts(&Problem::from(RepositoryError::from(Rejection::NotFound {
+                key
+            }))),
+            (404, "not_found")
+        );
+        assert_eq!(
+            parts(&Problem::from(RepositoryError::Overloaded)),
+            (503, "overloaded")
+        );
     }
 
     #[test]
@@ -294,7 +383,8 @@ mod tests {
         let key = StockKey::new(1, 0).unwrap();
         for (millis, seconds) in [(0, "1"), (1, "1"), (1_000, "1"), (1_001, "2")] {
             let retry_after = Duration::from_millis(millis);
-            let response = Problem::from(RepositoryError::LockContended { key, retry_after }).into_response();
+            let response =
+                Problem::from(RepositoryError::LockContended { key, retry_after }).into_response();
             assert_eq!(response.headers()[RETRY_AFTER], seconds);
         }
     }
@@ -314,8 +404,14 @@ mod tests {
         let readme = include_str!("../../README.md");
         let row = |code: &Code| format!("| {} | `{code}` | {} |", code.status(), code.meaning());
         let expected = Code::ALL.iter().map(row).collect::<Vec<_>>().join("\n");
-        let table = readme.split("| status | code | |\n|---|---|---|\n").nth(1).unwrap_or_default();
+        let table = readme
+            .split("| status | code | |\n|---|---|---|\n")
+            .nth(1)
+            .unwrap_or_default();
         let table = table.split("\n\n").next().unwrap_or_default();
-        assert_eq!(table, expected, "the table of problems should be:\n{expected}");
+        assert_eq!(
+            table, expected,
+            "the table of problems should be:\n{expected}"
+        );
     }
 }

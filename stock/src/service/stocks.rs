@@ -60,7 +60,11 @@ async fn put_record(
     let key = record.key();
     let (product_id, stock) = (new.product_id.id("product_id")?, new.stock.quantity()?);
     let repository = app.repository().clone();
-    let creation = app.finish(permit, async move { repository.create(product_id, key, stock).await }).await?;
+    let creation = app
+        .finish(permit, async move {
+            repository.create(product_id, key, stock).await
+        })
+        .await?;
     let record = match creation {
         Creation::Created(record) => return Ok((StatusCode::CREATED, Json(record.into()))),
         Creation::Existing(record) => record,
@@ -70,9 +74,18 @@ async fn put_record(
     }
     if record.levels.stock() != stock.get() {
         // The entry of version 0 is the creation.
-        let first = app.read(async { Ok(app.repository().store().logs(key, Some(1), PageSize::clamped(1)).await?) });
+        let first = app.read(async {
+            Ok(app
+                .repository()
+                .store()
+                .logs(key, Some(1), PageSize::clamped(1))
+                .await?)
+        });
         let first = first.await?.items;
-        if !first.iter().any(|logged| logged.entry.after.stock() == stock.get()) {
+        if !first
+            .iter()
+            .any(|logged| logged.entry.after.stock() == stock.get())
+        {
             return Err(Problem::exists(record));
         }
     }
@@ -86,7 +99,10 @@ async fn put_record(
         ("x-cache" = String, description = "Where the record was read: local, redis or database")
     )))
 )]
-async fn read_record(State(app): State<App>, InPath(record): InPath<RecordPath>) -> Result<Response, Problem> {
+async fn read_record(
+    State(app): State<App>,
+    InPath(record): InPath<RecordPath>,
+) -> Result<Response, Problem> {
     let read = app.read(app.repository().read(record.key())).await?;
     app.room.requests.saw(&read.record);
     let level = HeaderValue::from_static(read.level.name());
@@ -140,21 +156,44 @@ async fn list_records(
     State(app): State<App>,
     InQuery(query): InQuery<ListQuery>,
 ) -> Result<Json<List<Record>>, Problem> {
-    let ListQuery { variant_id, product_id, variant_ids, warehouse_id, available_below, cursor, limit } = query;
-    let filter = match (variant_id, product_id, variant_ids, warehouse_id, available_below) {
+    let ListQuery {
+        variant_id,
+        product_id,
+        variant_ids,
+        warehouse_id,
+        available_below,
+        cursor,
+        limit,
+    } = query;
+    let filter = match (
+        variant_id,
+        product_id,
+        variant_ids,
+        warehouse_id,
+        available_below,
+    ) {
         // No record has more than `MAX_INTEGER` units.
-        (None, None, None, None, below) => Filter::AvailableBelow(below.map_or(MAX_INTEGER + 1, Id::get)),
+        (None, None, None, None, below) => {
+            Filter::AvailableBelow(below.map_or(MAX_INTEGER + 1, Id::get))
+        }
         (Some(variant), None, None, None, None) => Filter::Variant(variant),
         (None, Some(product), None, None, None) => Filter::Product(product),
-        (None, None, Some(variant_ids), warehouse, None) => {
-            Filter::Variants { variant_ids, warehouse_id: warehouse.unwrap_or_default() }
-        }
+        (None, None, Some(variant_ids), warehouse, None) => Filter::Variants {
+            variant_ids,
+            warehouse_id: warehouse.unwrap_or_default(),
+        },
         _ => {
             let detail = "use only one of variant_id, product_id, available_below, or variant_ids with warehouse_id";
             return Err(Problem::invalid(detail));
         }
     };
-    let page = async { Ok(app.repository().store().list(&filter, cursor.map(Id::get), limit).await?) };
+    let page = async {
+        Ok(app
+            .repository()
+            .store()
+            .list(&filter, cursor.map(Id::get), limit)
+            .await?)
+    };
     Ok(Json(app.read(page).await?.into()))
 }
 
@@ -171,7 +210,11 @@ async fn list_logs(
     let key = record.key();
     let found = async {
         app.repository().write_back(&[key]).await?;
-        let page = app.repository().store().logs(key, page.cursor.map(Id::get), page.limit).await?;
+        let page = app
+            .repository()
+            .store()
+            .logs(key, page.cursor.map(Id::get), page.limit)
+            .await?;
         if page.items.is_empty() {
             // The log is empty if nothing was changed, or if there is no such record.
             app.repository().get(key).await?;
@@ -197,7 +240,11 @@ async fn list_holds(
     let order_id = OrderId::new(&order)?;
     let found = async {
         app.repository().write_back(&[]).await?;
-        Ok(app.repository().store().holds(&order_id, page.cursor.map(Id::get), page.limit).await?)
+        Ok(app
+            .repository()
+            .store()
+            .holds(&order_id, page.cursor.map(Id::get), page.limit)
+            .await?)
     };
     Ok(Json(app.read(found).await?.into()))
 }

@@ -14,26 +14,42 @@ use crate::store::url::mask;
 #[must_use]
 pub fn without_unusable_variables(command: Command) -> Command {
     let command = named(command).mut_args(|arg| {
-        let value = arg.get_env().and_then(|name| Some((name.to_owned(), std::env::var_os(name)?)));
+        let value = arg
+            .get_env()
+            .and_then(|name| Some((name.to_owned(), std::env::var_os(name)?)));
         match value {
             Some((name, value)) if says_nothing(&name, &value) => arg.env(None::<&'static str>),
             _ => arg,
         }
     });
-    let names: Vec<_> = command.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    names.into_iter().fold(command, |command, name| command.mut_subcommand(name, without_unusable_variables))
+    let names: Vec<_> = command
+        .get_subcommands()
+        .map(|command| command.get_name().to_owned())
+        .collect();
+    names.into_iter().fold(command, |command, name| {
+        command.mut_subcommand(name, without_unusable_variables)
+    })
 }
 
 /// Gives the value of each flag the name of its variable.
 fn named(command: Command) -> Command {
-    command.mut_args(|arg| match arg.get_env().map(|name| name.to_string_lossy().into_owned()) {
-        Some(name) => arg.value_name(name),
-        None => arg,
+    command.mut_args(|arg| {
+        match arg
+            .get_env()
+            .map(|name| name.to_string_lossy().into_owned())
+        {
+            Some(name) => arg.value_name(name),
+            None => arg,
+        }
     })
 }
 
 fn says_nothing(name: &OsStr, value: &OsStr) -> bool {
-    let is_link = || ["tcp://", "udp://", "sctp://"].iter().any(|link| value.to_string_lossy().starts_with(link));
+    let is_link = || {
+        ["tcp://", "udp://", "sctp://"]
+            .iter()
+            .any(|link| value.to_string_lossy().starts_with(link))
+    };
     value.is_empty() || ((name == "REDIS_HOST" || name == "REDIS_PORT") && is_link())
 }
 
@@ -53,27 +69,45 @@ pub struct Shown {
 /// Every setting in these matches.
 pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let command = named(Settings::augment_args(Command::new("")));
-    let settings = command.get_arguments().filter(|arg| arg.get_id() != "no_migrate").map(|arg| {
-        let (id, flag) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());
-        let variable = arg.get_value_names().and_then(|names| names.first()).map(ToString::to_string);
-        let values = matches.get_raw(id).map(|values| values.map(OsStr::to_string_lossy).collect::<Vec<_>>().join(","));
-        let source = match matches.value_source(id) {
-            Some(ValueSource::CommandLine) => "flag",
-            Some(ValueSource::EnvVariable) => "env",
-            _ => "default",
-        };
-        let value = values.map(|value| match id {
-            "database_password" | "redis_password" | "api_token" => "***".to_owned(),
-            "database_url" | "redis_host" => mask(&value),
-            "redlock_nodes" => mask_urls(&value),
-            _ => value,
+    let settings = command
+        .get_arguments()
+        .filter(|arg| arg.get_id() != "no_migrate")
+        .map(|arg| {
+            let (id, flag) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());
+            let variable = arg
+                .get_value_names()
+                .and_then(|names| names.first())
+                .map(ToString::to_string);
+            let values = matches.get_raw(id).map(|values| {
+                values
+                    .map(OsStr::to_string_lossy)
+                    .collect::<Vec<_>>()
+                    .join(",")
+            });
+            let source = match matches.value_source(id) {
+                Some(ValueSource::CommandLine) => "flag",
+                Some(ValueSource::EnvVariable) => "env",
+                _ => "default",
+            };
+            let value = values.map(|value| match id {
+                "database_password" | "redis_password" | "api_token" => "***".to_owned(),
+                "database_url" | "redis_host" => mask(&value),
+                "redlock_nodes" => mask_urls(&value),
+                _ => value,
+            });
+            Shown {
+                variable: variable.unwrap_or_default(),
+                flag: format!("--{flag}"),
+                value,
+                source,
+            }
         });
-        Shown { variable: variable.unwrap_or_default(), flag: format!("--{flag}"), value, source }
-    });
     let mut settings: Vec<_> = settings.collect();
     for shown in &mut settings {
         match shown.variable.as_str() {
-            "DATABASE_URL" if shown.value.is_none() => shown.value = Some(DEFAULT_DATABASE.to_owned()),
+            "DATABASE_URL" if shown.value.is_none() => {
+                shown.value = Some(DEFAULT_DATABASE.to_owned())
+            }
             "STOCK_MIGRATE" if matches.get_flag("no_migrate") => {
                 (shown.value, shown.source) = (Some("off".into()), "flag");
             }
@@ -86,22 +120,40 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
 impl Settings {
     /// The settings from the environment.
     pub fn from_env() -> Result<Self, clap::Error> {
-        Self::from_command(without_unusable_variables(Self::augment_args(Command::new("stock"))), Vec::new())
+        Self::from_command(
+            without_unusable_variables(Self::augment_args(Command::new("stock"))),
+            Vec::new(),
+        )
     }
 
     /// The settings from these variables. The environment is ignored.
     pub fn from_variables(variables: &[(&str, &str)]) -> Result<Self, clap::Error> {
-        let command = named(Self::augment_args(Command::new("stock"))).mut_args(|arg| arg.env(None::<&'static str>));
+        let command = named(Self::augment_args(Command::new("stock")))
+            .mut_args(|arg| arg.env(None::<&'static str>));
         let flag = |variable: &str| {
-            let is_it = |arg: &&clap::Arg| arg.get_value_names().is_some_and(|names| names[0] == *variable);
-            command.get_arguments().find(is_it).and_then(clap::Arg::get_long).unwrap_or(variable).to_owned()
+            let is_it = |arg: &&clap::Arg| {
+                arg.get_value_names()
+                    .is_some_and(|names| names[0] == *variable)
+            };
+            command
+                .get_arguments()
+                .find(is_it)
+                .and_then(clap::Arg::get_long)
+                .unwrap_or(variable)
+                .to_owned()
         };
         let arguments = variables.iter().filter(|(_, value)| !value.is_empty());
-        let arguments = arguments.map(|(variable, value)| format!("--{}={value}", flag(variable))).collect();
+        let arguments = arguments
+            .map(|(variable, value)| format!("--{}={value}", flag(variable)))
+            .collect();
         Self::from_command(command, arguments)
     }
 
     fn from_command(command: Command, arguments: Vec<String>) -> Result<Self, clap::Error> {
-        Self::from_arg_matches(&command.no_binary_name(true).try_get_matches_from(arguments)?)
+        Self::from_arg_matches(
+            &command
+                .no_binary_name(true)
+                .try_get_matches_from(arguments)?,
+        )
     }
 }

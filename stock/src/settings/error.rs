@@ -9,15 +9,30 @@ use redlock::node::mask_urls;
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum SettingsError {
     #[error("{variable} is not set: {reason}")]
-    NotSet { variable: &'static str, reason: String },
+    NotSet {
+        variable: &'static str,
+        reason: String,
+    },
     #[error("{variable}: `{value}` cannot be used: {reason}")]
-    Invalid { variable: &'static str, value: String, reason: String },
+    Invalid {
+        variable: &'static str,
+        value: String,
+        reason: String,
+    },
 }
 
 impl SettingsError {
     /// An error about a value that contains no secret.
-    pub fn new(variable: &'static str, value: impl fmt::Display, reason: impl Into<String>) -> Self {
-        Self::Invalid { variable, value: value.to_string(), reason: reason.into() }
+    pub fn new(
+        variable: &'static str,
+        value: impl fmt::Display,
+        reason: impl Into<String>,
+    ) -> Self {
+        Self::Invalid {
+            variable,
+            value: value.to_string(),
+            reason: reason.into(),
+        }
     }
 
     /// An error about the lock nodes. Shows no passwords.

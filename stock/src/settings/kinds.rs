@@ -33,12 +33,16 @@ pub enum LogFormat {
 }
 
 fn name(kind: &impl ValueEnum) -> String {
-    kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    kind.to_possible_value()
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
 }
 
 /// Parses one of the allowed words.
 pub(super) fn word<T: ValueEnum>(text: &str) -> Result<T, String> {
     let names: Vec<_> = T::value_variants().iter().map(name).collect();
-    let (last, others) = names.split_last().map_or(("", &[][..]), |(last, others)| (last, others));
+    let (last, others) = names
+        .split_last()
+        .map_or(("", &[][..]), |(last, others)| (last, others));
     T::from_str(text, false).map_err(|_| format!("expected {} or {last}", others.join(", ")))
 }

@@ -5,7 +5,8 @@ use clap::error::ErrorKind;
 use super::*;
 
 fn with(variable: &str, value: &str) -> Result<Settings, String> {
-    let settings = Settings::from_variables(&[(variable, value)]).map_err(|error| error.to_string())?;
+    let settings =
+        Settings::from_variables(&[(variable, value)]).map_err(|error| error.to_string())?;
     settings.check().map_err(|error| error.to_string())?;
     Ok(settings)
 }
@@ -16,14 +17,33 @@ fn nothing_set_leaves_the_defaults() {
     assert_eq!(settings.database().unwrap().to_string(), DEFAULT_DATABASE);
     assert!(settings.nodes().unwrap().is_empty() && settings.redis().unwrap().is_none());
     assert!(settings.api_token.is_none() && settings.tls().unwrap().is_none());
-    assert_eq!((settings.repository, settings.redlock_restart_guard), (RepositoryKind::Redlock, RestartGuard::MaxTtl));
-    assert_eq!((settings.queue, settings.request_timeout), (4_096, Duration::from_secs(30)));
-    assert_eq!(with("DATABASE_URL", "").unwrap().database().unwrap().to_string(), DEFAULT_DATABASE);
+    assert_eq!(
+        (settings.repository, settings.redlock_restart_guard),
+        (RepositoryKind::Redlock, RestartGuard::MaxTtl)
+    );
+    assert_eq!(
+        (settings.queue, settings.request_timeout),
+        (4_096, Duration::from_secs(30))
+    );
+    assert_eq!(
+        with("DATABASE_URL", "")
+            .unwrap()
+            .database()
+            .unwrap()
+            .to_string(),
+        DEFAULT_DATABASE
+    );
 }
 
 #[test]
 fn values_are_read() {
-    assert_eq!(with("REDLOCK_NODES", "redis://a, redis://b").unwrap().nodes().unwrap(), ["redis://a", "redis://b"]);
+    assert_eq!(
+        with("REDLOCK_NODES", "redis://a, redis://b")
+            .unwrap()
+            .nodes()
+            .unwrap(),
+        ["redis://a", "redis://b"]
+    );
     for (name, kind) in [
         ("row-lock", RepositoryKind::RowLock),
         ("redlock", RepositoryKind::Redlock),
@@ -37,20 +57,54 @@ fn values_are_read() {
         ("off", RestartGuard::Off),
         ("30", RestartGuard::For(Duration::from_secs(30))),
     ] {
-        assert_eq!(with("REDLOCK_RESTART_GUARD", text).unwrap().redlock_restart_guard, guard);
+        assert_eq!(
+            with("REDLOCK_RESTART_GUARD", text)
+                .unwrap()
+                .redlock_restart_guard,
+            guard
+        );
     }
     assert_eq!(
-        with("REDIS_HOST", "cache.example").unwrap().redis().unwrap().unwrap().to_string(),
+        with("REDIS_HOST", "cache.example")
+            .unwrap()
+            .redis()
+            .unwrap()
+            .unwrap()
+            .to_string(),
         "cache.example:6379/0"
     );
-    assert_eq!(with("REDIS_PASSWORD", "secret").unwrap().redis().unwrap(), None);
-    assert_eq!(with("STOCK_BIND", "localhost:0").unwrap().bind.to_string(), "127.0.0.1:0");
-    assert_eq!(with("STOCK_LOG_FORMAT", "json").unwrap().log_format, LogFormat::Json);
+    assert_eq!(
+        with("REDIS_PASSWORD", "secret").unwrap().redis().unwrap(),
+        None
+    );
+    assert_eq!(
+        with("STOCK_BIND", "localhost:0").unwrap().bind.to_string(),
+        "127.0.0.1:0"
+    );
+    assert_eq!(
+        with("STOCK_LOG_FORMAT", "json").unwrap().log_format,
+        LogFormat::Json
+    );
     assert!(!with("STOCK_MIGRATE", "off").unwrap().migrate);
-    assert_eq!(with("STOCK_RESIDENT_LAG", "30").unwrap().resident_lag, Duration::from_secs(30));
-    assert_eq!(with("STOCK_HOSTS", "A.example, b").unwrap().hosts, ["a.example", "b"]);
-    assert_eq!(with("STOCK_CACHE_WARM", "2/0, 3/0").unwrap().cache_warm.len(), 2);
-    assert_eq!(with("STOCK_RETENTION", "90d").unwrap().retention, Some(Duration::from_secs(90 * 86_400)));
+    assert_eq!(
+        with("STOCK_RESIDENT_LAG", "30").unwrap().resident_lag,
+        Duration::from_secs(30)
+    );
+    assert_eq!(
+        with("STOCK_HOSTS", "A.example, b").unwrap().hosts,
+        ["a.example", "b"]
+    );
+    assert_eq!(
+        with("STOCK_CACHE_WARM", "2/0, 3/0")
+            .unwrap()
+            .cache_warm
+            .len(),
+        2
+    );
+    assert_eq!(
+        with("STOCK_RETENTION", "90d").unwrap().retention,
+        Some(Duration::from_secs(90 * 86_400))
+    );
 }
 
 #[test]
@@ -59,14 +113,26 @@ fn errors_name_variable_value_and_what_is_allowed() {
         ("DATABASE_URL", "postgres://localhost/stock", "mysql://"),
         ("REDLOCK_NODES", "redis://a,,redis://b", "redis://host:port"),
         ("REDLOCK_NODES", "redis://h:1,,", "a comma without a URL"),
-        ("STOCK_REPOSITORY", "optimistic", "row-lock, redlock or resident"),
+        (
+            "STOCK_REPOSITORY",
+            "optimistic",
+            "row-lock, redlock or resident",
+        ),
         ("STOCK_RETENTION", "1s", "an age of at least 1h"),
         ("REDIS_PORT", "redis", "1 to 65535"),
         ("REDIS_PORT", "0", "1 to 65535"),
         ("REDIS_DB", "-1", "0 to 65535"),
         ("REDIS_TLS", "perhaps", "on or off"),
-        ("REDLOCK_RESTART_GUARD", "never", "max-ttl, off or whole seconds"),
-        ("REDLOCK_RESTART_GUARD", "1.5", "max-ttl, off or whole seconds"),
+        (
+            "REDLOCK_RESTART_GUARD",
+            "never",
+            "max-ttl, off or whole seconds",
+        ),
+        (
+            "REDLOCK_RESTART_GUARD",
+            "1.5",
+            "max-ttl, off or whole seconds",
+        ),
         ("REDLOCK_RESTART_GUARD", "0", "from 1 to 86400"),
         ("REDLOCK_RESTART_GUARD", "86401", "from 1 to 86400"),
         ("STOCK_BIND", "8080", "address:port"),
@@ -89,29 +155,67 @@ fn errors_name_variable_value_and_what_is_allowed() {
 /// Secrets with each printable character, in URLs also percent-encoded. Some cannot be used, and then the error shows them.
 #[test]
 fn nothing_shows_a_secret() {
-    let command = <Settings as clap::Args>::augment_args(clap::Command::new("")).no_binary_name(true);
+    let command =
+        <Settings as clap::Args>::augment_args(clap::Command::new("")).no_binary_name(true);
     for mark in ' '..='~' {
         let secret = format!("hush{mark}cret");
         let encoded: String = secret.bytes().map(|byte| format!("%{byte:02X}")).collect();
         for (variable, value) in [
-            ("DATABASE_URL", format!("mysql://me:{secret}@localhost/stock")),
-            ("DATABASE_URL", format!("mysql://me:{encoded}@localhost/stock")),
-            ("DATABASE_URL", format!("postgres://me:{secret}@localhost/stock")),
-            ("DATABASE_URL", format!("mysql://me@localhost/stock?password={secret}")),
-            ("DATABASE_URL", format!("mysql://me:{}", secret.replace('@', ""))),
+            (
+                "DATABASE_URL",
+                format!("mysql://me:{secret}@localhost/stock"),
+            ),
+            (
+                "DATABASE_URL",
+                format!("mysql://me:{encoded}@localhost/stock"),
+            ),
+            (
+                "DATABASE_URL",
+                format!("postgres://me:{secret}@localhost/stock"),
+            ),
+            (
+                "DATABASE_URL",
+                format!("mysql://me@localhost/stock?password={secret}"),
+            ),
+            (
+                "DATABASE_URL",
+                format!("mysql://me:{}", secret.replace('@', "")),
+            ),
             ("DATABASE_PASSWORD", secret.clone()),
-            ("REDLOCK_NODES", format!("redis://:{secret}@a,redis://me:{encoded}@b")),
-            ("REDLOCK_NODES", format!("redis://:{secret}@a,,unix:///b?pass={secret}")),
+            (
+                "REDLOCK_NODES",
+                format!("redis://:{secret}@a,redis://me:{encoded}@b"),
+            ),
+            (
+                "REDLOCK_NODES",
+                format!("redis://:{secret}@a,,unix:///b?pass={secret}"),
+            ),
             ("REDIS_HOST", format!("redis://:{secret}@h")),
             ("REDIS_PASSWORD", secret.clone()),
             ("STOCK_API_TOKEN", secret.clone()),
         ] {
-            let understood = with(variable, &value).map_or_else(|message| message, |settings| format!("{settings:?}"));
-            let flag = variable.strip_prefix("STOCK_").unwrap_or(variable).to_lowercase().replace('_', "-");
-            let shown = shown(&command.clone().get_matches_from([format!("--{flag}={value}")]));
+            let understood = with(variable, &value)
+                .map_or_else(|message| message, |settings| format!("{settings:?}"));
+            let flag = variable
+                .strip_prefix("STOCK_")
+                .unwrap_or(variable)
+                .to_lowercase()
+                .replace('_', "-");
+            let shown = shown(
+                &command
+                    .clone()
+                    .get_matches_from([format!("--{flag}={value}")]),
+            );
             let said = format!("{understood} {shown:?}");
-            assert!(!["hush", "cret", &encoded[..12]].iter().any(|part| said.contains(part)), "{value}: {said}");
-            let is_set = |shown: &Shown| shown.variable == variable && shown.source == "flag" && shown.value.is_some();
+            assert!(
+                !["hush", "cret", &encoded[..12]]
+                    .iter()
+                    .any(|part| said.contains(part)),
+                "{value}: {said}"
+            );
+            let is_set = |shown: &Shown| {
+                shown.variable == variable && shown.source == "flag" && shown.value.is_some()
+            };
             assert!(shown.iter().any(is_set), "{shown:?}");
         }
     }
@@ -120,16 +224,28 @@ fn nothing_shows_a_secret() {
 #[test]
 fn what_others_can_reach_needs_a_token() {
     let open = ("STOCK_BIND", "0.0.0.0:8080");
-    let message = Settings::from_variables(&[open]).unwrap().check_exposure().unwrap_err().to_string();
+    let message = Settings::from_variables(&[open])
+        .unwrap()
+        .check_exposure()
+        .unwrap_err()
+        .to_string();
     for part in ["STOCK_BIND", "0.0.0.0:8080", "STOCK_API_TOKEN"] {
         assert!(message.contains(part), "{message}");
     }
     let guarded = |token| Settings::from_variables(&[open, ("STOCK_API_TOKEN", token)]).unwrap();
     assert!(guarded("sixteen-letters.").check_exposure().is_ok());
-    let message = guarded("fifteen-letters").check_exposure().unwrap_err().to_string();
+    let message = guarded("fifteen-letters")
+        .check_exposure()
+        .unwrap_err()
+        .to_string();
     for part in ["STOCK_API_TOKEN", "15 characters", "16 are needed"] {
         assert!(message.contains(part), "{message}");
     }
     assert!(!message.contains("fifteen"), "{message}");
-    assert!(with("STOCK_BIND", "[::1]:1").unwrap().check_exposure().is_ok());
+    assert!(
+        with("STOCK_BIND", "[::1]:1")
+            .unwrap()
+            .check_exposure()
+            .is_ok()
+    );
 }

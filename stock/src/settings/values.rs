@@ -57,14 +57,22 @@ where
 }
 
 /// Parses whole seconds within these bounds.
-pub(super) fn seconds(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
+pub(super) fn seconds(
+    allowed: RangeInclusive<u64>,
+) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     let number = number(allowed);
-    move |text| number(text).map(Duration::from_secs).map_err(|expected| expected + " seconds, without a unit")
+    move |text| {
+        number(text)
+            .map(Duration::from_secs)
+            .map_err(|expected| expected + " seconds, without a unit")
+    }
 }
 
 /// Parses an age of at least an hour.
 pub(super) fn age(text: &str) -> Result<Duration, String> {
-    let age = humantime::parse_duration(text).ok().filter(|age| *age >= Duration::from_secs(3_600));
+    let age = humantime::parse_duration(text)
+        .ok()
+        .filter(|age| *age >= Duration::from_secs(3_600));
     age.ok_or_else(|| "expected an age of at least 1h, for example 90d".to_owned())
 }
 
@@ -79,9 +87,13 @@ pub(super) fn switch(text: &str) -> Result<bool, String> {
 
 /// Parses a socket address.
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
-    let local = text.strip_prefix("localhost:").map(|port| format!("127.0.0.1:{port}"));
+    let local = text
+        .strip_prefix("localhost:")
+        .map(|port| format!("127.0.0.1:{port}"));
     let address = local.as_deref().unwrap_or(text).parse();
-    address.map_err(|_| "expected address:port, such as 127.0.0.1:8080, 0.0.0.0:8080 or [::1]:0".to_owned())
+    address.map_err(|_| {
+        "expected address:port, such as 127.0.0.1:8080, 0.0.0.0:8080 or [::1]:0".to_owned()
+    })
 }
 
 /// Parses the time for which a restarted lock node does not vote.
@@ -102,7 +114,11 @@ pub(super) fn record(text: &str) -> Result<StockKey, InvalidStockKey> {
 /// Parses one of several host names.
 pub(super) fn host(text: &str) -> Result<String, String> {
     let name = text.trim().to_ascii_lowercase();
-    if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte)) {
+    if !name.is_empty()
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+    {
         return Ok(name);
     }
     Err("expected host names without ports, separated by commas".to_owned())
@@ -110,9 +126,15 @@ pub(super) fn host(text: &str) -> Result<String, String> {
 
 /// Parses one of several origins of pages.
 pub(super) fn origin(text: &str) -> Result<HeaderValue, String> {
-    let refused = || "expected origins such as https://shop.example, separated by commas, without paths".to_owned();
+    let refused = || {
+        "expected origins such as https://shop.example, separated by commas, without paths"
+            .to_owned()
+    };
     let url = Url::parse(text.trim()).map_err(|_| refused())?;
-    let is_origin =
-        matches!(url.scheme(), "http" | "https") && url.as_str() == format!("{}/", url.origin().ascii_serialization());
-    HeaderValue::from_str(&url.origin().ascii_serialization()).ok().filter(|_| is_origin).ok_or_else(refused)
+    let is_origin = matches!(url.scheme(), "http" | "https")
+        && url.as_str() == format!("{}/", url.origin().ascii_serialization());
+    HeaderValue::from_str(&url.origin().ascii_serialization())
+        .ok()
+        .filter(|_| is_origin)
+        .ok_or_else(refused)
 }

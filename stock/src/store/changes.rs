@@ -32,11 +32,19 @@ impl ChangeCursor {
         let gap = |(first, last)| Some(number(first)?..number(last)? + 1);
         let mut parts = text.split(',');
         let newest = number(parts.next()?)?;
-        Some(Self { newest, gaps: parts.map(|part| gap(part.split_once('-')?)).collect::<Option<_>>()? })
+        Some(Self {
+            newest,
+            gaps: parts
+                .map(|part| gap(part.split_once('-')?))
+                .collect::<Option<_>>()?,
+        })
     }
 
     fn missing(&self) -> impl Iterator<Item = Range<u64>> {
-        self.gaps.iter().cloned().chain(std::iter::once(self.newest + 1..u64::MAX))
+        self.gaps
+            .iter()
+            .cloned()
+            .chain(std::iter::once(self.newest + 1..u64::MAX))
     }
 
     /// Whether the consumer has received the entry with this number.
@@ -47,15 +55,26 @@ impl ChangeCursor {
     /// What at least one of two consumers has received.
     pub(crate) fn union(&self, other: &Self) -> Self {
         let newest = self.newest.max(other.newest);
-        let missing = self.missing().flat_map(|a| other.missing().map(move |b| a.start.max(b.start)..a.end.min(b.end)));
-        Self { newest, gaps: missing.filter(|gap| !gap.is_empty() && gap.end <= newest).collect() }
+        let missing = self.missing().flat_map(|a| {
+            other
+                .missing()
+                .map(move |b| a.start.max(b.start)..a.end.min(b.end))
+        });
+        Self {
+            newest,
+            gaps: missing
+                .filter(|gap| !gap.is_empty() && gap.end <= newest)
+                .collect(),
+        }
     }
 }
 
 impl fmt::Display for ChangeCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.newest)?;
-        self.gaps.iter().try_for_each(|gap| write!(f, ",{}-{}", gap.start, gap.end - 1))
+        self.gaps
+            .iter()
+            .try_for_each(|gap| write!(f, ",{}-{}", gap.start, gap.end - 1))
     }
 }
 
@@ -71,26 +90,45 @@ pub(crate) struct Changes {
 impl Store {
     /// A cursor of at most a minute ago, without gaps.
     pub(crate) async fn recent_cursor(&self) -> Result<ChangeCursor, StoreError> {
-        let settled = self.find(Statement::new(&statements::SETTLED, []), rows::id).await?.pop();
-        Ok(ChangeCursor { newest: settled.unwrap_or_default(), gaps: Vec::new() })
+        let settled = self
+            .find(Statement::new(&statements::SETTLED, []), rows::id)
+            .await?
+            .pop();
+        Ok(ChangeCursor {
+            newest: settled.unwrap_or_default(),
+            gaps: Vec::new(),
+        })
     }
 
     /// The number of the newest log entry, or 0.
     pub(crate) async fn newest_change(&self) -> Result<u64, StoreError> {
-        Ok(self.find(Statement::new(&statements::NEWEST_LOG, []), rows::id).await?.pop().unwrap_or_default())
+        Ok(self
+            .find(Statement::new(&statements::NEWEST_LOG, []), rows::id)
+            .await?
+            .pop()
+            .unwrap_or_default())
     }
 
     /// The entries after a cursor. All of them are on the disk. `None` if the newest entry of the cursor was pruned: later
     /// ones may be missing too.
-    pub(crate) async fn changes(&self, after: &ChangeCursor) -> Result<Option<Changes>, StoreError> {
+    pub(crate) async fn changes(
+        &self,
+        after: &ChangeCursor,
+    ) -> Result<Option<Changes>, StoreError> {
         // The entry above a gap tells how old the gap is.
         let gaps = after.gaps.iter().map(|gap| [gap.start, gap.end]);
-        let statement =
-            Statement::new(&statements::CHANGES, [after.newest, PAGE].map(Into::into)).rows(gaps).bind(PAGE);
+        let statement = Statement::new(&statements::CHANGES, [after.newest, PAGE].map(Into::into))
+            .rows(gaps)
+            .bind(PAGE);
         let change = |row: &_| Ok((rows::logged(row)?, row.unsigned("settled")? != 0));
         let found = self.find(statement, change).await?;
-        let next = found.iter().map(|(logged, _)| logged.id).find(|id| *id >= after.newest);
-        if next.map_or(after.newest > 0 && (found.len() as u64) < PAGE, |next| next > after.newest + 1) {
+        let next = found
+            .iter()
+            .map(|(logged, _)| logged.id)
+            .find(|id| *id >= after.newest);
+        if next.map_or(after.newest > 0 && (found.len() as u64) < PAGE, |next| {
+            next > after.newest + 1
+        }) {
             return Ok(None);
         }
         let (mut seen, mut entries) = (ChangeCursor::default(), Vec::new());
@@ -110,6 +148,10 @@ impl Store {
         if let Some(last) = entries.last() {
             self.rewrite(last.entry.key).await?;
         }
-        Ok(Some(Changes { after: after.clone(), entries, next: after.union(&seen) }))
+        Ok(Some(Changes {
+            after: after.clone(),
+            entries,
+            next: after.union(&seen),
+        }))
     }
 }

@@ -44,7 +44,11 @@ impl Pool {
             Self::MySql(pool, refusals) => Driver::MySql(pool.acquire().await?, refusals.clone()),
             Self::Sqlite(pool) => Driver::Sqlite(pool.acquire().await?),
         };
-        Ok(Session { driver, begins: false, is_reusable: false })
+        Ok(Session {
+            driver,
+            begins: false,
+            is_reusable: false,
+        })
     }
 
     pub(super) async fn close(&self) {
@@ -95,12 +99,20 @@ impl Session {
                     let text = AssertSqlSafe(format!("BEGIN;{}", filled(&statement)));
                     within(ANSWER_TIMEOUT, connection.fetch_all(text)).await
                 } else {
-                    within(ANSWER_TIMEOUT, bound(sql.mysql, values).fetch_all(&mut **connection)).await
+                    within(
+                        ANSWER_TIMEOUT,
+                        bound(sql.mysql, values).fetch_all(&mut **connection),
+                    )
+                    .await
                 };
                 rows.map(|rows| rows.into_iter().map(Row::MySql).collect())
             }
             Driver::Sqlite(connection) => {
-                let rows = within(ANSWER_TIMEOUT, bound(sql.sqlite, values).fetch_all(&mut **connection)).await;
+                let rows = within(
+                    ANSWER_TIMEOUT,
+                    bound(sql.sqlite, values).fetch_all(&mut **connection),
+                )
+                .await;
                 rows.map(|rows| rows.into_iter().map(Row::Sqlite).collect())
             }
         };
@@ -112,13 +124,23 @@ impl Session {
         let begins = std::mem::take(&mut self.begins);
         let Statement { sql, values } = &statement;
         let found = match &mut self.driver {
-            Driver::MySql(connection, _) if begins => texts(connection, begins, &[filled(&statement)]).await.1,
+            Driver::MySql(connection, _) if begins => {
+                texts(connection, begins, &[filled(&statement)]).await.1
+            }
             Driver::MySql(connection, _) => {
-                let done = within(ANSWER_TIMEOUT, bound(sql.mysql, values).execute(&mut **connection)).await;
+                let done = within(
+                    ANSWER_TIMEOUT,
+                    bound(sql.mysql, values).execute(&mut **connection),
+                )
+                .await;
                 done.map(|done| done.rows_affected())
             }
             Driver::Sqlite(connection) => {
-                let done = within(ANSWER_TIMEOUT, bound(sql.sqlite, values).execute(&mut **connection)).await;
+                let done = within(
+                    ANSWER_TIMEOUT,
+                    bound(sql.sqlite, values).execute(&mut **connection),
+                )
+                .await;
                 done.map(|done| done.rows_affected())
             }
         };
@@ -128,18 +150,30 @@ impl Session {
     /// Adds entries to the log. Returns how many it has added.
     pub(super) async fn append(&mut self, entries: &[LogEntry]) -> Result<u64, StoreError> {
         if let Driver::Sqlite(_) = self.driver {
-            return self.execute(Statement::new(&APPEND_ENTRIES, []).rows(entries.iter().map(rows::of_entry))).await;
+            return self
+                .execute(
+                    Statement::new(&APPEND_ENTRIES, []).rows(entries.iter().map(rows::of_entry)),
+                )
+                .await;
         }
         let (groups, rest) = entries.as_chunks::<GROUP>();
         let mut added = 0;
         for group in groups {
-            added += self.execute(Statement::new(&APPEND_GROUP, group.iter().flat_map(rows::of_entry))).await?;
+            added += self
+                .execute(Statement::new(
+                    &APPEND_GROUP,
+                    group.iter().flat_map(rows::of_entry),
+                ))
+                .await?;
         }
         if let Driver::MySql(connection, _) = &mut self.driver
             && !rest.is_empty()
         {
             let begins = std::mem::take(&mut self.begins);
-            added += texts(connection, begins, &[append(rest)]).await.1.map_err(|error| self.failed(error))?;
+            added += texts(connection, begins, &[append(rest)])
+                .await
+                .1
+                .map_err(|error| self.failed(error))?;
         }
         Ok(added)
     }
@@ -161,7 +195,10 @@ impl Session {
         match texts(connection, begins, &[filled(&statement), append(entries)]).await {
             // Another writer has changed the row. An error because of its log entry says no more.
             (Some(0), _) => Ok((0, 0)),
-            (found, added) => Ok((found.unwrap_or_default(), added.map_err(|error| self.failed(error))?)),
+            (found, added) => Ok((
+                found.unwrap_or_default(),
+                added.map_err(|error| self.failed(error))?,
+            )),
         }
     }
 
@@ -241,7 +278,11 @@ async fn texts(
     begins: bool,
     texts: &[String],
 ) -> (Option<u64>, Result<u64, sqlx::Error>) {
-    let text = if begins { format!("BEGIN;{}", texts.join(";")) } else { texts.join(";") };
+    let text = if begins {
+        format!("BEGIN;{}", texts.join(";"))
+    } else {
+        texts.join(";")
+    };
     let mut found = Vec::with_capacity(1 + texts.len());
     let executed = within(ANSWER_TIMEOUT, async {
         let mut answers = connection.execute_many(AssertSqlSafe(text));
@@ -252,7 +293,10 @@ async fn texts(
     });
     let executed = executed.await;
     let found = found.get(usize::from(begins)..).unwrap_or_default();
-    (found.first().copied(), executed.map(|()| found.last().copied().unwrap_or_default()))
+    (
+        found.first().copied(),
+        executed.map(|()| found.last().copied().unwrap_or_default()),
+    )
 }
 
 /// A statement that the connection prepares once.
@@ -261,11 +305,15 @@ where
     Option<i64>: for<'t> Encode<'t, D> + Type<D>,
     for<'t> Option<&'t str>: Encode<'t, D> + Type<D>,
 {
-    values.iter().fold(sqlx::query(text), |query, value| match value {
-        // All numbers are below 2^53.
-        Value::Number(number) => query.bind(number.map(|number| i64::try_from(number).unwrap_or(i64::MAX))),
-        Value::Text(text) => query.bind(text.as_deref()),
-    })
+    values
+        .iter()
+        .fold(sqlx::query(text), |query, value| match value {
+            // All numbers are below 2^53.
+            Value::Number(number) => {
+                query.bind(number.map(|number| i64::try_from(number).unwrap_or(i64::MAX)))
+            }
+            Value::Text(text) => query.bind(text.as_deref()),
+        })
 }
 
 /// The answer, if it comes within `limit`. Otherwise an error like that of a broken connection.
@@ -275,6 +323,10 @@ pub(super) async fn within<T>(
 ) -> Result<T, sqlx::Error> {
     match tokio::time::timeout(limit, answer).await {
         Ok(answer) => answer,
-        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {limit:?}")).into()),
+        Err(_) => Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("no answer within {limit:?}"),
+        )
+        .into()),
     }
 }

@@ -54,7 +54,9 @@ pub enum StoreError {
         missing: u64,
     },
     /// The database was migrated by a newer version, in a way that this version cannot work with.
-    #[error("the database was migrated by a newer version, and its migration `{migration}` needs a newer `stock`")]
+    #[error(
+        "the database was migrated by a newer version, and its migration `{migration}` needs a newer `stock`"
+    )]
     NewerSchema {
         /// The number and the name of the migration.
         migration: String,
@@ -96,15 +98,23 @@ impl StoreError {
 
     /// Whether a statement took longer than it was allowed to. Unlike after other conflicts, its transaction continues.
     pub(super) fn is_statement_timeout(&self) -> bool {
-        let Self::Conflict(Some(error)) = self else { return false };
-        let answer = error.as_database_error().and_then(|answer| answer.try_downcast_ref::<MySqlDatabaseError>());
+        let Self::Conflict(Some(error)) = self else {
+            return false;
+        };
+        let answer = error
+            .as_database_error()
+            .and_then(|answer| answer.try_downcast_ref::<MySqlDatabaseError>());
         answer.is_some_and(|answer| STATEMENT_TIMEOUTS.contains(&answer.number()))
     }
 
     /// Whether there is a row with this key already.
     pub(super) fn is_unique_violation(&self) -> bool {
-        let Self::Other(error) = self else { return false };
-        error.as_database_error().is_some_and(DatabaseError::is_unique_violation)
+        let Self::Other(error) = self else {
+            return false;
+        };
+        error
+            .as_database_error()
+            .is_some_and(DatabaseError::is_unique_violation)
     }
 }
 
@@ -128,10 +138,14 @@ impl From<Driver> for StoreError {
 impl From<MigrateError> for StoreError {
     fn from(error: MigrateError) -> Self {
         match error {
-            MigrateError::Execute(driver) | MigrateError::ExecuteMigration(driver, _) => match Self::from(driver) {
-                Self::Other(driver) => Self::Migration(Arc::new(MigrateError::Source(Box::new(driver)))),
-                sorted => sorted,
-            },
+            MigrateError::Execute(driver) | MigrateError::ExecuteMigration(driver, _) => {
+                match Self::from(driver) {
+                    Self::Other(driver) => {
+                        Self::Migration(Arc::new(MigrateError::Source(Box::new(driver))))
+                    }
+                    sorted => sorted,
+                }
+            }
             _ => Self::Migration(Arc::new(error)),
         }
     }
@@ -147,7 +161,9 @@ fn sort(answer: &(dyn DatabaseError + 'static)) -> Sort {
     if let Some(answer) = answer.try_downcast_ref::<MySqlDatabaseError>() {
         return sort_mysql(answer.number(), answer.message());
     }
-    let code = answer.try_downcast_ref::<SqliteError>().and_then(|answer| answer.code()?.parse().ok());
+    let code = answer
+        .try_downcast_ref::<SqliteError>()
+        .and_then(|answer| answer.code()?.parse().ok());
     sort_sqlite(code.unwrap_or(0), answer.message())
 }
 
@@ -172,9 +188,13 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
         // Out of memory or threads, too many connections, statements or transactions, limits of the user.
         5 | 1037 | 1038 | 1040 | 1041 | 1135 | 1203 | 1226 | 1461 | 1637 => StoreError::Unavailable,
         // Shutting down, offline, session ended, statement killed, idle for too long.
-        1053 | 1077 | 1079 | 1080 | 1184 | 1317 | 1927 | 3032 | 3168 | 3169 | 4031 => StoreError::Unavailable,
+        1053 | 1077 | 1079 | 1080 | 1184 | 1317 | 1927 | 3032 | 3168 | 3169 | 4031 => {
+            StoreError::Unavailable
+        }
         // The network between server and client, or between proxy and server.
-        1042 | 1043 | 1129 | 1152 | 1156..=1161 | 2002..=2006 | 2012 | 2013 | 2055 => StoreError::Unavailable,
+        1042 | 1043 | 1129 | 1152 | 1156..=1161 | 2002..=2006 | 2012 | 2013 | 2055 => {
+            StoreError::Unavailable
+        }
         // Galera: not prepared yet, or "Got error … during COMMIT". Group replication: the group refuses now.
         1047 if says(&["WSREP", "wsrep"]) => StoreError::Unavailable,
         1180 | 3100 => StoreError::Unavailable,
@@ -198,7 +218,9 @@ fn sort_sqlite(code: u32, message: &str) -> Sort {
         // CONSTRAINT.
         19 if message.contains("product_stock_logs.request_id") => StoreError::DuplicateRequest,
         1 if message.starts_with("no such table") => StoreError::MissingTable,
-        1 if message.starts_with("no such column") || message.contains("has no column") => StoreError::MissingTable,
+        1 if message.starts_with("no such column") || message.contains("has no column") => {
+            StoreError::MissingTable
+        }
         _ => StoreError::Other,
     }
 }

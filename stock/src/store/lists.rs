@@ -18,19 +18,29 @@ impl Store {
         size: PageSize,
     ) -> Result<Page<StockRecord>, StoreError> {
         let statement = match filter {
-            Filter::AvailableBelow(units) => Statement::new(&statements::LIST_BELOW, [(*units).into()]),
+            Filter::AvailableBelow(units) => {
+                Statement::new(&statements::LIST_BELOW, [(*units).into()])
+            }
             Filter::Variant(id) => Statement::new(&statements::LIST_VARIANT, [id.get().into()]),
             Filter::Product(id) => Statement::new(&statements::LIST_PRODUCT, [id.get().into()]),
-            Filter::Variants { variant_ids, warehouse_id } => {
+            Filter::Variants {
+                variant_ids,
+                warehouse_id,
+            } => {
                 // A variant that is named twice is listed once.
                 let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
                 ids.sort_unstable();
                 ids.dedup();
-                Statement::new(&statements::LIST_VARIANTS, []).rows(ids).bind(warehouse_id.get())
+                Statement::new(&statements::LIST_VARIANTS, [])
+                    .rows(ids)
+                    .bind(warehouse_id.get())
             }
         };
         let record = |row: &Row| Ok(rows::stock(row)?.record);
-        self.page(statement.bind(after.unwrap_or(0)), size, record, |record| record.id).await
+        self.page(statement.bind(after.unwrap_or(0)), size, record, |record| {
+            record.id
+        })
+        .await
     }
 
     /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty if there is no such record.
@@ -40,9 +50,18 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<LoggedEntry>, StoreError> {
-        let Some(row) = self.read(key).await? else { return Ok(Page { items: Vec::new(), next: None }) };
-        let statement = Statement::new(&statements::LOGS, [row.record.id.into(), before.unwrap_or(MAX_INTEGER).into()]);
-        self.page(statement, size, rows::logged, |logged| logged.entry.version).await
+        let Some(row) = self.read(key).await? else {
+            return Ok(Page {
+                items: Vec::new(),
+                next: None,
+            });
+        };
+        let statement = Statement::new(
+            &statements::LOGS,
+            [row.record.id.into(), before.unwrap_or(MAX_INTEGER).into()],
+        );
+        self.page(statement, size, rows::logged, |logged| logged.entry.version)
+            .await
     }
 
     /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of the last hold.
@@ -52,21 +71,41 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<Hold>, StoreError> {
-        let statement =
-            Statement::new(&statements::HOLDS, [order_id.as_str().into(), before.unwrap_or(MAX_INTEGER).into()]);
-        self.page(statement, size, rows::hold, |hold| hold.id.unwrap_or_default()).await
+        let statement = Statement::new(
+            &statements::HOLDS,
+            [
+                order_id.as_str().into(),
+                before.unwrap_or(MAX_INTEGER).into(),
+            ],
+        );
+        self.page(statement, size, rows::hold, |hold| {
+            hold.id.unwrap_or_default()
+        })
+        .await
     }
 
     /// A page of the holds whose time is over by the database's clock, by number. The cursor is the number of the last hold.
-    pub async fn expired_holds(&self, after: Option<u64>, size: PageSize) -> Result<Page<Hold>, StoreError> {
+    pub async fn expired_holds(
+        &self,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
         let statement = Statement::new(&statements::EXPIRED_HOLDS, [after.unwrap_or(0).into()]);
-        self.page(statement, size, rows::hold, |hold| hold.id.unwrap_or_default()).await
+        self.page(statement, size, rows::hold, |hold| {
+            hold.id.unwrap_or_default()
+        })
+        .await
     }
 
     /// A page of resident records, by number. The cursor is the number of the last record.
-    pub async fn residents(&self, after: Option<u64>, size: PageSize) -> Result<Page<StockRow>, StoreError> {
+    pub async fn residents(
+        &self,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<StockRow>, StoreError> {
         let statement = Statement::new(&statements::RESIDENTS, [after.unwrap_or(0).into()]);
-        self.page(statement, size, rows::stock, |row| row.record.id).await
+        self.page(statement, size, rows::stock, |row| row.record.id)
+            .await
     }
 
     /// What a statement finds. Its last value is how many rows it may return: one more than fit, to see whether there is
@@ -78,7 +117,9 @@ impl Store {
         read: fn(&Row) -> Result<T, StoreError>,
         cursor: fn(&T) -> u64,
     ) -> Result<Page<T>, StoreError> {
-        let found = self.find(statement.bind(u64::from(size.get()) + 1), read).await?;
+        let found = self
+            .find(statement.bind(u64::from(size.get()) + 1), read)
+            .await?;
         Ok(Page::new(found, size, cursor))
     }
 }

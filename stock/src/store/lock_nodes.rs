@@ -25,8 +25,15 @@ impl LockNodes {
             hash.update(node.len().to_be_bytes());
             hash.update(node);
         }
-        let nodes = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-        Self { nodes, max_ttl_ms: u64::try_from(max_ttl.as_millis()).unwrap_or(u64::MAX) }
+        let nodes = hash
+            .finalize()
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect();
+        Self {
+            nodes,
+            max_ttl_ms: u64::try_from(max_ttl.as_millis()).unwrap_or(u64::MAX),
+        }
     }
 }
 
@@ -40,7 +47,10 @@ mod tests {
         let nodes = LockNodes::new(["a", "b"], ttl);
         assert_eq!(nodes, LockNodes::new(["b", "a"], ttl));
         assert_eq!(nodes.nodes.len(), 64);
-        for other in [LockNodes::new(["ab"], ttl), LockNodes::new(["a", "b", "b"], ttl)] {
+        for other in [
+            LockNodes::new(["ab"], ttl),
+            LockNodes::new(["a", "b", "b"], ttl),
+        ] {
             assert_ne!(nodes, other);
         }
         assert_ne!(nodes, LockNodes::new(["a", "b"], ttl * 2));

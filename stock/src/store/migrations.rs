@@ -12,11 +12,46 @@ use sqlx::migrate::{Migration, MigrationType, Migrator};
 macro_rules! files {
     ($folder:literal) => {
         [
-            ("product stocks", include_str!(concat!("../../migrations/", $folder, "/0001_product_stocks.sql"))),
-            ("product stock logs", include_str!(concat!("../../migrations/", $folder, "/0002_product_stock_logs.sql"))),
-            ("stock holds", include_str!(concat!("../../migrations/", $folder, "/0003_stock_holds.sql"))),
-            ("stock lock nodes", include_str!(concat!("../../migrations/", $folder, "/0004_stock_lock_nodes.sql"))),
-            ("stock holds lapsed", include_str!(concat!("../../migrations/", $folder, "/0005_stock_holds_lapsed.sql"))),
+            (
+                "product stocks",
+                include_str!(concat!(
+                    "../../migrations/",
+                    $folder,
+                    "/0001_product_stocks.sql"
+                )),
+            ),
+            (
+                "product stock logs",
+                include_str!(concat!(
+                    "../../migrations/",
+                    $folder,
+                    "/0002_product_stock_logs.sql"
+                )),
+            ),
+            (
+                "stock holds",
+                include_str!(concat!(
+                    "../../migrations/",
+                    $folder,
+                    "/0003_stock_holds.sql"
+                )),
+            ),
+            (
+                "stock lock nodes",
+                include_str!(concat!(
+                    "../../migrations/",
+                    $folder,
+                    "/0004_stock_lock_nodes.sql"
+                )),
+            ),
+            (
+                "stock holds lapsed",
+                include_str!(concat!(
+                    "../../migrations/",
+                    $folder,
+                    "/0005_stock_holds_lapsed.sql"
+                )),
+            ),
         ]
     };
 }
@@ -26,8 +61,12 @@ pub(super) static SQLITE: LazyLock<Migrator> = LazyLock::new(|| migrator(files!(
 
 /// Migrations that also run on the tables of newer versions.
 fn migrator<const N: usize>(files: [(&'static str, &'static str); N]) -> Migrator {
-    let files = (1..).zip(files).map(|(version, (name, sql))| (version, name.into(), SqlStr::from_static(sql)));
-    let migrations = files.map(|(version, name, sql)| Migration::new(version, name, MigrationType::Simple, sql, false));
+    let files = (1..)
+        .zip(files)
+        .map(|(version, (name, sql))| (version, name.into(), SqlStr::from_static(sql)));
+    let migrations = files.map(|(version, name, sql)| {
+        Migration::new(version, name, MigrationType::Simple, sql, false)
+    });
     let mut migrator = Migrator::with_migrations(migrations.collect());
     migrator.set_ignore_missing(true);
     migrator
@@ -43,13 +82,25 @@ mod tests {
     #[tokio::test]
     async fn every_file_is_a_part_of_the_program() {
         for (folder, built_in) in [("mysql", &*MYSQL), ("sqlite", &*SQLITE)] {
-            let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("migrations").join(folder);
+            let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join("migrations")
+                .join(folder);
             let files = Migrator::new(&*folder).await.unwrap();
             let parts = |migration: &Migration| {
-                let Migration { version, description, checksum, no_tx, .. } = migration.clone();
+                let Migration {
+                    version,
+                    description,
+                    checksum,
+                    no_tx,
+                    ..
+                } = migration.clone();
                 (version, description, checksum, no_tx)
             };
-            assert!(built_in.iter().map(parts).eq(files.iter().map(parts)), "{}", folder.display());
+            assert!(
+                built_in.iter().map(parts).eq(files.iter().map(parts)),
+                "{}",
+                folder.display()
+            );
         }
     }
 }

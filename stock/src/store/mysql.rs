@@ -39,12 +39,17 @@ const TRUSTED: Duration = Duration::from_millis(50);
 /// Connects once, to find a wrong address or password and a server that is too old.
 pub(super) async fn open(url: &MySqlUrl, access: Access) -> Result<[Pool; 2], StoreError> {
     let (mut connection, options) = reach(&url.options).await?;
-    let version: String = sqlx::query_scalar("SELECT VERSION()").fetch_one(&mut connection).await?;
+    let version: String = sqlx::query_scalar("SELECT VERSION()")
+        .fetch_one(&mut connection)
+        .await?;
     server::check_version(&version)?;
     connection.close().await?;
     let (refusals, half) = (Refusals::default(), access.connections / 2);
     Ok([half, access.connections - half].map(|connections| {
-        let access = Access { connections: connections.max(1), ..access };
+        let access = Access {
+            connections: connections.max(1),
+            ..access
+        };
         Pool::MySql(pool(&options, access, refusals.clone()), refusals.clone())
     }))
 }
@@ -53,15 +58,24 @@ pub(super) async fn open(url: &MySqlUrl, access: Access) -> Result<[Pool; 2], St
 pub(super) async fn migrate(pool: &MySqlPool) -> Result<(), StoreError> {
     // The lock ends with this connection.
     let mut connection = connect(&pool.connect_options()).await?;
-    let granted: Option<i64> = sqlx::query_scalar(MIGRATION_LOCK).fetch_one(&mut connection).await?;
+    let granted: Option<i64> = sqlx::query_scalar(MIGRATION_LOCK)
+        .fetch_one(&mut connection)
+        .await?;
     let outcome = match granted {
         // The future of `run` is not `Send`: its trait is too general for the compiler.
-        Some(1) => migrations::MYSQL.run_direct(None, &mut connection, false).await,
+        Some(1) => {
+            migrations::MYSQL
+                .run_direct(None, &mut connection, false)
+                .await
+        }
         _ => return Err(StoreError::Conflict(None)),
     };
     // Each migration is one statement, so one that was refused has changed nothing. Its row would stop every later start.
     if let Err(MigrateError::ExecuteMigration(sqlx::Error::Database(_), version)) = &outcome
-        && let Err(error) = sqlx::query(FORGET_MIGRATION).bind(version).execute(&mut connection).await
+        && let Err(error) = sqlx::query(FORGET_MIGRATION)
+            .bind(version)
+            .execute(&mut connection)
+            .await
     {
         tracing::warn!(%error, version, "cannot remove the row of a refused migration from _sqlx_migrations");
     }
@@ -71,7 +85,10 @@ pub(super) async fn migrate(pool: &MySqlPool) -> Result<(), StoreError> {
 }
 
 /// Also tells the pools which address of the server answers. Every instance calls this once a second.
-pub(super) async fn expiry_lock(url: &MySqlUrl, pools: [&Pool; 2]) -> Result<Option<DatabaseLock>, StoreError> {
+pub(super) async fn expiry_lock(
+    url: &MySqlUrl,
+    pools: [&Pool; 2],
+) -> Result<Option<DatabaseLock>, StoreError> {
     // Not from a pool, which may have a single connection.
     let (mut connection, options) = reach(&url.options).await?;
     for pool in pools {
@@ -79,8 +96,11 @@ pub(super) async fn expiry_lock(url: &MySqlUrl, pools: [&Pool; 2]) -> Result<Opt
             pool.set_connect_options(options.clone());
         }
     }
-    let granted: Option<i64> =
-        within(ANSWER_TIMEOUT, sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection)).await?;
+    let granted: Option<i64> = within(
+        ANSWER_TIMEOUT,
+        sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection),
+    )
+    .await?;
     let lock = DatabaseLock(Some(connection));
     if granted == Some(1) {
         return Ok(Some(lock));
@@ -99,7 +119,10 @@ impl Latest {
     }
 
     fn is_within(&self, time: Duration) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|latest| latest.elapsed() <= time)
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .is_some_and(|latest| latest.elapsed() <= time)
     }
 }
 
@@ -115,7 +138,9 @@ impl Refusals {
     const PAUSE: Duration = Duration::from_secs(1);
 
     pub(super) fn note(&self, error: &StoreError) {
-        let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else { return };
+        let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else {
+            return;
+        };
         if source.as_database_error().is_some() && !self.0.is_within(Self::PAUSE) {
             self.0.set();
         }
@@ -123,7 +148,11 @@ impl Refusals {
 }
 
 /// Connections are made when they are needed.
-fn pool(options: &MySqlConnectOptions, access: Access, Refusals(last_refusal): Refusals) -> MySqlPool {
+fn pool(
+    options: &MySqlConnectOptions,
+    access: Access,
+    Refusals(last_refusal): Refusals,
+) -> MySqlPool {
     let silence = Duration::from_secs(silence(access));
     let (last_release, last_failed_ping) = (Latest::default(), Latest::default());
     MySqlPoolOptions::new()
@@ -142,12 +171,19 @@ fn pool(options: &MySqlConnectOptions, access: Access, Refusals(last_refusal): R
         .before_acquire(move |connection, used| {
             // sqlx resets `idle_for` of all connections each time it checks their idle timeout, so two more conditions
             // are needed. After a failed ping, other broken connections can stay in the pool for `silence`.
-            let is_trusted =
-                used.idle_for < TRUSTED && last_release.is_within(TRUSTED) && !last_failed_ping.is_within(silence);
-            let (is_refused, last_failed_ping) = (last_refusal.is_within(used.age), last_failed_ping.clone());
+            let is_trusted = used.idle_for < TRUSTED
+                && last_release.is_within(TRUSTED)
+                && !last_failed_ping.is_within(silence);
+            let (is_refused, last_failed_ping) =
+                (last_refusal.is_within(used.age), last_failed_ping.clone());
             Box::pin(async move {
                 Ok(!is_refused
-                    && (is_trusted || connection.ping().await.inspect_err(|_| last_failed_ping.set()).is_ok()))
+                    && (is_trusted
+                        || connection
+                            .ping()
+                            .await
+                            .inspect_err(|_| last_failed_ping.set())
+                            .is_ok()))
             })
         })
         .after_connect(move |connection, _| Box::pin(prepare(connection, access)))
@@ -158,13 +194,20 @@ fn pool(options: &MySqlConnectOptions, access: Access, Refusals(last_refusal): R
 ///
 /// The driver tries the addresses of a host name one after another. If the first one is silent, it gets no further in
 /// time. Then all addresses are tried at once.
-async fn reach(options: &MySqlConnectOptions) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {
+async fn reach(
+    options: &MySqlConnectOptions,
+) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {
     let error = match connect(options).await {
-        Err(StoreError::Unavailable(error)) if matches!(&*error, sqlx::Error::Io(io) if io.kind() == TimedOut) => error,
+        Err(StoreError::Unavailable(error)) if matches!(&*error, sqlx::Error::Io(io) if io.kind() == TimedOut) => {
+            error
+        }
         connected => return Ok((connected?, options.clone())),
     };
     let host = (options.get_host(), options.get_port());
-    let addresses = tokio::net::lookup_host(host).await.map(Vec::from_iter).unwrap_or_default();
+    let addresses = tokio::net::lookup_host(host)
+        .await
+        .map(Vec::from_iter)
+        .unwrap_or_default();
     if addresses.len() < 2 {
         return Err(StoreError::Unavailable(error));
     }
@@ -218,7 +261,10 @@ async fn prepare(connection: &mut MySqlConnection, access: Access) -> Result<(),
     }
     if binlog.iter().any(|value| value == "ON") && binlog.iter().any(|value| value == "STATEMENT") {
         // InnoDB refuses to write under READ COMMITTED then.
-        connection.execute("SET binlog_format = 'ROW'").await.map_err(|error| server::wrong_binlog_format(&error))?;
+        connection
+            .execute("SET binlog_format = 'ROW'")
+            .await
+            .map_err(|error| server::wrong_binlog_format(&error))?;
     }
     Ok(())
 }

@@ -76,9 +76,27 @@ mod tests {
     fn the_last_page_has_no_cursor() {
         let size = PageSize::clamped(2);
         let page = |found| Page::new(found, size, |item| *item);
-        assert_eq!(page(vec![1, 2, 3]), Page { items: vec![1, 2], next: Some(2) });
-        assert_eq!(page(vec![1, 2]), Page { items: vec![1, 2], next: None });
-        assert_eq!(page(vec![]), Page { items: vec![], next: None });
+        assert_eq!(
+            page(vec![1, 2, 3]),
+            Page {
+                items: vec![1, 2],
+                next: Some(2)
+            }
+        );
+        assert_eq!(
+            page(vec![1, 2]),
+            Page {
+                items: vec![1, 2],
+                next: None
+            }
+        );
+        assert_eq!(
+            page(vec![]),
+            Page {
+                items: vec![],
+                next: None
+            }
+        );
     }
 
     #[test]

@@ -31,25 +31,44 @@ impl Store {
         let mut session = self.writers.session().await?.begin().await?;
         let oldest = oldest_requests(&mut session, before, size).await?;
         // Sorted by key, like all writers lock them.
-        let versions: BTreeMap<_, _> = oldest.iter().map(|old| (old.key, (old.stock_id, old.version))).collect();
-        session.execute(Statement::new(&statements::NOTE_PRUNED, []).rows(versions.into_values())).await?;
-        session.execute(Statement::new(&statements::DELETE_LOGS, []).rows(oldest.iter().map(|old| [old.id]))).await?;
+        let versions: BTreeMap<_, _> = oldest
+            .iter()
+            .map(|old| (old.key, (old.stock_id, old.version)))
+            .collect();
+        session
+            .execute(Statement::new(&statements::NOTE_PRUNED, []).rows(versions.into_values()))
+            .await?;
+        session
+            .execute(
+                Statement::new(&statements::DELETE_LOGS, [])
+                    .rows(oldest.iter().map(|old| [old.id])),
+            )
+            .await?;
         session.commit().await?;
         Ok(oldest.len() as u64)
     }
 
     /// Removes the holds that have been closed since before this time, page by page. Returns how many.
     pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
-        let before = before.duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
+        let before = before
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_micros();
         let before = u64::try_from(before).unwrap_or(u64::MAX);
         let (mut removed, mut last) = (0, 0);
         loop {
             let closed = [before, last, size.get().into()].map(Into::into);
-            let ids = self.find(Statement::new(&statements::CLOSED_HOLDS, closed), rows::id).await?;
-            let Some(&newest) = ids.last() else { return Ok(removed) };
+            let ids = self
+                .find(Statement::new(&statements::CLOSED_HOLDS, closed), rows::id)
+                .await?;
+            let Some(&newest) = ids.last() else {
+                return Ok(removed);
+            };
             // The conditions are repeated, because an order may have opened its hold again.
             let ids = ids.into_iter().map(|id| [id]);
-            let delete = Statement::new(&statements::DELETE_CLOSED_HOLDS, []).rows(ids).bind(before);
+            let delete = Statement::new(&statements::DELETE_CLOSED_HOLDS, [])
+                .rows(ids)
+                .bind(before);
             removed += self.execute(delete).await?;
             last = newest;
         }
@@ -77,7 +96,9 @@ async fn oldest_requests(
     let page = u64::from(size.get());
     let mut limit = page;
     loop {
-        let found = session.all(Statement::new(&statements::OLDEST_LOGS, [limit.into()])).await?;
+        let found = session
+            .all(Statement::new(&statements::OLDEST_LOGS, [limit.into()]))
+            .await?;
         let mut entries = Vec::new();
         for row in &found {
             entries.push(OldEntry {
@@ -89,7 +110,10 @@ async fn oldest_requests(
                 created_at: row.time("created_at")?,
             });
         }
-        let old = entries.iter().take_while(|entry| entry.created_at < Some(before)).count();
+        let old = entries
+            .iter()
+            .take_while(|entry| entry.created_at < Some(before))
+            .count();
         entries.truncate(old);
         let whole = whole_requests(&entries, page);
         if (old as u64) < limit || whole as u64 >= page {
@@ -121,8 +145,14 @@ mod tests {
 
     fn whole(lasts: &[u64], page: u64) -> usize {
         let key = StockKey::new(1, 0).unwrap();
-        let old =
-            |(id, last): (u64, &u64)| OldEntry { id, last: *last, key, stock_id: 1, version: id, created_at: None };
+        let old = |(id, last): (u64, &u64)| OldEntry {
+            id,
+            last: *last,
+            key,
+            stock_id: 1,
+            version: id,
+            created_at: None,
+        };
         whole_requests(&(1..).zip(lasts).map(old).collect::<Vec<_>>(), page)
     }
 
@@ -130,7 +160,11 @@ mod tests {
     fn a_page_ends_where_every_request_does() {
         assert_eq!(whole(&[1, 2, 3], 2), 2, "single changes");
         assert_eq!(whole(&[3, 2, 3, 4], 1), 3, "one that lies around another");
-        assert_eq!(whole(&[3, 5, 3, 4, 5, 6], 3), 5, "one that begins before another ends");
+        assert_eq!(
+            whole(&[3, 5, 3, 4, 5, 6], 3),
+            5,
+            "one that begins before another ends"
+        );
         assert_eq!(whole(&[1, 9, 3], 3), 1, "one whose end is not old enough");
         assert_eq!(whole(&[9, 2], 1), 0);
         assert_eq!(whole(&[], 1), 0);

@@ -16,11 +16,14 @@ impl Row {
     /// A number that is not negative; `None` for NULL.
     pub(super) fn optional(&self, column: &str) -> Result<Option<u64>, StoreError> {
         let number = self.number(column)?;
-        number.map(|number| u64::try_from(number).map_err(|_| damaged(column, &number))).transpose()
+        number
+            .map(|number| u64::try_from(number).map_err(|_| damaged(column, &number)))
+            .transpose()
     }
 
     pub(super) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
-        self.optional(column)?.ok_or_else(|| damaged(column, &"NULL"))
+        self.optional(column)?
+            .ok_or_else(|| damaged(column, &"NULL"))
     }
 
     pub(super) fn string(&self, column: &str) -> Result<String, StoreError> {
@@ -29,7 +32,9 @@ impl Row {
 
     /// A time in microseconds since the beginning of 1970.
     pub(super) fn time(&self, column: &str) -> Result<Option<SystemTime>, StoreError> {
-        Ok(self.optional(column)?.map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
+        Ok(self
+            .optional(column)?
+            .map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
     }
 
     fn id(&self, column: &str) -> Result<Id, StoreError> {
@@ -39,19 +44,28 @@ impl Row {
     fn levels(&self, columns: [&str; 4]) -> Result<StockLevels, StoreError> {
         let [stock, available, locked, reserved] = columns.map(|column| self.unsigned(column));
         let (stock, available, locked, reserved) = (stock?, available?, locked?, reserved?);
-        let sum =
-            || format!("{stock} is not {available} available + {locked} locked + {reserved} reserved, or too large");
-        StockLevels::from_figures(stock, available, locked, reserved).ok_or_else(|| damaged(columns[0], &sum()))
+        let sum = || {
+            format!(
+                "{stock} is not {available} available + {locked} locked + {reserved} reserved, or too large"
+            )
+        };
+        StockLevels::from_figures(stock, available, locked, reserved)
+            .ok_or_else(|| damaged(columns[0], &sum()))
     }
 }
 
 fn damaged(column: &str, found: &dyn std::fmt::Display) -> StoreError {
-    StoreError::Damaged { reason: format!("{column}: {found}") }
+    StoreError::Damaged {
+        reason: format!("{column}: {found}"),
+    }
 }
 
 /// The record that a row belongs to.
 pub(super) fn key(row: &Row) -> Result<StockKey, StoreError> {
-    Ok(StockKey { variant_id: row.id("variant_id")?, warehouse_id: row.id("warehouse_id")? })
+    Ok(StockKey {
+        variant_id: row.id("variant_id")?,
+        warehouse_id: row.id("warehouse_id")?,
+    })
 }
 
 /// The number of a row.
@@ -70,7 +84,10 @@ pub(super) fn stock(row: &Row) -> Result<StockRow, StoreError> {
             version: row.unsigned("version")?,
         },
         fence: row.unsigned("fence")?,
-        held: Held { locked: row.unsigned("held_locked")?, reserved: row.unsigned("held_reserved")? },
+        held: Held {
+            locked: row.unsigned("held_locked")?,
+            reserved: row.unsigned("held_reserved")?,
+        },
         pruned_version: row.unsigned("pruned_version")?,
         resident_epoch: row.optional("resident_epoch")?,
     })
@@ -78,7 +95,13 @@ pub(super) fn stock(row: &Row) -> Result<StockRow, StoreError> {
 
 /// What is written over a row: its new values, then its number and the version and the fence that were read.
 pub(super) fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
-    let StockRow { record, fence, held, resident_epoch, .. } = write.row;
+    let StockRow {
+        record,
+        fence,
+        held,
+        resident_epoch,
+        ..
+    } = write.row;
     [
         record.levels.stock().into(),
         record.levels.available().into(),
@@ -99,18 +122,35 @@ pub(super) fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
 
 /// A row of `product_stock_logs`.
 pub(super) fn entry(row: &Row) -> Result<LogEntry, StoreError> {
-    let (expires_in, action) = (row.optional("expires_in")?.map(ExpiresIn::seconds).transpose(), row.string("action")?);
+    let (expires_in, action) = (
+        row.optional("expires_in")?
+            .map(ExpiresIn::seconds)
+            .transpose(),
+        row.string("action")?,
+    );
     Ok(LogEntry {
         stock_id: row.unsigned("stock_id")?,
         key: key(row)?,
         request_id: RequestId::stored(row.string("request_id")?),
-        position: u32::try_from(row.unsigned("position")?).map_err(|error| damaged("position", &error))?,
+        position: u32::try_from(row.unsigned("position")?)
+            .map_err(|error| damaged("position", &error))?,
         order_id: row.text("order_id")?.map(OrderId::stored),
         expires_in: expires_in.map_err(|error| damaged("expires_in", &error))?,
         action: action.parse().map_err(|_| damaged("action", &action))?,
-        quantity: Quantity::new(row.unsigned("quantity")?).map_err(|error| damaged("quantity", &error))?,
-        before: row.levels(["before_stock", "before_available", "before_locked", "before_reserved"])?,
-        after: row.levels(["after_stock", "after_available", "after_locked", "after_reserved"])?,
+        quantity: Quantity::new(row.unsigned("quantity")?)
+            .map_err(|error| damaged("quantity", &error))?,
+        before: row.levels([
+            "before_stock",
+            "before_available",
+            "before_locked",
+            "before_reserved",
+        ])?,
+        after: row.levels([
+            "after_stock",
+            "after_available",
+            "after_locked",
+            "after_reserved",
+        ])?,
         fence: row.optional("fence")?,
         version: row.unsigned("version")?,
     })
@@ -118,8 +158,14 @@ pub(super) fn entry(row: &Row) -> Result<LogEntry, StoreError> {
 
 /// A row of `product_stock_logs`, with its number and its time.
 pub(super) fn logged(row: &Row) -> Result<LoggedEntry, StoreError> {
-    let created_at = row.time("created_at")?.ok_or_else(|| damaged("created_at", &"NULL"))?;
-    Ok(LoggedEntry { id: id(row)?, created_at, entry: entry(row)? })
+    let created_at = row
+        .time("created_at")?
+        .ok_or_else(|| damaged("created_at", &"NULL"))?;
+    Ok(LoggedEntry {
+        id: id(row)?,
+        created_at,
+        entry: entry(row)?,
+    })
 }
 
 /// The values of a log entry, in the order of `entry_columns`.
@@ -150,7 +196,9 @@ pub(super) fn of_entry(entry: &LogEntry) -> [Value<'_>; 19] {
 /// A row of `stock_holds`.
 pub(super) fn hold(row: &Row) -> Result<Hold, StoreError> {
     let name = row.string("state")?;
-    let state = HoldState::ALL.into_iter().find(|state| state.name() == name);
+    let state = HoldState::ALL
+        .into_iter()
+        .find(|state| state.name() == name);
     Ok(Hold {
         id: Some(id(row)?),
         order_id: OrderId::stored(row.string("order_id")?),
@@ -187,10 +235,16 @@ pub(super) fn of_hold(hold: &Hold) -> [Value<'_>; 11] {
 
 /// The units of one hold, or of several together.
 pub(super) fn held(row: &Row) -> Result<Held, StoreError> {
-    Ok(Held { locked: row.unsigned("locked")?, reserved: row.unsigned("reserved")? })
+    Ok(Held {
+        locked: row.unsigned("locked")?,
+        reserved: row.unsigned("reserved")?,
+    })
 }
 
 /// The row of `stock_lock_nodes`.
 pub(super) fn lock_nodes(row: &Row) -> Result<LockNodes, StoreError> {
-    Ok(LockNodes { nodes: row.string("nodes")?, max_ttl_ms: row.unsigned("max_ttl_ms")? })
+    Ok(LockNodes {
+        nodes: row.string("nodes")?,
+        max_ttl_ms: row.unsigned("max_ttl_ms")?,
+    })
 }

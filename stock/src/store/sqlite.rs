@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant};
 
 use sqlx::Connection as _;
-use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous};
+use sqlx::sqlite::{
+    SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
+};
 
 use super::connection::{BEGIN_SQLITE, Pool};
 use super::url::SqliteUrl;
@@ -34,7 +36,9 @@ pub(super) async fn open(url: &SqliteUrl) -> Result<[Pool; 2], StoreError> {
     };
     // The writer comes first, because it makes the file and turns WAL on.
     let writer = writer(&options).await?;
-    let readers = SqlitePoolOptions::new().acquire_timeout(ACQUIRE_TIMEOUT).max_connections(READERS);
+    let readers = SqlitePoolOptions::new()
+        .acquire_timeout(ACQUIRE_TIMEOUT)
+        .max_connections(READERS);
     Ok([writer, readers.connect_lazy_with(options)].map(Pool::Sqlite))
 }
 
@@ -44,7 +48,9 @@ pub(super) async fn migrate(writer: &SqlitePool) -> Result<(), StoreError> {
     let migrated = async {
         let mut transaction = connection.begin_with(BEGIN_SQLITE).await?;
         // The future of `run` is not `Send`: its trait is too general for the compiler.
-        migrations::SQLITE.run_direct(None, &mut *transaction, false).await?;
+        migrations::SQLITE
+            .run_direct(None, &mut *transaction, false)
+            .await?;
         Ok(transaction.commit().await?)
     };
     let migrated = migrated.await;
@@ -60,8 +66,14 @@ pub(super) async fn migrate(writer: &SqlitePool) -> Result<(), StoreError> {
 async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
     let until = Instant::now() + BUSY_TIMEOUT;
     loop {
-        let pool = SqlitePoolOptions::new().acquire_timeout(ACQUIRE_TIMEOUT).max_connections(1);
-        match pool.connect_with(options.clone()).await.map_err(StoreError::from) {
+        let pool = SqlitePoolOptions::new()
+            .acquire_timeout(ACQUIRE_TIMEOUT)
+            .max_connections(1);
+        match pool
+            .connect_with(options.clone())
+            .await
+            .map_err(StoreError::from)
+        {
             Err(StoreError::Conflict(_)) if Instant::now() < until => {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
@@ -80,14 +92,26 @@ mod tests {
     #[tokio::test]
     async fn commits_are_on_the_disk_when_they_are_answered() {
         let folder = tempfile::TempDir::new().unwrap();
-        let [Pool::Sqlite(writer), _] = open(&SqliteUrl::new(folder.path().join("stock.db"))).await.unwrap() else {
+        let [Pool::Sqlite(writer), _] = open(&SqliteUrl::new(folder.path().join("stock.db")))
+            .await
+            .unwrap()
+        else {
             panic!("it is SQLite")
         };
         for _ in 0..2 {
             let mut connection = writer.acquire().await.unwrap();
-            let mut ask = async |pragma: &'static str| sqlx::query(pragma).fetch_one(&mut *connection).await.unwrap();
+            let mut ask = async |pragma: &'static str| {
+                sqlx::query(pragma)
+                    .fetch_one(&mut *connection)
+                    .await
+                    .unwrap()
+            };
             assert_eq!(ask("PRAGMA journal_mode").await.get::<String, _>(0), "wal");
-            assert_eq!(ask("PRAGMA synchronous").await.get::<i64, _>(0), 2, "2 is FULL");
+            assert_eq!(
+                ask("PRAGMA synchronous").await.get::<i64, _>(0),
+                2,
+                "2 is FULL"
+            );
             assert_eq!(ask("PRAGMA busy_timeout").await.get::<i64, _>(0), 5_000);
             connection.close_on_drop();
         }

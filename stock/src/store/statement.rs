@@ -15,7 +15,10 @@ pub(super) struct Sql {
 impl Sql {
     /// A text that all databases understand.
     pub(super) const fn same(text: &'static str) -> Self {
-        Self { mysql: text, sqlite: text }
+        Self {
+            mysql: text,
+            sqlite: text,
+        }
     }
 }
 
@@ -61,7 +64,10 @@ pub(super) struct Statement<'a> {
 impl<'a> Statement<'a> {
     /// A statement with its first values. The others follow with [`bind`](Self::bind) and [`rows`](Self::rows).
     pub(super) fn new(sql: &'static Sql, values: impl IntoIterator<Item = Value<'a>>) -> Self {
-        Self { sql, values: values.into_iter().collect() }
+        Self {
+            sql,
+            values: values.into_iter().collect(),
+        }
     }
 
     /// Adds a value.
@@ -87,9 +93,16 @@ mod tests {
     #[test]
     fn rows_become_one_json_array() {
         const SQL: Sql = Sql::same("?");
-        let row: [Value<'_>; 4] = [7.into(), r#"a"b\c"#.into(), None::<u64>.into(), None::<&str>.into()];
+        let row: [Value<'_>; 4] = [
+            7.into(),
+            r#"a"b\c"#.into(),
+            None::<u64>.into(),
+            None::<&str>.into(),
+        ];
         let statement = Statement::new(&SQL, []).rows([&row, &row]);
-        let Value::Text(Some(json)) = &statement.values[0] else { panic!("{statement:?}") };
+        let Value::Text(Some(json)) = &statement.values[0] else {
+            panic!("{statement:?}")
+        };
         assert_eq!(json, r#"[[7,"a\"b\\c",null,null],[7,"a\"b\\c",null,null]]"#);
     }
 }

@@ -30,7 +30,11 @@ macro_rules! micros {
         concat!("TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ", $column, ")")
     };
     (sqlite $column:literal) => {
-        concat!("CAST(ROUND((julianday(", $column, ") - 2440587.5) * 86400000) AS INTEGER) * 1000")
+        concat!(
+            "CAST(ROUND((julianday(",
+            $column,
+            ") - 2440587.5) * 86400000) AS INTEGER) * 1000"
+        )
     };
 }
 
@@ -57,7 +61,12 @@ macro_rules! now {
 /// A column of the type that ids of requests and orders have.
 macro_rules! ascii {
     ($name:literal, $path:literal) => {
-        concat!($name, " VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[", $path, "]'")
+        concat!(
+            $name,
+            " VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[",
+            $path,
+            "]'"
+        )
     };
 }
 
@@ -106,7 +115,12 @@ pub(super) use self::holds::*;
 /// Records that fulfil a condition.
 macro_rules! rows_where {
     ($condition:literal) => {
-        concat!("SELECT ", row_columns!(), " FROM product_stocks WHERE ", $condition)
+        concat!(
+            "SELECT ",
+            row_columns!(),
+            " FROM product_stocks WHERE ",
+            $condition
+        )
     };
 }
 
@@ -126,7 +140,12 @@ macro_rules! write_row {
 /// Log entries that fulfil a condition.
 macro_rules! entries_where {
     ($condition:literal) => {
-        concat!("SELECT ", entry_columns!(), " FROM product_stock_logs WHERE ", $condition)
+        concat!(
+            "SELECT ",
+            entry_columns!(),
+            " FROM product_stock_logs WHERE ",
+            $condition
+        )
     };
 }
 
@@ -160,7 +179,10 @@ pub(super) const CREATE: Sql = Sql::same(
 );
 
 /// Writes a row over the version and the fence that were read. For a single row, a good deal faster than a set of one.
-pub(super) const WRITE_ROW: Sql = Sql { mysql: write_row!("UTC_TIMESTAMP(6)"), sqlite: write_row!(now!()) };
+pub(super) const WRITE_ROW: Sql = Sql {
+    mysql: write_row!("UTC_TIMESTAMP(6)"),
+    sqlite: write_row!(now!()),
+};
 
 /// Writes rows over the versions and the fences that were read.
 pub(super) const WRITE_ROWS: Sql = Sql {
@@ -186,16 +208,22 @@ pub(super) const WRITE_ROWS: Sql = Sql {
 };
 
 /// Records with fewer available units, by number.
-pub(super) const LIST_BELOW: Sql = Sql::same(rows_where!("available_stock < ? AND id > ? ORDER BY id LIMIT ?"));
+pub(super) const LIST_BELOW: Sql = Sql::same(rows_where!(
+    "available_stock < ? AND id > ? ORDER BY id LIMIT ?"
+));
 
 /// Records of a variant, by number.
-pub(super) const LIST_VARIANT: Sql = Sql::same(rows_where!("variant_id = ? AND id > ? ORDER BY id LIMIT ?"));
+pub(super) const LIST_VARIANT: Sql =
+    Sql::same(rows_where!("variant_id = ? AND id > ? ORDER BY id LIMIT ?"));
 
 /// Records of a product, by number.
-pub(super) const LIST_PRODUCT: Sql = Sql::same(rows_where!("product_id = ? AND id > ? ORDER BY id LIMIT ?"));
+pub(super) const LIST_PRODUCT: Sql =
+    Sql::same(rows_where!("product_id = ? AND id > ? ORDER BY id LIMIT ?"));
 
 /// Resident records, by number.
-pub(super) const RESIDENTS: Sql = Sql::same(rows_where!("resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?"));
+pub(super) const RESIDENTS: Sql = Sql::same(rows_where!(
+    "resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?"
+));
 
 /// Records of some variants in a warehouse, by number.
 pub(super) const LIST_VARIANTS: Sql = Sql {
@@ -217,7 +245,11 @@ pub(super) const LIST_VARIANTS: Sql = Sql {
 
 /// Adds log entries. On MySQL and MariaDB only the beginning: the rows follow as literals (see `mysql/literals.rs`).
 pub(super) const APPEND_ENTRIES: Sql = Sql {
-    mysql: concat!("INSERT INTO product_stock_logs (", entry_columns!(), ") VALUES "),
+    mysql: concat!(
+        "INSERT INTO product_stock_logs (",
+        entry_columns!(),
+        ") VALUES "
+    ),
     sqlite: concat!(
         "INSERT INTO product_stock_logs (",
         entry_columns!(),
@@ -241,7 +273,9 @@ pub(super) const APPEND_GROUP: Sql = Sql::same(concat!(
     "INSERT INTO product_stock_logs (",
     entry_columns!(),
     ") VALUES ",
-    four_times!(four_times!(four_times!("(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)")))
+    four_times!(four_times!(four_times!(
+        "(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)"
+    )))
 ));
 
 /// The log entries of a request.
@@ -264,7 +298,9 @@ pub(super) const FIND_REQUESTS: Sql = Sql {
 };
 
 /// The log entries of a record from a version on.
-pub(super) const ENTRIES: Sql = Sql::same(entries_where!("stock_id = ? AND version >= ? ORDER BY version LIMIT ?"));
+pub(super) const ENTRIES: Sql = Sql::same(entries_where!(
+    "stock_id = ? AND version >= ? ORDER BY version LIMIT ?"
+));
 
 /// The log of a record, newest first.
 pub(super) const LOGS: Sql = with_times!(
@@ -295,7 +331,8 @@ pub(super) const SETTLED: Sql = Sql {
 };
 
 /// The number of the newest log entry.
-pub(super) const NEWEST_LOG: Sql = Sql::same("SELECT COALESCE(MAX(id), 0) AS id FROM product_stock_logs");
+pub(super) const NEWEST_LOG: Sql =
+    Sql::same("SELECT COALESCE(MAX(id), 0) AS id FROM product_stock_logs");
 
 /// The oldest log entries, each with the last one of its request.
 pub(super) const OLDEST_LOGS: Sql = with_times!(

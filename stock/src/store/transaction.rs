@@ -29,21 +29,33 @@ impl Transaction {
     /// Locks the rows of those records that exist, until the transaction ends. Waits for other writers;
     /// [`StoreError::Conflict`] if one of them takes too long.
     pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(of_keys(&statements::LOCK, keys), rows::stock).await
+        self.find(of_keys(&statements::LOCK, keys), rows::stock)
+            .await
     }
 
     /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are still locked then. The
     /// transaction continues, and may have locked some of the rows.
-    pub async fn lock_rows_soon(&mut self, keys: &[StockKey]) -> Result<Option<Vec<StockRow>>, StoreError> {
-        self.rows_in_time(of_keys(&statements::LOCK_SOON, keys)).await
+    pub async fn lock_rows_soon(
+        &mut self,
+        keys: &[StockKey],
+    ) -> Result<Option<Vec<StockRow>>, StoreError> {
+        self.rows_in_time(of_keys(&statements::LOCK_SOON, keys))
+            .await
     }
 
     /// Like [`lock_rows_soon`](Self::lock_rows_soon), but waits for 900 ms.
-    pub(crate) async fn lock_busy_rows(&mut self, keys: &[StockKey]) -> Result<Option<Vec<StockRow>>, StoreError> {
-        self.rows_in_time(of_keys(&statements::LOCK_BUSY, keys)).await
+    pub(crate) async fn lock_busy_rows(
+        &mut self,
+        keys: &[StockKey],
+    ) -> Result<Option<Vec<StockRow>>, StoreError> {
+        self.rows_in_time(of_keys(&statements::LOCK_BUSY, keys))
+            .await
     }
 
-    async fn rows_in_time(&mut self, statement: Statement<'_>) -> Result<Option<Vec<StockRow>>, StoreError> {
+    async fn rows_in_time(
+        &mut self,
+        statement: Statement<'_>,
+    ) -> Result<Option<Vec<StockRow>>, StoreError> {
         match self.find(statement, rows::stock).await {
             Err(error) if error.is_statement_timeout() => Ok(None),
             found => found.map(Some),
@@ -52,18 +64,26 @@ impl Transaction {
 
     /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have locked are left out.
     pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(of_keys(&statements::LOCK_FREE, keys), rows::stock).await
+        self.find(of_keys(&statements::LOCK_FREE, keys), rows::stock)
+            .await
     }
 
     /// The rows of those records that exist, as they were last committed. Locks nothing and does not wait.
     pub async fn read_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(of_keys(&statements::READ, keys), rows::stock).await
+        self.find(of_keys(&statements::READ, keys), rows::stock)
+            .await
     }
 
     /// The holds of these orders of these records, also closed ones.
     pub async fn find_holds(&mut self, places: &[(u64, OrderId)]) -> Result<Vec<Hold>, StoreError> {
-        let places = places.iter().map(|(stock_id, order_id)| (order_id.as_str(), *stock_id));
-        self.find(Statement::new(&statements::FIND_HOLDS, []).rows(places), rows::hold).await
+        let places = places
+            .iter()
+            .map(|(stock_id, order_id)| (order_id.as_str(), *stock_id));
+        self.find(
+            Statement::new(&statements::FIND_HOLDS, []).rows(places),
+            rows::hold,
+        )
+        .await
     }
 
     /// The log entries of these requests: those of one request together and in order. If the rows are locked before, no other
@@ -79,9 +99,21 @@ impl Transaction {
         key: StockKey,
         stock: Quantity,
     ) -> Result<StockRow, StoreError> {
-        let values = [product_id.get(), key.variant_id.get(), key.warehouse_id.get(), stock.get(), stock.get()];
-        self.session.execute(Statement::new(&statements::CREATE, values.map(Into::into))).await?;
-        let row = self.read_rows(&[key]).await?.pop().ok_or(StoreError::Conflict(None))?;
+        let values = [
+            product_id.get(),
+            key.variant_id.get(),
+            key.warehouse_id.get(),
+            stock.get(),
+            stock.get(),
+        ];
+        self.session
+            .execute(Statement::new(&statements::CREATE, values.map(Into::into)))
+            .await?;
+        let row = self
+            .read_rows(&[key])
+            .await?
+            .pop()
+            .ok_or(StoreError::Conflict(None))?;
         let creation = LogEntry {
             stock_id: row.record.id,
             key,
@@ -106,7 +138,9 @@ impl Transaction {
         let statement = match writes {
             [] => return Ok(()),
             [write] => Statement::new(&statements::WRITE_ROW, rows::of_write(write)),
-            writes => Statement::new(&statements::WRITE_ROWS, []).rows(writes.iter().map(rows::of_write)),
+            writes => {
+                Statement::new(&statements::WRITE_ROWS, []).rows(writes.iter().map(rows::of_write))
+            }
         };
         self.write_all(statement, writes.len()).await
     }
@@ -122,9 +156,13 @@ impl Transaction {
     /// Writes holds: new ones, and over those that were read.
     pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
         let (new, old): (Vec<_>, Vec<_>) = holds.iter().partition(|hold| hold.id.is_none());
-        for (sql, holds) in [(&statements::ADD_HOLDS, new), (&statements::WRITE_HOLDS, old)] {
+        for (sql, holds) in [
+            (&statements::ADD_HOLDS, new),
+            (&statements::WRITE_HOLDS, old),
+        ] {
             if !holds.is_empty() {
-                let statement = Statement::new(sql, []).rows(holds.iter().map(|hold| rows::of_hold(hold)));
+                let statement =
+                    Statement::new(sql, []).rows(holds.iter().map(|hold| rows::of_hold(hold)));
                 self.write_all(statement, holds.len()).await?;
             }
         }
@@ -154,7 +192,9 @@ impl Transaction {
         let mut summary = LogSummary::default();
         loop {
             let values = [stock_id, summary.next_version, PAGE].map(Into::into);
-            let page = self.find(Statement::new(&statements::ENTRIES, values), rows::entry).await?;
+            let page = self
+                .find(Statement::new(&statements::ENTRIES, values), rows::entry)
+                .await?;
             page.iter().for_each(|entry| summary.add(entry));
             if (page.len() as u64) < PAGE {
                 return Ok(summary);
@@ -164,7 +204,13 @@ impl Transaction {
 
     /// The sums of a record's holds.
     pub async fn holds_sum(&mut self, stock_id: u64) -> Result<Held, StoreError> {
-        let sum = self.find(Statement::new(&statements::SUM_HOLDS, [stock_id.into()]), rows::held).await?.pop();
+        let sum = self
+            .find(
+                Statement::new(&statements::SUM_HOLDS, [stock_id.into()]),
+                rows::held,
+            )
+            .await?
+            .pop();
         sum.ok_or(StoreError::Conflict(None))
     }
 
@@ -190,7 +236,12 @@ impl Transaction {
         statement: Statement<'_>,
         read: fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
-        self.session.all(statement).await?.iter().map(read).collect()
+        self.session
+            .all(statement)
+            .await?
+            .iter()
+            .map(read)
+            .collect()
     }
 
     async fn write_all(&mut self, statement: Statement<'_>, rows: usize) -> Result<(), StoreError> {
@@ -200,14 +251,20 @@ impl Transaction {
 
 /// If fewer rows were written, one of them was not as it was read.
 fn all_written(written: u64, rows: usize) -> Result<(), StoreError> {
-    if usize::try_from(written) == Ok(rows) { Ok(()) } else { Err(StoreError::Conflict(None)) }
+    if usize::try_from(written) == Ok(rows) {
+        Ok(())
+    } else {
+        Err(StoreError::Conflict(None))
+    }
 }
 
 /// A statement that finds the log entries of requests.
 pub(super) fn of_requests(ids: &[RequestId]) -> Statement<'_> {
     match ids {
         [id] => Statement::new(&statements::FIND_REQUEST, [id.as_str().into()]),
-        ids => Statement::new(&statements::FIND_REQUESTS, []).rows(ids.iter().map(|id| [id.as_str()])),
+        ids => {
+            Statement::new(&statements::FIND_REQUESTS, []).rows(ids.iter().map(|id| [id.as_str()]))
+        }
     }
 }
 

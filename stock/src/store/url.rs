@@ -9,11 +9,11 @@ use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
 
 /// The allowed forms of a database URL, for error messages.
-pub const ALLOWED: &str = "mysql://user:password@host:port/database, mariadb://… or sqlite:path/to/file";
+pub const ALLOWED: &str =
+    "mysql://user:password@host:port/database, mariadb://… or sqlite:path/to/file";
 
 /// Advice for a user or a password with characters that separate the parts of a URL.
-const ENCODE: &str =
-    "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
+const ENCODE: &str = "in the user and the password, write / as %2F, ? as %3F, # as %23 and % as %25, or set DATABASE_PASSWORD";
 
 /// The parameters that the MySQL driver knows. It ignores all others, for example `ssl_mode=REQUIRED`.
 const MYSQL_PARAMETERS: &str = "charset, collation, socket, ssl-ca, ssl-cert, ssl-key, ssl-mode, sslca, sslcert, sslkey, \
@@ -32,7 +32,10 @@ impl FromStr for DatabaseUrl {
     type Err = InvalidDatabaseUrl;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let invalid = |reason: String| InvalidDatabaseUrl { shown: mask(text), reason };
+        let invalid = |reason: String| InvalidDatabaseUrl {
+            shown: mask(text),
+            reason,
+        };
         match text.split_once(':') {
             Some(("mysql" | "mariadb", _)) => mysql(text).map(Self::MySql).map_err(invalid),
             Some(("sqlite", rest)) => sqlite(rest).map(Self::Sqlite).map_err(invalid),
@@ -66,9 +69,10 @@ impl DatabaseUrl {
     #[must_use]
     pub fn password(self, password: &str) -> Self {
         match self {
-            Self::MySql(MySqlUrl { options, shown }) => {
-                Self::MySql(MySqlUrl { options: Box::new(options.password(password)), shown })
-            }
+            Self::MySql(MySqlUrl { options, shown }) => Self::MySql(MySqlUrl {
+                options: Box::new(options.password(password)),
+                shown,
+            }),
             sqlite @ Self::Sqlite(_) => sqlite,
         }
     }
@@ -92,7 +96,10 @@ pub struct SqliteUrl {
 impl SqliteUrl {
     /// The file at `path`.
     pub fn new(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), max_pages: None }
+        Self {
+            path: path.into(),
+            max_pages: None,
+        }
     }
 }
 
@@ -112,19 +119,30 @@ pub struct InvalidDatabaseUrl {
 #[must_use]
 pub fn mask(text: &str) -> String {
     let is_scheme = |scheme: &str| scheme.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    let (scheme, rest) = match text.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) {
+    let (scheme, rest) = match text
+        .split_once("://")
+        .filter(|(scheme, _)| is_scheme(scheme))
+    {
         Some((scheme, rest)) => (format!("{scheme}://"), rest),
         None => (String::new(), text),
     };
-    let without_parameters = |text: &str| text.split(['?', '#']).next().unwrap_or_default().to_owned();
+    let without_parameters =
+        |text: &str| text.split(['?', '#']).next().unwrap_or_default().to_owned();
     let Some((secret, place)) = rest.rsplit_once('@') else {
         let place = without_parameters(rest);
         // In a URL only a host in brackets has colons.
         let is_url = !scheme.is_empty() && !place.starts_with('[');
-        let after_host = if is_url { place.split_once(':') } else { place.rsplit_once(':') };
-        let after_host = after_host.filter(|_| !place.starts_with("sqlite:") && !place.ends_with(']'));
+        let after_host = if is_url {
+            place.split_once(':')
+        } else {
+            place.rsplit_once(':')
+        };
+        let after_host =
+            after_host.filter(|_| !place.starts_with("sqlite:") && !place.ends_with(']'));
         return match after_host {
-            Some((host, port)) if !port.split('/').next().is_some_and(is_port) => format!("{scheme}{host}:***"),
+            Some((host, port)) if !port.split('/').next().is_some_and(is_port) => {
+                format!("{scheme}{host}:***")
+            }
             _ => format!("{scheme}{place}"),
         };
     };
@@ -149,7 +167,10 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (server, rest) = rest.split_at(end);
     let path = rest.split('?').next().unwrap_or_default();
-    if path.contains('@') || path.trim_matches('/').contains('/') || (rest.contains('@') && !server.contains('@')) {
+    if path.contains('@')
+        || path.trim_matches('/').contains('/')
+        || (rest.contains('@') && !server.contains('@'))
+    {
         return Err(ENCODE.into());
     }
     let url = Url::parse(text).map_err(|error| format!("{error}; {ENCODE}"))?;
@@ -160,13 +181,20 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
         if !MYSQL_PARAMETERS.split(", ").any(|known| known == name) {
             // It may be a part of the password.
             let shown = if name.contains('@') { "" } else { &*name };
-            return Err(format!("the parameter `{shown}` is unknown (supported: {MYSQL_PARAMETERS})"));
+            return Err(format!(
+                "the parameter `{shown}` is unknown (supported: {MYSQL_PARAMETERS})"
+            ));
         }
     }
     // The driver's own message may contain the value.
-    let options: MySqlConnectOptions = text.parse().map_err(|_| String::from("a part of it cannot be read"))?;
+    let options: MySqlConnectOptions = text
+        .parse()
+        .map_err(|_| String::from("a part of it cannot be read"))?;
     // Statements contain rows by the hundred, which do not belong in a log.
-    Ok(MySqlUrl { options: Box::new(options.disable_statement_logging()), shown: mask(text) })
+    Ok(MySqlUrl {
+        options: Box::new(options.disable_statement_logging()),
+        shown: mask(text),
+    })
 }
 
 fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
@@ -195,9 +223,14 @@ mod tests {
     #[test]
     fn both_names_of_the_mysql_protocol_are_taken() {
         for scheme in ["mysql", "mariadb"] {
-            let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop").parse().unwrap();
+            let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
+                .parse()
+                .unwrap();
             assert!(matches!(url, DatabaseUrl::MySql(_)));
-            assert_eq!(url.to_string(), format!("{scheme}://me:***@db.example:3307/shop"));
+            assert_eq!(
+                url.to_string(),
+                format!("{scheme}://me:***@db.example:3307/shop")
+            );
             assert!(!format!("{url:?}").contains("secret"));
         }
     }
@@ -231,15 +264,25 @@ mod tests {
 
     #[test]
     fn characters_that_must_be_encoded_are_named() {
-        for text in
-            ["mysql://stock:a/b@host/d", "mysql://stock:a?b@host/d", "mysql://stock:a#b@host/d", "mysql://u:1/b@h/d"]
-        {
+        for text in [
+            "mysql://stock:a/b@host/d",
+            "mysql://stock:a?b@host/d",
+            "mysql://stock:a#b@host/d",
+            "mysql://u:1/b@h/d",
+        ] {
             let message = error(text);
-            assert!(message.contains("/ as %2F") && message.contains("DATABASE_PASSWORD"), "{message}");
+            assert!(
+                message.contains("/ as %2F") && message.contains("DATABASE_PASSWORD"),
+                "{message}"
+            );
             assert!(!message.contains("invalid port"), "{message}");
         }
         assert!("mysql://stock:a%2Fb@host/d".parse::<DatabaseUrl>().is_ok());
-        assert!("mysql://stock:b@host/d?ssl-ca=/etc/a@b.pem".parse::<DatabaseUrl>().is_ok());
+        assert!(
+            "mysql://stock:b@host/d?ssl-ca=/etc/a@b.pem"
+                .parse::<DatabaseUrl>()
+                .is_ok()
+        );
     }
 
     #[test]

@@ -28,7 +28,10 @@ impl Consumer {
                 // Uses a new client each time, like a new process.
                 let url = &urls[rand::random_range(0..urls.len())];
                 let read = read(url, &mut cursor, by_events, &kept);
-                if !matches!(tokio::time::timeout(Duration::from_secs(5), read).await, Ok(Ok(()))) {
+                if !matches!(
+                    tokio::time::timeout(Duration::from_secs(5), read).await,
+                    Ok(Ok(()))
+                ) {
                     tokio::time::sleep(Duration::from_millis(20)).await;
                 }
             }
@@ -37,7 +40,10 @@ impl Consumer {
     }
 
     pub(crate) async fn until_received(&self, changes: usize) {
-        eventually(Duration::from_secs(100), async || self.received.lock().unwrap().len() >= changes).await;
+        eventually(Duration::from_secs(100), async || {
+            self.received.lock().unwrap().len() >= changes
+        })
+        .await;
     }
 
     /// Stops the consumer. Returns all changes that it has received, in order.
@@ -49,23 +55,41 @@ impl Consumer {
 }
 
 /// Reads one answer, or some events.
-async fn read(url: &str, cursor: &mut String, by_events: bool, kept: &Mutex<Vec<Change>>) -> reqwest::Result<()> {
+async fn read(
+    url: &str,
+    cursor: &mut String,
+    by_events: bool,
+    kept: &Mutex<Vec<Change>>,
+) -> reqwest::Result<()> {
     let after = cursor.clone();
     let mut keep = |text: &str| {
         let list: Value = serde_json::from_str(text).unwrap();
         let number = |item: &Value, field: &str| item[field].as_u64().unwrap();
-        let change = |item: &Value| ["id", "variant_id", "version"].map(|field| number(item, field));
-        kept.lock().unwrap().extend(list["items"].as_array().unwrap().iter().map(change));
+        let change =
+            |item: &Value| ["id", "variant_id", "version"].map(|field| number(item, field));
+        kept.lock()
+            .unwrap()
+            .extend(list["items"].as_array().unwrap().iter().map(change));
         *cursor = list["next_cursor"].as_str().unwrap().to_owned();
     };
     let http = http_client();
     if !by_events {
-        let answer = http.get(format!("{url}/v1/changes?wait=1&after={after}")).send().await?.error_for_status()?;
+        let answer = http
+            .get(format!("{url}/v1/changes?wait=1&after={after}"))
+            .send()
+            .await?
+            .error_for_status()?;
         keep(&answer.text().await?);
         return Ok(());
     }
-    let request = http.get(format!("{url}/v1/changes")).header("accept", "text/event-stream");
-    let mut events = request.header("last-event-id", after).send().await?.error_for_status()?;
+    let request = http
+        .get(format!("{url}/v1/changes"))
+        .header("accept", "text/event-stream");
+    let mut events = request
+        .header("last-event-id", after)
+        .send()
+        .await?
+        .error_for_status()?;
     let (mut text, mut left) = (String::new(), 5_i32);
     while left > 0
         && let Some(part) = events.chunk().await?

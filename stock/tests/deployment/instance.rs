@@ -24,7 +24,11 @@ impl Instance {
     pub(crate) async fn start(settings: &[(String, String)]) -> Self {
         let (port, folder) = (Port::draw().unwrap(), TempDir::new().unwrap());
         let child = serve(&port, &folder, settings);
-        let instance = Self { port, folder, child };
+        let instance = Self {
+            port,
+            folder,
+            child,
+        };
         instance.until_ready().await;
         instance
     }
@@ -37,7 +41,11 @@ impl Instance {
     pub(crate) async fn terminate(&mut self) -> Option<i32> {
         let id = i32::try_from(self.child.id().unwrap()).unwrap();
         kill_process(Pid::from_raw(id).unwrap(), Signal::TERM).unwrap();
-        tokio::time::timeout(START, self.child.wait()).await.unwrap().unwrap().code()
+        tokio::time::timeout(START, self.child.wait())
+            .await
+            .unwrap()
+            .unwrap()
+            .code()
     }
 
     pub(crate) async fn kill(&mut self) {
@@ -51,15 +59,29 @@ impl Instance {
 
     async fn until_ready(&self) {
         let url = format!("{}/readyz", self.url());
-        eventually(START, async || http_client().get(&url).send().await.is_ok_and(|answer| answer.status() == 200))
-            .await;
+        eventually(START, async || {
+            http_client()
+                .get(&url)
+                .send()
+                .await
+                .is_ok_and(|answer| answer.status() == 200)
+        })
+        .await;
     }
 }
 
 fn serve(port: &Port, folder: &TempDir, settings: &[(String, String)]) -> Child {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
-    command.args(["serve", "--bind", &port.addr().to_string()]).current_dir(folder).env_clear();
-    command.envs(settings.iter().cloned()).stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap()
+    command
+        .args(["serve", "--bind", &port.addr().to_string()])
+        .current_dir(folder)
+        .env_clear();
+    command
+        .envs(settings.iter().cloned())
+        .stdout(Stdio::null())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap()
 }
 
 /// HAProxy, which checks the readiness of each instance.
@@ -88,8 +110,19 @@ impl Balancer {
         std::fs::write(&path, settings).unwrap();
         // Debian installs it where only root looks for programs.
         let programs = format!("{}:/usr/sbin", std::env::var("PATH").unwrap());
-        let process = Process::spawn(Command::new("haproxy").env("PATH", programs).arg("-db").arg("-f").arg(path));
-        Self { url: format!("http://{}", port.addr()), _process: process.unwrap(), _folder: folder, _port: port }
+        let process = Process::spawn(
+            Command::new("haproxy")
+                .env("PATH", programs)
+                .arg("-db")
+                .arg("-f")
+                .arg(path),
+        );
+        Self {
+            url: format!("http://{}", port.addr()),
+            _process: process.unwrap(),
+            _folder: folder,
+            _port: port,
+        }
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -100,9 +133,15 @@ impl Balancer {
     pub(crate) async fn until_ready(&self, instances: usize) {
         let url = format!("{}/haproxy;csv", self.url);
         let is_ready = async || {
-            let Ok(answer) = http_client().get(&url).send().await else { return false };
+            let Ok(answer) = http_client().get(&url).send().await else {
+                return false;
+            };
             let table = answer.text().await.unwrap_or_default();
-            table.lines().filter(|line| line.starts_with("stock,stock-") && line.contains(",UP,")).count() == instances
+            table
+                .lines()
+                .filter(|line| line.starts_with("stock,stock-") && line.contains(",UP,"))
+                .count()
+                == instances
         };
         eventually(START, is_ready).await;
     }

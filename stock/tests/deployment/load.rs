@@ -40,18 +40,33 @@ impl Load {
         let http = http_client();
         for variant in 0..RECORDS {
             let record = json!({"product_id": 7, "stock": 1_000_000});
-            let made = http.put(format!("{url}/v1/stocks/{}/0", variant + 1)).json(&record).send().await.unwrap();
+            let made = http
+                .put(format!("{url}/v1/stocks/{}/0", variant + 1))
+                .json(&record)
+                .send()
+                .await
+                .unwrap();
             assert_eq!(made.status(), 201);
         }
-        let (answered, is_over) = (Arc::<Mutex<Answered>>::default(), Arc::<AtomicBool>::default());
+        let (answered, is_over) = (
+            Arc::<Mutex<Answered>>::default(),
+            Arc::<AtomicBool>::default(),
+        );
         let clients = tokio::spawn(ask(http, url.to_owned(), answered.clone(), is_over.clone()));
-        Self { answered, is_over, clients }
+        Self {
+            answered,
+            is_over,
+            clients,
+        }
     }
 
     /// Waits for this many more successful requests.
     pub(crate) async fn until_answered(&self, requests: usize) {
         let wanted = self.answered.lock().unwrap().requests + requests;
-        eventually(Duration::from_secs(30), async || self.answered.lock().unwrap().requests >= wanted).await;
+        eventually(Duration::from_secs(30), async || {
+            self.answered.lock().unwrap().requests >= wanted
+        })
+        .await;
     }
 
     /// Waits until no request has failed for the time `quiet`, for `within` at most.
@@ -63,7 +78,10 @@ impl Load {
         })
         .await;
         let last = self.answered.lock().unwrap().last_failure;
-        assert!(last.is_none_or(|at| at.elapsed() > quiet), "requests still fail");
+        assert!(
+            last.is_none_or(|at| at.elapsed() > quiet),
+            "requests still fail"
+        );
     }
 
     /// Stops the clients, and waits for their answers.
@@ -74,7 +92,12 @@ impl Load {
     }
 }
 
-async fn ask(http: reqwest::Client, url: String, answered: Arc<Mutex<Answered>>, is_over: Arc<AtomicBool>) {
+async fn ask(
+    http: reqwest::Client,
+    url: String,
+    answered: Arc<Mutex<Answered>>,
+    is_over: Arc<AtomicBool>,
+) {
     let mut clients = tokio::task::JoinSet::new();
     let mut ticks = tokio::time::interval(EVERY);
     for number in 0_usize.. {
@@ -82,27 +105,46 @@ async fn ask(http: reqwest::Client, url: String, answered: Arc<Mutex<Answered>>,
         if is_over.load(Ordering::SeqCst) {
             break;
         }
-        clients.spawn(ask_once(http.clone(), url.clone(), number, answered.clone()));
+        clients.spawn(ask_once(
+            http.clone(),
+            url.clone(),
+            number,
+            answered.clone(),
+        ));
     }
     clients.join_all().await;
 }
 
 /// Sends one read, change or basket.
-async fn ask_once(http: reqwest::Client, url: String, number: usize, answered: Arc<Mutex<Answered>>) {
+async fn ask_once(
+    http: reqwest::Client,
+    url: String,
+    number: usize,
+    answered: Arc<Mutex<Answered>>,
+) {
     let record = number % RECORDS;
-    let change =
-        |record: usize| json!({"variant_id": record + 1, "warehouse_id": 0, "operation": "lock", "quantity": 1});
+    let change = |record: usize| json!({"variant_id": record + 1, "warehouse_id": 0, "operation": "lock", "quantity": 1});
     let (request, records) = match number % 3 {
-        0 => (http.get(format!("{url}/v1/stocks/{}/0", record + 1)), vec![]),
+        0 => (
+            http.get(format!("{url}/v1/stocks/{}/0", record + 1)),
+            vec![],
+        ),
         1 => {
             let body = json!({"quantity": 1, "request_id": format!("single-{number}")});
-            (http.post(format!("{url}/v1/stocks/{}/0/lock", record + 1)).json(&body), vec![record])
+            (
+                http.post(format!("{url}/v1/stocks/{}/0/lock", record + 1))
+                    .json(&body),
+                vec![record],
+            )
         }
         _ => {
             let records = vec![record, (record + 1) % RECORDS];
             let operations: Vec<Value> = records.iter().map(|record| change(*record)).collect();
             let body = json!({"request_id": format!("basket-{number}"), "operations": operations});
-            (http.post(format!("{url}/v1/operations")).json(&body), records)
+            (
+                http.post(format!("{url}/v1/operations")).json(&body),
+                records,
+            )
         }
     };
     let answer = request.send().await;
@@ -110,7 +152,9 @@ async fn ask_once(http: reqwest::Client, url: String, number: usize, answered: A
     match answer {
         Ok(answer) if answer.status() == 200 => {
             answered.requests += 1;
-            records.iter().for_each(|record| answered.locked[*record] += 1);
+            records
+                .iter()
+                .for_each(|record| answered.locked[*record] += 1);
         }
         failed => {
             answered.unknown += records.len() as u64;
@@ -127,7 +171,14 @@ impl Answered {
         for (number, answered) in self.locked.iter().enumerate() {
             let url = format!("{url}/v1/stocks/{}/0", number + 1);
             let found = async || {
-                let record: Value = http_client().get(&url).send().await.unwrap().json().await.unwrap();
+                let record: Value = http_client()
+                    .get(&url)
+                    .send()
+                    .await
+                    .unwrap()
+                    .json()
+                    .await
+                    .unwrap();
                 record["locked_stock"].as_u64().unwrap()
             };
             // Another instance may have an older copy for a moment.
@@ -135,6 +186,9 @@ impl Answered {
             locked += found().await;
         }
         let answered: u64 = self.locked.iter().sum();
-        assert!(locked <= answered + self.unknown, "{locked} units are locked, {answered} were answered: {self:?}");
+        assert!(
+            locked <= answered + self.unknown,
+            "{locked} units are locked, {answered} were answered: {self:?}"
+        );
     }
 }

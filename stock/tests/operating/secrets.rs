@@ -25,7 +25,9 @@ fn encoded(text: &str) -> String {
 
 #[track_caller]
 fn assert_hidden(text: &str, from: &str) {
-    let line = text.lines().find(|line| line.contains(PART) || line.contains(&encoded(PART)));
+    let line = text
+        .lines()
+        .find(|line| line.contains(PART) || line.contains(&encoded(PART)));
     assert!(line.is_none(), "{from}: {line:?}");
 }
 
@@ -51,7 +53,10 @@ async fn no_command_shows_a_secret() {
         (&["config"], 0),
         (&["config", "--json"], 0),
         (&["serve", "--bind", "127.0.0.1:0"], 1),
-        (&["serve", "--bind", "127.0.0.1:0", "--repository", "resident"], 1),
+        (
+            &["serve", "--bind", "127.0.0.1:0", "--repository", "resident"],
+            1,
+        ),
         (&["demo", "--seconds", "1"], 1),
         (&["migrate"], 1),
         (&["cache", "clear"], 1),
@@ -68,7 +73,9 @@ async fn no_command_shows_a_secret() {
         (&["serve", &format!("--redis-pasword={password}")], 2),
     ] {
         let output = run(args, &settings).await;
-        let text = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
+        let text = [output.stdout, output.stderr]
+            .map(|text| String::from_utf8_lossy(&text).into_owned())
+            .concat();
         assert_hidden(&text, &format!("{args:?}"));
         assert_eq!(output.status.code(), Some(status), "{args:?}: {text}");
     }
@@ -78,17 +85,43 @@ async fn no_command_shows_a_secret() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
     let (password, token) = (password(), password().trim().to_owned());
-    let (backend, nodes, redis) = tokio::join!(Backend::mariadb(), RedisServer::fleet(3), RedisServer::start());
+    let (backend, nodes, redis) = tokio::join!(
+        Backend::mariadb(),
+        RedisServer::fleet(3),
+        RedisServer::start()
+    );
     let (nodes, redis) = (nodes.unwrap(), redis.unwrap());
     let quoted = password.replace('\\', "\\\\").replace('\'', "''");
-    backend.server().query("", &format!("CREATE USER clerk@'%' IDENTIFIED BY '{quoted}'")).await.unwrap();
-    backend.server().query("", "GRANT ALL ON *.* TO clerk@'%'").await.unwrap();
+    backend
+        .server()
+        .query(
+            "",
+            &format!("CREATE USER clerk@'%' IDENTIFIED BY '{quoted}'"),
+        )
+        .await
+        .unwrap();
+    backend
+        .server()
+        .query("", "GRANT ALL ON *.* TO clerk@'%'")
+        .await
+        .unwrap();
     for server in nodes.iter().chain([&redis]) {
-        server.command(&["CONFIG", "SET", "requirepass", &password]).await.unwrap();
+        server
+            .command(&["CONFIG", "SET", "requirepass", &password])
+            .await
+            .unwrap();
     }
-    let urls: Vec<_> = nodes.iter().map(|node| format!("redis://:{}@{}", encoded(&password), node.addr())).collect();
+    let urls: Vec<_> = nodes
+        .iter()
+        .map(|node| format!("redis://:{}@{}", encoded(&password), node.addr()))
+        .collect();
     let settings = [
-        ("DATABASE_URL", &*backend.url.replace("root@", &format!("clerk:{}@", encoded(&password)))),
+        (
+            "DATABASE_URL",
+            &*backend
+                .url
+                .replace("root@", &format!("clerk:{}@", encoded(&password))),
+        ),
         ("REDLOCK_NODES", &urls.join(",")),
         ("REDLOCK_RESTART_GUARD", "off"),
         ("REDIS_HOST", "127.0.0.1"),
@@ -102,13 +135,31 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
     eventually(SOON, async || service.get("/readyz").await.status() == 200).await;
     let http = http_client();
     let ask = async |method: &Method, path: &str, token: &str| {
-        let request = http.request(method.clone(), format!("{}{path}", service.url())).bearer_auth(token);
+        let request = http
+            .request(method.clone(), format!("{}{path}", service.url()))
+            .bearer_auth(token);
         let request = request.header("idempotency-key", "once");
-        let body = json!({"product_id": 7, "stock": 5, "quantity": 1}).as_object().unwrap().clone();
-        let wanted = if *method == Method::PUT { &["product_id", "stock"][..] } else { &["quantity"] };
-        let body =
-            body.into_iter().filter(|(name, _)| wanted.contains(&name.as_str())).collect::<serde_json::Map<_, _>>();
-        let mut answer = if *method == Method::GET { request } else { request.json(&body) }.send().await.unwrap();
+        let body = json!({"product_id": 7, "stock": 5, "quantity": 1})
+            .as_object()
+            .unwrap()
+            .clone();
+        let wanted = if *method == Method::PUT {
+            &["product_id", "stock"][..]
+        } else {
+            &["quantity"]
+        };
+        let body = body
+            .into_iter()
+            .filter(|(name, _)| wanted.contains(&name.as_str()))
+            .collect::<serde_json::Map<_, _>>();
+        let mut answer = if *method == Method::GET {
+            request
+        } else {
+            request.json(&body)
+        }
+        .send()
+        .await
+        .unwrap();
         let mut text = format!("{:?}\n", answer.headers());
         // The stream never ends.
         while let Some(piece) = answer.chunk().await.unwrap() {
@@ -150,21 +201,49 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
     for server in nodes.iter().chain([&redis]) {
         server.kill().await.unwrap();
     }
-    statuses.extend(join_all(requests.iter().map(|(method, path)| ask(method, path, &token))).await);
-    assert!([200, 201, 404, 422, 503].iter().all(|status| statuses.contains(status)), "{statuses:?}");
+    statuses.extend(
+        join_all(
+            requests
+                .iter()
+                .map(|(method, path)| ask(method, path, &token)),
+        )
+        .await,
+    );
+    assert!(
+        [200, 201, 404, 422, 503]
+            .iter()
+            .all(|status| statuses.contains(status)),
+        "{statuses:?}"
+    );
     let log = service.said();
-    assert!(log.contains("DEBUG") && log.contains("cannot connect"), "{log}");
+    assert!(
+        log.contains("DEBUG") && log.contains("cannot connect"),
+        "{log}"
+    );
     assert_hidden(&log, "log");
 }
 
 /// Such a server repeats the login in its answer.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redis_that_does_not_know_the_login_shows_no_password() {
-    let redis = RedisServer::builder().arg("--rename-command").arg("HELLO").arg("HI").start().await.unwrap();
+    let redis = RedisServer::builder()
+        .arg("--rename-command")
+        .arg("HELLO")
+        .arg("HI")
+        .start()
+        .await
+        .unwrap();
     let (port, password) = (redis.port().to_string(), PART);
-    let settings = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &*port), ("REDIS_PASSWORD", password)];
+    let settings = [
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+        ("REDIS_PASSWORD", password),
+    ];
     let service = Service::start(&settings).await;
-    eventually(SOON, async || service.said().contains("unknown command 'HELLO'")).await;
+    eventually(SOON, async || {
+        service.said().contains("unknown command 'HELLO'")
+    })
+    .await;
     assert_hidden(&service.said(), "log");
     let output = run(&["cache", "clear"], &settings).await;
     assert_hidden(&format!("{output:?}"), "cache clear");

@@ -40,11 +40,16 @@ impl Browser {
     pub(crate) async fn open(width: u32, height: u32) -> Self {
         let (port, profile) = (Port::draw().unwrap(), tempfile::TempDir::new().unwrap());
         let mut command = Command::new("chromedriver");
-        command.arg(format!("--port={}", port.number())).stdout(Stdio::null()).stderr(Stdio::null());
+        command
+            .arg(format!("--port={}", port.number()))
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         let driver = Process::spawn(&mut command).expect("chromium-driver is installed");
         let address = (Ipv4Addr::LOCALHOST, port.number());
-        testkit::eventually(Duration::from_secs(20), async || tokio::net::TcpStream::connect(address).await.is_ok())
-            .await;
+        testkit::eventually(Duration::from_secs(20), async || {
+            tokio::net::TcpStream::connect(address).await.is_ok()
+        })
+        .await;
         let arguments = [
             "--headless=new".to_owned(),
             // As root and in containers, the sandbox does not work.
@@ -65,8 +70,16 @@ impl Browser {
         });
         let mut builder = ClientBuilder::new(HttpConnector::new());
         builder.capabilities(capabilities.as_object().unwrap().clone());
-        let page = builder.connect(&format!("http://127.0.0.1:{}", port.number())).await.unwrap();
-        Self { page, _driver: driver, _port: port, _profile: profile }
+        let page = builder
+            .connect(&format!("http://127.0.0.1:{}", port.number()))
+            .await
+            .unwrap();
+        Self {
+            page,
+            _driver: driver,
+            _port: port,
+            _profile: profile,
+        }
     }
 
     /// Runs a script. Returns its result.
@@ -91,14 +104,22 @@ impl Browser {
         let log = self.page.issue_cmd(ConsoleLog).await.unwrap();
         let entries = log.as_array().cloned().unwrap_or_default();
         let is_bad = |entry: &&Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
-        entries.iter().filter(is_bad).map(|entry| entry["message"].to_string()).collect()
+        entries
+            .iter()
+            .filter(is_bad)
+            .map(|entry| entry["message"].to_string())
+            .collect()
     }
 
     /// Saves a screenshot.
     pub(crate) async fn picture(&self, name: &str) {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("control-room");
         std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join(format!("{name}.png")), self.page.screenshot().await.unwrap()).unwrap();
+        std::fs::write(
+            folder.join(format!("{name}.png")),
+            self.page.screenshot().await.unwrap(),
+        )
+        .unwrap();
     }
 
     /// Closes the browser. Ending the driver would only kill it.

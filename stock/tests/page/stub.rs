@@ -16,10 +16,26 @@ use tokio::net::TcpListener;
 use tokio::sync::broadcast;
 
 const FILES: [(&str, &str, &str); 4] = [
-    ("/", "text/html", include_str!("../../src/service/page/room.html")),
-    ("/room.css", "text/css", include_str!("../../src/service/page/room.css")),
-    ("/room.js", "text/javascript", include_str!("../../src/service/page/room.js")),
-    ("/room.svg", "image/svg+xml", include_str!("../../src/service/page/room.svg")),
+    (
+        "/",
+        "text/html",
+        include_str!("../../src/service/page/room.html"),
+    ),
+    (
+        "/room.css",
+        "text/css",
+        include_str!("../../src/service/page/room.css"),
+    ),
+    (
+        "/room.js",
+        "text/javascript",
+        include_str!("../../src/service/page/room.js"),
+    ),
+    (
+        "/room.svg",
+        "image/svg+xml",
+        include_str!("../../src/service/page/room.svg"),
+    ),
 ];
 
 /// Ends with the test.
@@ -34,11 +50,19 @@ pub(crate) struct Stub {
 impl Stub {
     pub(crate) async fn start() -> Self {
         let (said, status) = (broadcast::channel(16).0, Arc::new(AtomicU16::new(200)));
-        let files = FILES.into_iter().fold(Router::new(), |router, (path, kind, text)| {
-            router.route(path, get(move || async move { ([(CONTENT_TYPE, kind)], text) }))
-        });
+        let files = FILES
+            .into_iter()
+            .fold(Router::new(), |router, (path, kind, text)| {
+                router.route(
+                    path,
+                    get(move || async move { ([(CONTENT_TYPE, kind)], text) }),
+                )
+            });
         let (teller, answer) = (said.clone(), status.clone());
-        let router = files.route("/v1/room/stream", get(async move || listen(&teller, &answer)));
+        let router = files.route(
+            "/v1/room/stream",
+            get(async move || listen(&teller, &answer)),
+        );
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         tokio::spawn(async move { axum::serve(listener, router).await });
@@ -47,7 +71,10 @@ impl Stub {
 
     /// Sends this text to the clients. Waits for a client if there is none.
     pub(crate) async fn say(&self, text: &str) {
-        testkit::eventually(Duration::from_secs(10), async || self.said.receiver_count() > 0).await;
+        testkit::eventually(Duration::from_secs(10), async || {
+            self.said.receiver_count() > 0
+        })
+        .await;
         self.said.send(Some(text.to_owned())).unwrap();
     }
 
@@ -67,5 +94,9 @@ fn listen(said: &broadcast::Sender<Option<String>>, status: &AtomicU16) -> Respo
         let text = said.recv().await.ok()??;
         Some((Ok::<_, Infallible>(text), said))
     });
-    ([(CONTENT_TYPE, "text/event-stream")], Body::from_stream(heard)).into_response()
+    (
+        [(CONTENT_TYPE, "text/event-stream")],
+        Body::from_stream(heard),
+    )
+        .into_response()
 }

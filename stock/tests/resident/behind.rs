@@ -26,18 +26,37 @@ struct Place {
 
 impl Place {
     async fn new() -> Self {
-        Self { backend: Backend::sqlite().await, redis: RedisServer::start().await.unwrap(), nodes: sim_nodes() }
+        Self {
+            backend: Backend::sqlite().await,
+            redis: RedisServer::start().await.unwrap(),
+            nodes: sim_nodes(),
+        }
     }
 
     async fn open(&self, lag: Duration, backlog: u64) -> Arc<Resident> {
-        let config = ResidentConfig { lag, backlog, ..ResidentConfig::new(self.redis.url()) };
+        let config = ResidentConfig {
+            lag,
+            backlog,
+            ..ResidentConfig::new(self.redis.url())
+        };
         let locks: Redlock = locks_on(&self.nodes);
-        Arc::new(Resident::open(self.backend.store.clone(), locks, config).await.unwrap())
+        Arc::new(
+            Resident::open(self.backend.store.clone(), locks, config)
+                .await
+                .unwrap(),
+        )
     }
 
     /// The number of changes in the database.
     async fn written(&self, key: StockKey) -> u64 {
-        self.backend.store.read(key).await.unwrap().unwrap().record.version
+        self.backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .version
     }
 }
 
@@ -61,7 +80,11 @@ async fn orders_that_no_request_needs_wait() {
     assert_eq!(place.written(key).await, 0);
     assert_eq!(resident.get(key).await.unwrap().levels.locked(), 100);
     resident.write_back(&[key]).await.unwrap();
-    let logs = resident.store().logs(key, None, PageSize::default()).await.unwrap();
+    let logs = resident
+        .store()
+        .logs(key, None, PageSize::default())
+        .await
+        .unwrap();
     assert_eq!(logs.items[0].entry.version, 100);
     sell(&resident, key, 1).await;
     assert_eq!(place.written(key).await, 100);

@@ -25,17 +25,36 @@ async fn copies_are_kept_up_to_date_in_every_database_of_redis() {
 
 async fn check(db: u16) {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
-    let place = RedisAddress { host: "127.0.0.1".into(), port: redis.port(), password: None, db, tls: false };
-    let settings = Settings { redis: Some(place.clone()), patience: Duration::from_secs(2), ..Settings::default() };
+    let place = RedisAddress {
+        host: "127.0.0.1".into(),
+        port: redis.port(),
+        password: None,
+        db,
+        tls: false,
+    };
+    let settings = Settings {
+        redis: Some(place.clone()),
+        patience: Duration::from_secs(2),
+        ..Settings::default()
+    };
     let cached = Cached::new(backend.row_lock(), &settings);
     assert!(cached.connected(SOON).await);
-    let resident = Resident::open(backend.leased.clone(), sim_locks(), ResidentConfig::new(place)).await.unwrap();
+    let resident = Resident::open(
+        backend.leased.clone(),
+        sim_locks(),
+        ResidentConfig::new(place),
+    )
+    .await
+    .unwrap();
     let key = suite::make(&cached, 10).await;
     for round in 1..=3 {
         resident.change(lock(key, 1)).await.unwrap();
         resident.settle(SOON).await.unwrap();
         // The message updates the copy, long before the copy would expire.
-        eventually(Duration::from_secs(5), async || cached.get(key).await.unwrap().version == round).await;
+        eventually(Duration::from_secs(5), async || {
+            cached.get(key).await.unwrap().version == round
+        })
+        .await;
         let is_near = async || cached.read(key).await.unwrap().level == Level::Local;
         eventually(SOON, is_near).await;
         assert_eq!(cached.get(key).await.unwrap().levels.locked(), round);

@@ -15,9 +15,18 @@ use crate::backends::{Backend, locks_on, sim_locks, sim_nodes};
 /// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
 #[tokio::test(flavor = "multi_thread")]
 async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
-    let (backend, redis, nodes) = (Backend::shared().await, RedisServer::start().await.unwrap(), sim_nodes());
-    let config = ResidentConfig { patience: Duration::from_millis(100), ..ResidentConfig::new(redis.url()) };
-    let hasty = Resident::open(backend.leased.clone(), locks_on(&nodes), config).await.unwrap();
+    let (backend, redis, nodes) = (
+        Backend::shared().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
+    let config = ResidentConfig {
+        patience: Duration::from_millis(100),
+        ..ResidentConfig::new(redis.url())
+    };
+    let hasty = Resident::open(backend.leased.clone(), locks_on(&nodes), config)
+        .await
+        .unwrap();
     let key = suite::make(&hasty, 10).await;
     fail::cfg("resident-loaded", "return").unwrap();
     hasty.change(lock(key, 1)).await.unwrap_err();
@@ -30,30 +39,57 @@ async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
     let mut put = vec!["HSET".to_owned(), hash(key)];
     put.extend(late);
     redis.command(&["DEL", &hash(key)]).await.unwrap();
-    redis.command(&put.iter().map(String::as_str).collect::<Vec<_>>()).await.unwrap();
+    redis
+        .command(&put.iter().map(String::as_str).collect::<Vec<_>>())
+        .await
+        .unwrap();
 
     let after = resident.change(lock(key, 6)).await.unwrap();
     assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
     resident.settle(SOON).await.unwrap();
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.levels, after.levels);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .levels,
+        after.levels
+    );
 }
 
 /// Two instances get the first orders of a record at the same time. A second load would begin while the first epoch
 /// still takes orders, and their units would be sold again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
-    let (backend, redis, nodes) = (Backend::sqlite().await, RedisServer::start().await.unwrap(), sim_nodes());
+    let (backend, redis, nodes) = (
+        Backend::sqlite().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
     let proxy = Proxy::start(redis.addr()).await;
     let config = ResidentConfig::new(format!("redis://{}", proxy.addr()));
-    let slow = Resident::open(backend.leased.clone(), locks_on(&nodes), config).await.unwrap();
+    let slow = Resident::open(backend.leased.clone(), locks_on(&nodes), config)
+        .await
+        .unwrap();
     let fast = open(&backend, &redis, &locks_on(&nodes)).await;
     let key = suite::make(&slow, 10).await;
-    let epoch = async || backend.store.read(key).await.unwrap().unwrap().resident_epoch.unwrap();
+    let epoch = async || {
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .resident_epoch
+            .unwrap()
+    };
 
     proxy.set(Mode::BlackHoleReplies);
     let overtake = async {
         let commands = async || redis.command(&["INFO", "commandstats"]).await.unwrap();
-        eventually(SOON, async || commands().await.text().unwrap().contains("hmget")).await;
+        eventually(SOON, async || {
+            commands().await.text().unwrap().contains("hmget")
+        })
+        .await;
         fast.change(lock(key, 1)).await.unwrap();
         let first = epoch().await;
         proxy.set(Mode::Forward);
@@ -69,7 +105,10 @@ async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
-    let (writer, seller) = (open(&backend, &redis, &sim_locks()).await, open(&backend, &redis, &sim_stopped()).await);
+    let (writer, seller) = (
+        open(&backend, &redis, &sim_locks()).await,
+        open(&backend, &redis, &sim_stopped()).await,
+    );
     let key = suite::make(writer.as_ref(), 10).await;
     let (hangs, resumes) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
     let hang = {
@@ -90,7 +129,13 @@ async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
 
     writer.settle(SOON).await.unwrap();
     assert_eq!(writer.refused().await.unwrap(), []);
-    assert_eq!(suite::explained(backend.store.as_ref(), key).await.record.levels, sold.unwrap().levels);
+    assert_eq!(
+        suite::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .levels,
+        sold.unwrap().levels
+    );
 }
 
 /// A load that was rolled back has replaced the hash, and with it the count of pending units.
@@ -100,9 +145,23 @@ async fn a_release_writes_orders_that_redis_does_not_count() {
     let resident = open_lagging(&backend, &redis).await;
     let key = suite::make(&resident, 10).await;
     resident.change(lock(key, 6)).await.unwrap();
-    redis.command(&["HSET", &hash(key), "epoch", "1", "pending", "0"]).await.unwrap();
+    redis
+        .command(&["HSET", &hash(key), "epoch", "1", "pending", "0"])
+        .await
+        .unwrap();
     assert!(resident.release(key).await.unwrap());
-    assert_eq!(backend.store.read(key).await.unwrap().unwrap().record.levels.locked(), 6);
+    assert_eq!(
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .levels
+            .locked(),
+        6
+    );
 }
 
 /// A load ends with a conflict, as if another instance had loaded the record first.
@@ -123,12 +182,21 @@ async fn a_read_goes_on_after_a_conflict_with_another_load() {
 async fn a_record_without_orders_waits_for_no_other() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
     let resident = open(&backend, &redis, &sim_locks()).await;
-    let (busy, cold) = (suite::make(resident.as_ref(), 10).await, suite::make(resident.as_ref(), 10).await);
+    let (busy, cold) = (
+        suite::make(resident.as_ref(), 10).await,
+        suite::make(resident.as_ref(), 10).await,
+    );
     let kept_out = sync_kept_out(&redis).await;
     resident.change(lock(busy, 1)).await.unwrap();
     let soon = Duration::from_secs(3);
-    tokio::time::timeout(soon, resident.change(lock(cold, 1))).await.unwrap().unwrap();
-    tokio::time::timeout(soon, resident.write_back(&[suite::fresh_key()])).await.unwrap().unwrap();
+    tokio::time::timeout(soon, resident.change(lock(cold, 1)))
+        .await
+        .unwrap()
+        .unwrap();
+    tokio::time::timeout(soon, resident.write_back(&[suite::fresh_key()]))
+        .await
+        .unwrap()
+        .unwrap();
     drop(kept_out);
     resident.settle(SOON).await.unwrap();
 }
@@ -136,20 +204,45 @@ async fn a_record_without_orders_waits_for_no_other() {
 /// An instance that has never sold a record, and writes no orders, must wait for those of another instance.
 #[tokio::test(flavor = "multi_thread")]
 async fn logs_and_holds_have_the_orders_of_other_instances() {
-    let (backend, redis, nodes) = (Backend::shared().await, RedisServer::start().await.unwrap(), sim_nodes());
+    let (backend, redis, nodes) = (
+        Backend::shared().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
     let seller = open(&backend, &redis, &locks_on(&nodes)).await;
     let asker = open(&backend, &redis, &sim_stopped()).await;
-    let (key, order) = (suite::make(seller.as_ref(), 100).await, suite::fresh_order());
+    let (key, order) = (
+        suite::make(seller.as_ref(), 100).await,
+        suite::fresh_order(),
+    );
     for number in 1..=20 {
-        seller.change(lock(key, 1).order(order.clone())).await.unwrap();
+        seller
+            .change(lock(key, 1).order(order.clone()))
+            .await
+            .unwrap();
         asker.write_back(&[key]).await.unwrap();
-        let newest = asker.store().logs(key, None, PageSize::clamped(1)).await.unwrap().items.remove(0);
+        let newest = asker
+            .store()
+            .logs(key, None, PageSize::clamped(1))
+            .await
+            .unwrap()
+            .items
+            .remove(0);
         assert_eq!(newest.entry.version, number);
-        let hold = asker.store().holds(&order, None, PageSize::default()).await.unwrap().items.remove(0);
+        let hold = asker
+            .store()
+            .holds(&order, None, PageSize::default())
+            .await
+            .unwrap()
+            .items
+            .remove(0);
         assert_eq!(hold.held.locked, number);
     }
     let asker: Arc<dyn StockRepository> = asker;
-    assert_eq!(asker.get(key).await.unwrap(), seller.get(key).await.unwrap());
+    assert_eq!(
+        asker.get(key).await.unwrap(),
+        seller.get(key).await.unwrap()
+    );
 }
 
 /// A lock manager whose nodes are stopped.
@@ -161,7 +254,10 @@ fn sim_stopped() -> redlock::Redlock {
 
 async fn fields(redis: &RedisServer, key: &str) -> Vec<String> {
     match redis.command(&["HGETALL", key]).await.unwrap() {
-        Reply::List(items) => items.iter().filter_map(|item| item.text().map(str::to_owned)).collect(),
+        Reply::List(items) => items
+            .iter()
+            .filter_map(|item| item.text().map(str::to_owned))
+            .collect(),
         other => panic!("{other:?}"),
     }
 }

@@ -27,11 +27,22 @@ impl Scene {
     async fn new(backend: Backend, patience: Duration) -> Self {
         let redis = RedisServer::start().await.unwrap();
         let proxy = Proxy::start(redis.addr()).await;
-        let config = ResidentConfig { patience, ..ResidentConfig::new(format!("redis://{}", proxy.addr())) };
-        let resident = Resident::open(backend.store.clone(), sim_locks(), config).await.unwrap();
+        let config = ResidentConfig {
+            patience,
+            ..ResidentConfig::new(format!("redis://{}", proxy.addr()))
+        };
+        let resident = Resident::open(backend.store.clone(), sim_locks(), config)
+            .await
+            .unwrap();
         let key = suite::make(&resident, 10).await;
         resident.change(lock(key, 1)).await.unwrap();
-        Self { backend, redis, proxy, resident: Arc::new(resident), key }
+        Self {
+            backend,
+            redis,
+            proxy,
+            resident: Arc::new(resident),
+            key,
+        }
     }
 
     /// Sends an order that Redis accepts, but whose answer is lost.
@@ -41,7 +52,10 @@ impl Scene {
         let id = request.request_id.clone();
         let asked = tokio::spawn(async move { resident.apply(request).await });
         let known = ["ZSCORE", "product_stock:resident:requests", id.as_str()];
-        eventually(SOON, async || matches!(self.redis.command(&known).await, Ok(Reply::Text(_)))).await;
+        eventually(SOON, async || {
+            matches!(self.redis.command(&known).await, Ok(Reply::Text(_)))
+        })
+        .await;
         asked
     }
 
@@ -60,7 +74,11 @@ async fn an_answer_that_was_lost_is_found_out() {
     scene.proxy.reset_connections();
     scene.proxy.set(Mode::Forward);
     let answer = asked.await.unwrap().unwrap();
-    assert_eq!((answer.records[0].levels.locked(), answer.replayed), (3, false), "it is the first answer");
+    assert_eq!(
+        (answer.records[0].levels.locked(), answer.replayed),
+        (3, false),
+        "it is the first answer"
+    );
     assert!(scene.resident.apply(request).await.unwrap().replayed);
     scene.resident.settle(SOON).await.unwrap();
     let audit = suite::explained(scene.backend.store.as_ref(), scene.key).await;
@@ -73,11 +91,17 @@ async fn what_cannot_be_found_out_is_unknown() {
     let request = scene.request();
     let error = scene.unanswered(&request).await.await.unwrap().unwrap_err();
     assert_eq!(error.code(), "outcome_unknown", "{error:?}");
-    assert!(error.to_string().contains(request.request_id.as_str()), "{error}");
+    assert!(
+        error.to_string().contains(request.request_id.as_str()),
+        "{error}"
+    );
     scene.proxy.set(Mode::Forward);
     scene.proxy.reset_connections();
     assert!(scene.resident.apply(request).await.unwrap().replayed);
-    assert_eq!(scene.resident.get(scene.key).await.unwrap().levels.locked(), 3);
+    assert_eq!(
+        scene.resident.get(scene.key).await.unwrap().levels.locked(),
+        3
+    );
 }
 
 /// The answer of Redis is lost, and the database does not answer either.
@@ -110,11 +134,22 @@ async fn a_redis_with_a_new_password_gets_few_logins() {
     let early = redis::Client::open(scene.redis.url()).unwrap();
     let mut early = early.get_multiplexed_async_connection().await.unwrap();
     let connections = async |early: &mut redis::aio::MultiplexedConnection| {
-        let info: String = redis::cmd("INFO").arg("stats").query_async(early).await.unwrap();
-        let count = info.lines().find_map(|line| line.strip_prefix("total_connections_received:")).unwrap();
+        let info: String = redis::cmd("INFO")
+            .arg("stats")
+            .query_async(early)
+            .await
+            .unwrap();
+        let count = info
+            .lines()
+            .find_map(|line| line.strip_prefix("total_connections_received:"))
+            .unwrap();
         count.trim().parse::<u64>().unwrap()
     };
-    scene.redis.command(&["CONFIG", "SET", "requirepass", "new"]).await.unwrap();
+    scene
+        .redis
+        .command(&["CONFIG", "SET", "requirepass", "new"])
+        .await
+        .unwrap();
     let before = connections(&mut early).await;
     scene.proxy.reset_connections();
     eventually(SOON, async || scene.resident.get(scene.key).await.is_err()).await;

@@ -25,9 +25,17 @@ async fn an_empty_redis_costs_the_orders_that_were_not_written() {
     redis.restart(Restart::Empty).await.unwrap();
     drop(kept_out);
     let after = resident.change(lock(key, 6)).await.unwrap();
-    assert_eq!(after.levels.available(), 0, "the three are lost, the four are not");
+    assert_eq!(
+        after.levels.available(),
+        0,
+        "the three are lost, the four are not"
+    );
     let error = resident.apply(unwritten).await.unwrap_err();
-    assert_eq!(error.code(), "insufficient_stock", "it was lost, so it is decided anew: {error:?}");
+    assert_eq!(
+        error.code(),
+        "insufficient_stock",
+        "it was lost, so it is decided anew: {error:?}"
+    );
     resident.settle(SOON).await.unwrap();
     let record = suite::explained(backend.store.as_ref(), key).await.record;
     assert_eq!((record.version, record.levels), (2, after.levels));
@@ -37,12 +45,25 @@ async fn an_empty_redis_costs_the_orders_that_were_not_written() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redis_with_its_data_costs_nothing() {
     let backend = Backend::shared().await;
-    let redis = RedisServer::builder().persistent(true).start().await.unwrap();
+    let redis = RedisServer::builder()
+        .persistent(true)
+        .start()
+        .await
+        .unwrap();
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = suite::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 4)).await.unwrap();
     resident.settle(SOON).await.unwrap();
-    let epoch = async || backend.store.read(key).await.unwrap().unwrap().resident_epoch.unwrap();
+    let epoch = async || {
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .resident_epoch
+            .unwrap()
+    };
     let before = epoch().await;
     let kept_out = sync_kept_out(&redis).await;
     let unwritten = Request::one(lock(key, 3)).id(RequestId::make());
@@ -50,7 +71,10 @@ async fn a_redis_with_its_data_costs_nothing() {
     redis.restart(Restart::WithData).await.unwrap();
     drop(kept_out);
     let again = resident.apply(unwritten).await.unwrap();
-    assert_eq!((again.replayed, again.records[0].levels), (true, first.records[0].levels));
+    assert_eq!(
+        (again.replayed, again.records[0].levels),
+        (true, first.records[0].levels)
+    );
     let after = resident.change(lock(key, 3)).await.unwrap();
     assert_eq!(after.levels.available(), 0);
     assert_ne!(epoch().await, before);
@@ -64,7 +88,11 @@ async fn a_redis_with_its_data_costs_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let backend = Backend::shared().await;
-    let redis = RedisServer::builder().persistent(true).start().await.unwrap();
+    let redis = RedisServer::builder()
+        .persistent(true)
+        .start()
+        .await
+        .unwrap();
     let resident = open(&backend, &redis, &sim_locks()).await;
     let key = suite::make(resident.as_ref(), 10).await;
     resident.change(lock(key, 1)).await.unwrap();
@@ -79,7 +107,10 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     resident.settle(SOON).await.unwrap();
 
     backup.restore(&redis).await;
-    let version = redis.command(&["HGET", &hash(key), "version"]).await.unwrap();
+    let version = redis
+        .command(&["HGET", &hash(key), "version"])
+        .await
+        .unwrap();
     assert_eq!(version, Reply::Text(b"1".to_vec()), "it is behind");
 
     // Only four units are left, so neither order could be placed again.
@@ -88,7 +119,10 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
     let after = resident.change(lock(key, 4)).await.unwrap();
     for (request, answer) in [(written, second), (pending, first)] {
         let again = resident.apply(request).await.unwrap();
-        assert_eq!((again.replayed, again.records[0].levels), (true, answer.records[0].levels));
+        assert_eq!(
+            (again.replayed, again.records[0].levels),
+            (true, answer.records[0].levels)
+        );
     }
     resident.settle(SOON).await.unwrap();
     let audit = suite::explained(backend.store.as_ref(), key).await;
@@ -102,7 +136,11 @@ async fn a_redis_restored_from_old_files_sells_nothing_twice() {
 async fn lost_orders_are_written_first_when_the_old_files_are_restored() {
     for is_released in [false, true] {
         let backend = Backend::sqlite().await;
-        let redis = RedisServer::builder().persistent(true).start().await.unwrap();
+        let redis = RedisServer::builder()
+            .persistent(true)
+            .start()
+            .await
+            .unwrap();
         let resident = open_lagging(&backend, &redis).await;
         let key = suite::make(&resident, 10).await;
         resident.change(lock(key, 2)).await.unwrap();
@@ -115,7 +153,11 @@ async fn lost_orders_are_written_first_when_the_old_files_are_restored() {
         }
 
         backup.restore(&redis).await;
-        assert_eq!(resident.change(lock(key, 1)).await.unwrap().levels.locked(), 6, "released: {is_released}");
+        assert_eq!(
+            resident.change(lock(key, 1)).await.unwrap().levels.locked(),
+            6,
+            "released: {is_released}"
+        );
         assert_eq!(resident.refused().await.unwrap(), []);
     }
 }
@@ -129,8 +171,13 @@ struct Backup {
 impl Backup {
     async fn of(redis: &RedisServer) -> Self {
         let setting = redis.command(&["CONFIG", "GET", "dir"]).await.unwrap();
-        let Reply::List(setting) = setting else { panic!("{setting:?}") };
-        let (folder, copy) = (Path::new(setting[1].text().unwrap()).join("appendonlydir"), TempDir::new().unwrap());
+        let Reply::List(setting) = setting else {
+            panic!("{setting:?}")
+        };
+        let (folder, copy) = (
+            Path::new(setting[1].text().unwrap()).join("appendonlydir"),
+            TempDir::new().unwrap(),
+        );
         copy_all(&folder, copy.path());
         Self { folder, copy }
     }

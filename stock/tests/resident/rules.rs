@@ -38,7 +38,13 @@ fn units() -> impl Strategy<Value = u64> {
 fn step() -> impl Strategy<Value = Step> {
     let operation = prop_oneof![3 => Just(Operation::Lock), 5 => proptest::sample::select(Operation::ALL.to_vec())];
     let expiry = proptest::option::weighted(0.3, 100_u64..1_000);
-    (0_usize..2, operation, units(), proptest::option::weighted(0.6, 0_u8..3), expiry)
+    (
+        0_usize..2,
+        operation,
+        units(),
+        proptest::option::weighted(0.6, 0_u8..3),
+        expiry,
+    )
 }
 
 fn asked() -> impl Strategy<Value = Asked> {
@@ -57,31 +63,49 @@ struct Side<'a> {
 }
 
 impl Side<'_> {
-    async fn carry_out(&self, asked: &Asked, orders: &[OrderId]) -> Result<Vec<(u64, [u64; 3])>, String> {
+    async fn carry_out(
+        &self,
+        asked: &Asked,
+        orders: &[OrderId],
+    ) -> Result<Vec<(u64, [u64; 3])>, String> {
         let request = match asked {
-            Asked::Changes(steps) => Request::batch(steps.iter().map(|step| self.change(step, orders)).collect()),
-            Asked::Expire(record, order) => self.expire(*record, &orders[usize::from(*order)]).await?,
+            Asked::Changes(steps) => {
+                Request::batch(steps.iter().map(|step| self.change(step, orders)).collect())
+            }
+            Asked::Expire(record, order) => {
+                self.expire(*record, &orders[usize::from(*order)]).await?
+            }
             Asked::ExpireLate(record, order) => {
                 let order = &orders[usize::from(*order)];
                 let request = self.expire(*record, order).await?;
-                let more = Change::new(self.keys[*record], Operation::Lock, suite::quantity(1)).order(order.clone());
+                let more = Change::new(self.keys[*record], Operation::Lock, suite::quantity(1))
+                    .order(order.clone());
                 let _ = self.repository.apply(Request::one(more)).await;
                 request
             }
         };
         let told = |record: &StockRecord| {
             let levels = record.levels;
-            (record.version, [levels.available(), levels.locked(), levels.reserved()])
+            (
+                record.version,
+                [levels.available(), levels.locked(), levels.reserved()],
+            )
         };
         match self.repository.apply(request).await {
             Ok(answer) => Ok(answer.records.iter().map(told).collect()),
-            Err(RepositoryError::Rejected(Rejection::Refused { reason, .. })) => Err(format!("{reason:?}")),
+            Err(RepositoryError::Rejected(Rejection::Refused { reason, .. })) => {
+                Err(format!("{reason:?}"))
+            }
             Err(RepositoryError::Invalid(invalid)) => Err(format!("{invalid:?}")),
             Err(error) => panic!("{error:?}"),
         }
     }
 
-    fn change(&self, (record, operation, units, order, expiry): &Step, orders: &[OrderId]) -> Change {
+    fn change(
+        &self,
+        (record, operation, units, order, expiry): &Step,
+        orders: &[OrderId],
+    ) -> Change {
         let mut change = Change::new(self.keys[*record], *operation, suite::quantity(*units));
         change.order_id = order.map(|order| orders[usize::from(order)].clone());
         let may_expire = *operation == Operation::Lock && change.order_id.is_some();
@@ -90,12 +114,22 @@ impl Side<'_> {
     }
 
     async fn expire(&self, record: usize, order: &OrderId) -> Result<Request, String> {
-        let held = self.held(order).await.into_iter().find(|hold| hold.key == self.keys[record]);
-        held.and_then(|hold| hold.expire()).ok_or("nothing that ends".into())
+        let held = self
+            .held(order)
+            .await
+            .into_iter()
+            .find(|hold| hold.key == self.keys[record]);
+        held.and_then(|hold| hold.expire())
+            .ok_or("nothing that ends".into())
     }
 
     async fn held(&self, order: &OrderId) -> Vec<Hold> {
-        self.repository.store().holds(order, None, PageSize::default()).await.unwrap().items
+        self.repository
+            .store()
+            .holds(order, None, PageSize::default())
+            .await
+            .unwrap()
+            .items
     }
 
     /// The holds of these orders, without values that differ between databases.
@@ -105,7 +139,10 @@ impl Side<'_> {
             for hold in self.held(order).await {
                 let record = self.keys.iter().position(|key| *key == hold.key);
                 let ends = hold.ends_at().is_some();
-                all.push(format!("{order} {record:?} {:?} {:?} {ends}", hold.held, hold.state));
+                all.push(format!(
+                    "{order} {record:?} {:?} {:?} {ends}",
+                    hold.held, hold.state
+                ));
             }
         }
         all.sort();
@@ -115,7 +152,10 @@ impl Side<'_> {
 
 #[test]
 fn resident_records_follow_the_same_rules() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let (resident_backend, backend, redis, resident, rows) = runtime.block_on(async {
         let (one, other) = (Backend::sqlite().await, Backend::sqlite().await);
         let redis = RedisServer::start().await.unwrap();
@@ -123,7 +163,11 @@ fn resident_records_follow_the_same_rules() {
         let rows = RowLock::new(other.store.clone());
         (one, other, redis, resident, rows)
     });
-    let config = Config { cases: 60, failure_persistence: None, ..Config::default() };
+    let config = Config {
+        cases: 60,
+        failure_persistence: None,
+        ..Config::default()
+    };
     let run = |all: Vec<Asked>| runtime.block_on(same_answers(&resident, &rows, &all));
     TestRunner::new(config)
         .run(&proptest::collection::vec(asked(), 1..25), |all| {
@@ -142,14 +186,26 @@ async fn same_answers(resident: &Arc<Resident>, rows: &RowLock, all: &[Asked]) {
         others.push(suite::make(rows, 12).await);
     }
     let settled = Settled(resident.clone());
-    let resident_side = Side { repository: &settled, keys: &keys };
-    let rules = Side { repository: rows, keys: &others };
+    let resident_side = Side {
+        repository: &settled,
+        keys: &keys,
+    };
+    let rules = Side {
+        repository: rows,
+        keys: &others,
+    };
     for asked in all {
-        let (by_redis, by_rules) =
-            (resident_side.carry_out(asked, &orders).await, rules.carry_out(asked, &orders).await);
+        let (by_redis, by_rules) = (
+            resident_side.carry_out(asked, &orders).await,
+            rules.carry_out(asked, &orders).await,
+        );
         assert_eq!(by_redis, by_rules, "{asked:?} of {all:?}");
     }
-    assert_eq!(resident_side.all_held(&orders).await, rules.all_held(&orders).await, "{all:?}");
+    assert_eq!(
+        resident_side.all_held(&orders).await,
+        rules.all_held(&orders).await,
+        "{all:?}"
+    );
     for key in keys {
         if let Some(both) = resident.reconcile(key).await.unwrap() {
             assert!(both.agrees(), "{both:?}");

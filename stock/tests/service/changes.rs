@@ -17,15 +17,23 @@ use crate::support::{Client, Running};
 pub(crate) fn changes(list: &Value) -> Vec<(u64, u64)> {
     let number = |item: &Value, field: &str| item[field].as_u64().unwrap();
     let items = list["items"].as_array().unwrap().iter();
-    items.map(|item| (number(item, "variant_id"), number(item, "version"))).collect()
+    items
+        .map(|item| (number(item, "variant_id"), number(item, "version")))
+        .collect()
 }
 
 pub(crate) fn after(list: &Value) -> String {
-    format!("/v1/changes?after={}", list["next_cursor"].as_str().unwrap())
+    format!(
+        "/v1/changes?after={}",
+        list["next_cursor"].as_str().unwrap()
+    )
 }
 
 pub(crate) async fn add(client: &Client, variant: u64) {
-    client.change(variant, "add", json!({"quantity": 1})).await.ok();
+    client
+        .change(variant, "add", json!({"quantity": 1}))
+        .await
+        .ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,7 +42,11 @@ async fn consumers_get_each_change_once_and_in_order() {
     let client = &running.client;
     client.make(1, 5).await;
     let newest = client.get("/v1/changes").await.ok();
-    assert_eq!(newest["items"], json!([]), "without a cursor there is only the newest one");
+    assert_eq!(
+        newest["items"],
+        json!([]),
+        "without a cursor there is only the newest one"
+    );
     add(client, 1).await;
     client.make(2, 5).await;
     add(client, 2).await;
@@ -43,12 +55,23 @@ async fn consumers_get_each_change_once_and_in_order() {
     assert_eq!(changes(&list), [(1, 1), (2, 0), (2, 1), (1, 2)]);
     let (first, made) = (&list["items"][0], &list["items"][1]);
     assert_eq!(
-        (&first["action"], &first["before"]["stock"], &first["after"]["stock"]),
+        (
+            &first["action"],
+            &first["before"]["stock"],
+            &first["after"]["stock"]
+        ),
         (&json!("add"), &json!(5), &json!(6))
     );
-    assert_eq!((&made["action"], &made["quantity"], &made["warehouse_id"]), (&json!("reset"), &json!(5), &json!(0)));
+    assert_eq!(
+        (&made["action"], &made["quantity"], &made["warehouse_id"]),
+        (&json!("reset"), &json!(5), &json!(0))
+    );
     assert_eq!(changes(&client.get(&after(&list)).await.ok()), []);
-    assert_eq!(changes(&client.get("/v1/changes?after=0").await.ok()).len(), 5, "the whole log");
+    assert_eq!(
+        changes(&client.get("/v1/changes?after=0").await.ok()).len(),
+        5,
+        "the whole log"
+    );
 }
 
 /// Consumers share reads of the log. Each of them still gets all changes after its own cursor.
@@ -58,7 +81,11 @@ async fn more_changes_than_fit_into_one_answer_come_in_several() {
     running.client.make(1, 5).await;
     let add = json!({"variant_id": 1, "warehouse_id": 0, "operation": "add", "quantity": 1});
     for _ in 0..3 {
-        running.client.post("/v1/operations", json!({"operations": vec![&add; 700]})).await.ok();
+        running
+            .client
+            .post("/v1/operations", json!({"operations": vec![&add; 700]}))
+            .await
+            .ok();
     }
     let consumers = (0..12).map(async |number| {
         let first = [0, 500, 2_050][number % 3];
@@ -89,12 +116,22 @@ async fn a_consumer_can_wait_for_the_next_change() {
     client.make(1, 5).await;
     let path = after(&client.get("/v1/changes").await.ok());
     let began = Instant::now();
-    assert_eq!(changes(&client.get(&format!("{path}&wait=1")).await.ok()), []);
-    assert!(began.elapsed() > Duration::from_millis(800), "it waited for a second: {:?}", began.elapsed());
+    assert_eq!(
+        changes(&client.get(&format!("{path}&wait=1")).await.ok()),
+        []
+    );
+    assert!(
+        began.elapsed() > Duration::from_millis(800),
+        "it waited for a second: {:?}",
+        began.elapsed()
+    );
     let waiting = tokio::spawn(async move { client.get(&format!("{path}&wait=60")).await.ok() });
     running.client.until_under_way(1).await;
     add(&running.client, 1).await;
-    let list = tokio::time::timeout(Duration::from_secs(20), waiting).await.expect("a change ends the wait").unwrap();
+    let list = tokio::time::timeout(Duration::from_secs(20), waiting)
+        .await
+        .expect("a change ends the wait")
+        .unwrap();
     assert_eq!(changes(&list), [(1, 1)]);
 }
 
@@ -103,7 +140,10 @@ async fn a_consumer_can_wait_for_the_next_change() {
 async fn a_new_consumer_gets_its_cursor_during_a_sale() {
     let backend = Backend::mariadb().await;
     let proxy = Proxy::start(backend.server().addr()).await;
-    let url = backend.url.replace(&backend.server().addr().to_string(), &proxy.addr().to_string());
+    let url = backend.url.replace(
+        &backend.server().addr().to_string(),
+        &proxy.addr().to_string(),
+    );
     let running = Running::with(|settings| {
         settings.database_url = Some(url.into());
         settings.repository = RepositoryKind::RowLock;
@@ -112,7 +152,11 @@ async fn a_new_consumer_gets_its_cursor_during_a_sale() {
     running.client.make(1, 5).await;
     proxy.set(Mode::Delay(Duration::from_millis(50)));
     let sale = async {
-        let change = Change::new(StockKey::new(1, 0).unwrap(), Operation::Add, Quantity::new(1).unwrap());
+        let change = Change::new(
+            StockKey::new(1, 0).unwrap(),
+            Operation::Add,
+            Quantity::new(1).unwrap(),
+        );
         loop {
             backend.row_lock().change(change.clone()).await.unwrap();
         }
@@ -127,7 +171,9 @@ async fn a_new_consumer_gets_its_cursor_during_a_sale() {
 
 /// Reads server-sent events until there are `count` changes. Returns them, and the id of the last event.
 async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u64, u64)>, String) {
-    let mut request = client.ask(Method::GET, "/v1/changes").header("accept", "text/event-stream");
+    let mut request = client
+        .ask(Method::GET, "/v1/changes")
+        .header("accept", "text/event-stream");
     if let Some(cursor) = cursor {
         request = request.header("last-event-id", cursor);
     }
@@ -136,7 +182,9 @@ async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u6
     let (mut text, mut found, mut id) = (String::new(), Vec::new(), String::new());
     let reading = async {
         while found.len() < count || id.is_empty() {
-            text.push_str(&String::from_utf8_lossy(&stream.chunk().await.unwrap().expect("events have no end")));
+            text.push_str(&String::from_utf8_lossy(
+                &stream.chunk().await.unwrap().expect("events have no end"),
+            ));
             while let Some((event, rest)) = text.split_once("\n\n") {
                 let field = |name: &str| event.lines().find_map(|line| line.strip_prefix(name));
                 if let Some(data) = field("data: ") {
@@ -147,7 +195,9 @@ async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u6
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), reading).await.expect("each change is an event");
+    tokio::time::timeout(Duration::from_secs(20), reading)
+        .await
+        .expect("each change is an event");
     (found, id)
 }
 
@@ -167,9 +217,15 @@ async fn events_go_on_after_the_last_one_that_was_received() {
     add(&running.client, 1).await;
     assert_eq!(later.await.unwrap(), [(1, 2), (1, 3)]);
 
-    let request = running.client.ask(Method::GET, "/v1/changes").header("accept", "text/event-stream");
+    let request = running
+        .client
+        .ask(Method::GET, "/v1/changes")
+        .header("accept", "text/event-stream");
     let mut open = request.send().await.unwrap();
-    assert!(running.service.take().unwrap().close().await, "consumers do not hold up the end");
+    assert!(
+        running.service.take().unwrap().close().await,
+        "consumers do not hold up the end"
+    );
     while open.chunk().await.unwrap().is_some() {}
 }
 
@@ -177,24 +233,54 @@ async fn events_go_on_after_the_last_one_that_was_received() {
 async fn cursors_that_are_too_old_or_none_are_refused() {
     let running = Running::start().await;
     let client = &running.client;
-    assert_eq!(client.get("/v1/changes?after=0").await.ok()["next_cursor"], "0", "nothing has happened yet");
+    assert_eq!(
+        client.get("/v1/changes?after=0").await.ok()["next_cursor"],
+        "0",
+        "nothing has happened yet"
+    );
     client.make(1, 5).await;
     let old = client.get("/v1/changes").await.ok();
     add(client, 1).await;
     add(client, 1).await;
     let newest = client.get("/v1/changes").await.ok();
     let key = StockKey::new(1, 0).unwrap();
-    let last = running.instance.store().logs(key, None, PageSize::clamped(1)).await.unwrap().items.remove(0);
-    assert_eq!(running.instance.store().prune(last.created_at).await.unwrap().0, 2);
+    let last = running
+        .instance
+        .store()
+        .logs(key, None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0);
+    assert_eq!(
+        running
+            .instance
+            .store()
+            .prune(last.created_at)
+            .await
+            .unwrap()
+            .0,
+        2
+    );
     for path in [&*after(&old), "/v1/changes?after=0", "/v1/changes?after=99"] {
         client.get(path).await.is_problem(410, "changes_pruned");
     }
     add(client, 1).await;
     assert_eq!(changes(&client.get(&after(&newest)).await.ok()), [(1, 3)]);
-    for wrong in
-        ["after=", "after=x", "after=1,2", "after=-1", "after=1,3-", "after=9007199254740992", "wait=-1", "limit=1"]
-    {
-        client.get(&format!("/v1/changes?{wrong}")).await.is_problem(422, "invalid_request");
+    for wrong in [
+        "after=",
+        "after=x",
+        "after=1,2",
+        "after=-1",
+        "after=1,3-",
+        "after=9007199254740992",
+        "wait=-1",
+        "limit=1",
+    ] {
+        client
+            .get(&format!("/v1/changes?{wrong}"))
+            .await
+            .is_problem(422, "invalid_request");
     }
 }
 
@@ -209,9 +295,15 @@ async fn waiting_consumers_share_their_reads() {
     });
     let running = running.await;
     running.client.make(1, 5).await;
-    let path = format!("{}&wait=2", after(&running.client.get("/v1/changes").await.ok()));
+    let path = format!(
+        "{}&wait=2",
+        after(&running.client.get("/v1/changes").await.ok())
+    );
     let statements = async || {
-        let rows = server.query("", "SHOW GLOBAL STATUS LIKE 'Com_stmt_execute'").await.unwrap();
+        let rows = server
+            .query("", "SHOW GLOBAL STATUS LIKE 'Com_stmt_execute'")
+            .await
+            .unwrap();
         rows[0][1].as_ref().unwrap().parse::<u64>().unwrap()
     };
     let before = statements().await;

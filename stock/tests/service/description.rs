@@ -26,19 +26,45 @@ async fn everything_is_described_and_can_be_tried() {
     ] {
         assert!(paths.contains_key(path), "{path} is not described");
     }
-    assert!(!paths.contains_key("/v1/room/nodes/{number}/{action}"), "only the demo has this path");
+    assert!(
+        !paths.contains_key("/v1/room/nodes/{number}/{action}"),
+        "only the demo has this path"
+    );
     let codes = &description["components"]["schemas"]["Code"]["enum"];
-    assert!(codes.as_array().unwrap().iter().any(|code| code == "insufficient_stock"), "{codes}");
+    assert!(
+        codes
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|code| code == "insufficient_stock"),
+        "{codes}"
+    );
     assert_eq!(
         description["components"]["schemas"]["Problem"]["properties"]["code"]["$ref"],
         "#/components/schemas/Code"
     );
     let page = running.client.get("/docs/").await;
-    assert!(page.body.as_str().unwrap().contains("swagger-ui"), "{page:?}");
-    assert_eq!(running.client.get("/docs/assets/swagger-ui-bundle.js").await.status, 200);
-    let start = running.client.get("/docs/assets/swagger-initializer.js").await;
+    assert!(
+        page.body.as_str().unwrap().contains("swagger-ui"),
+        "{page:?}"
+    );
+    assert_eq!(
+        running
+            .client
+            .get("/docs/assets/swagger-ui-bundle.js")
+            .await
+            .status,
+        200
+    );
+    let start = running
+        .client
+        .get("/docs/assets/swagger-initializer.js")
+        .await;
     let start = start.body.as_str().unwrap();
-    assert!(start.contains("/openapi.json") && !start.contains("https://"), "{start}");
+    assert!(
+        start.contains("/openapi.json") && !start.contains("https://"),
+        "{start}"
+    );
 }
 
 /// Checks that each field has an example of its own type, unless the field consists of other fields.
@@ -46,9 +72,13 @@ fn assert_examples(schema: &Value) {
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         let kinds = field["type"].to_string();
         let fits = match field.get("example") {
-            None => ["$ref", "properties"].iter().any(|word| field.to_string().contains(word)),
+            None => ["$ref", "properties"]
+                .iter()
+                .any(|word| field.to_string().contains(word)),
             Some(_) if field["type"].is_null() => true,
-            Some(Value::Number(number)) => kinds.contains("number") || kinds.contains("integer") && number.is_u64(),
+            Some(Value::Number(number)) => {
+                kinds.contains("number") || kinds.contains("integer") && number.is_u64()
+            }
             Some(Value::String(_)) => kinds.contains("string"),
             Some(Value::Bool(_)) => kinds.contains("boolean"),
             Some(Value::Array(_)) => kinds.contains("array"),
@@ -76,15 +106,33 @@ async fn every_field_has_an_example() {
         ("/v1/stocks/{variant_id}/{warehouse_id}", "put"),
         ("/v1/stocks/{variant_id}/{warehouse_id}/{operation}", "post"),
     ] {
-        for parameter in description["paths"][path][method]["parameters"].as_array().unwrap() {
-            assert!(parameter["in"] != "path" || parameter.get("example").is_some(), "{path}: {parameter}");
+        for parameter in description["paths"][path][method]["parameters"]
+            .as_array()
+            .unwrap()
+        {
+            assert!(
+                parameter["in"] != "path" || parameter.get("example").is_some(),
+                "{path}: {parameter}"
+            );
         }
     }
     // The examples work unchanged, in this order.
     let example = |name: &str| schemas[name]["example"].clone();
-    running.client.put("/v1/stocks/1/0", json!({"product_id": 7, "stock": 10})).await.ok();
-    running.client.post("/v1/stocks/1/0/lock", example("NewOperation")).await.ok();
-    running.client.post("/v1/operations", example("Batch")).await.ok();
+    running
+        .client
+        .put("/v1/stocks/1/0", json!({"product_id": 7, "stock": 10}))
+        .await
+        .ok();
+    running
+        .client
+        .post("/v1/stocks/1/0/lock", example("NewOperation"))
+        .await
+        .ok();
+    running
+        .client
+        .post("/v1/operations", example("Batch"))
+        .await
+        .ok();
 }
 
 /// Schemathesis makes valid and invalid requests from the description, and checks each answer.
@@ -105,10 +153,16 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
     let Ok(python) = std::env::var("TESTKIT_PYTHON") else {
         panic!("TESTKIT_PYTHON is not set: run `cargo xtask test`, which installs schemathesis");
     };
-    let client = token.map_or_else(|| running.client.clone(), |token| running.client.with_token(token));
+    let client = token.map_or_else(
+        || running.client.clone(),
+        |token| running.client.with_token(token),
+    );
     for variant in 0..3 {
         client.make(variant, 1_000).await;
-        client.change(variant, "lock", json!({"quantity": 2, "order_id": "0"})).await.ok();
+        client
+            .change(variant, "lock", json!({"quantity": 2, "order_id": "0"}))
+            .await
+            .ok();
     }
     let url = format!("{}/openapi.json", running.client.url());
     let folder = tempfile::tempdir().unwrap();
@@ -116,15 +170,42 @@ async fn try_everything(running: &Running, token: Option<&str>, examples: &str) 
     let mut command = tokio::process::Command::new(program);
     // The stream is left out, because it never ends. Some rules about parameters cannot be described, so valid requests
     // may be refused.
-    command.args(["run", &url, "--max-examples", examples, "--workers", "1", "--seed", "1", "--no-color"]);
-    command.args(["--exclude-checks", "positive_data_acceptance", "--exclude-path", "/v1/room/stream"]);
-    command.args(["--request-timeout", "10", "--phases", "examples,coverage,fuzzing,stateful"]);
+    command.args([
+        "run",
+        &url,
+        "--max-examples",
+        examples,
+        "--workers",
+        "1",
+        "--seed",
+        "1",
+        "--no-color",
+    ]);
+    command.args([
+        "--exclude-checks",
+        "positive_data_acceptance",
+        "--exclude-path",
+        "/v1/room/stream",
+    ]);
+    command.args([
+        "--request-timeout",
+        "10",
+        "--phases",
+        "examples,coverage,fuzzing,stateful",
+    ]);
     if let Some(token) = token {
         command.args(["--header", &format!("Authorization: Bearer {token}")]);
     }
-    command.current_dir(&folder).env("no_proxy", "*").kill_on_drop(true);
+    command
+        .current_dir(&folder)
+        .env("no_proxy", "*")
+        .kill_on_drop(true);
     let output = command.output().await.unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{said}\n{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     assert!(said.contains("passed"), "{said}");
 }

@@ -9,13 +9,37 @@ use testkit::{Port, RedisServer, SqlServer};
 /// Blocks that this test does not run: the file, the language, and the test for them.
 const ELSEWHERE: [(&str, &str, &str); 8] = [
     ("ARCHITECTURE.md", "", "a drawing"),
-    ("redlock/README.md", "console", "redlock/tests/cli/documents.rs"),
-    ("redlock/README.md", "crontab", "redlock/tests/cli/documents.rs"),
+    (
+        "redlock/README.md",
+        "console",
+        "redlock/tests/cli/documents.rs",
+    ),
+    (
+        "redlock/README.md",
+        "crontab",
+        "redlock/tests/cli/documents.rs",
+    ),
     ("redlock/README.md", "rust", "tests of the documentation"),
-    ("redlock/README.md", "sql", "the_statement_of_the_lock_refuses_smaller_tokens"),
-    ("redlock/README.md", "toml", "examples/quickstart/tests/readme.rs"),
-    ("redlock/docs/guide.md", "rust", "tests of the documentation, and redlock/tests/access.rs"),
-    ("redlock/docs/guide.md", "text", "redlock/tests/cli/documents.rs"),
+    (
+        "redlock/README.md",
+        "sql",
+        "the_statement_of_the_lock_refuses_smaller_tokens",
+    ),
+    (
+        "redlock/README.md",
+        "toml",
+        "examples/quickstart/tests/readme.rs",
+    ),
+    (
+        "redlock/docs/guide.md",
+        "rust",
+        "tests of the documentation, and redlock/tests/access.rs",
+    ),
+    (
+        "redlock/docs/guide.md",
+        "text",
+        "redlock/tests/cli/documents.rs",
+    ),
 ];
 
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's settings and proxies.
@@ -38,32 +62,60 @@ stock() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_all_documents_work() {
-    let (nodes, cache, database) = tokio::join!(RedisServer::fleet(3), RedisServer::start(), SqlServer::start());
+    let (nodes, cache, database) = tokio::join!(
+        RedisServer::fleet(3),
+        RedisServer::start(),
+        SqlServer::start()
+    );
     let (nodes, cache, database) = (nodes.unwrap(), cache.unwrap(), database.unwrap());
     let nodes = nodes.iter().map(RedisServer::url).collect::<Vec<_>>();
     database.create_database("documents").await.unwrap();
     let port = Port::draw().unwrap();
-    let programs = Path::new(env!("CARGO_BIN_EXE_stock")).parent().unwrap().display();
+    let programs = Path::new(env!("CARGO_BIN_EXE_stock"))
+        .parent()
+        .unwrap()
+        .display();
     let before = format!(
         "PATH='{programs}':$PATH PORT={0}; export STOCK_BIND=127.0.0.1:{0} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0\n{STOCK}",
         port.number()
     );
     let here = [
-        ("mysql://stock@db/stock DATABASE_PASSWORD=…", database.url("documents")),
-        ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", nodes.join(",")),
-        ("REDIS_HOST=10.0.0.9", format!("REDIS_HOST=127.0.0.1 REDIS_PORT={}", cache.port())),
+        (
+            "mysql://stock@db/stock DATABASE_PASSWORD=…",
+            database.url("documents"),
+        ),
+        (
+            "redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3",
+            nodes.join(","),
+        ),
+        (
+            "REDIS_HOST=10.0.0.9",
+            format!("REDIS_HOST=127.0.0.1 REDIS_PORT={}", cache.port()),
+        ),
         ("0.0.0.0:8080", port.addr().to_string()),
         (":8080", format!(":{}", port.number())),
-        ("STOCK_API_TOKEN=…", "STOCK_API_TOKEN=0123456789abcdef".to_owned()),
+        (
+            "STOCK_API_TOKEN=…",
+            "STOCK_API_TOKEN=0123456789abcdef".to_owned(),
+        ),
     ];
-    let here = here.each_ref().map(|(theirs, ours)| (*theirs, ours.as_str()));
+    let here = here
+        .each_ref()
+        .map(|(theirs, ours)| (*theirs, ours.as_str()));
     for path in all() {
         let document = Document::read(&path);
-        let is_elsewhere =
-            |language: &str| ELSEWHERE.iter().any(|(file, known, _)| *file == path && *known == language);
+        let is_elsewhere = |language: &str| {
+            ELSEWHERE
+                .iter()
+                .any(|(file, known, _)| *file == path && *known == language)
+        };
         for block in &document.blocks {
             let is_known = block.language == "console" || is_elsewhere(&block.language);
-            assert!(is_known, "nothing checks this block of {path}:\n{}", block.text);
+            assert!(
+                is_known,
+                "nothing checks this block of {path}:\n{}",
+                block.text
+            );
         }
         if !is_elsewhere("console") {
             document.run(&before, &here);
@@ -75,10 +127,17 @@ async fn the_commands_of_all_documents_work() {
 async fn commands_that_documents_name_exist() {
     for path in all() {
         for command in Document::read(&path).commands_of("stock") {
-            let args = command.split_whitespace().skip(1).filter(|word| *word != "…");
+            let args = command
+                .split_whitespace()
+                .skip(1)
+                .filter(|word| *word != "…");
             let mut stock = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
             let output = stock.args(args).arg("--help").output().await.unwrap();
-            assert!(output.status.success(), "{path}: {command}: {}", String::from_utf8_lossy(&output.stderr));
+            assert!(
+                output.status.success(),
+                "{path}: {command}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
         }
     }
 }
@@ -91,7 +150,15 @@ async fn the_statement_of_the_lock_refuses_smaller_tokens() {
     let table = "CREATE TABLE orders (id INTEGER, state TEXT, fence INTEGER); INSERT INTO orders VALUES (1, 'new', 7)";
     database.execute(table).await.unwrap();
     for (token, taken) in [(8, 1), (7, 0), (8, 1)] {
-        let update = sqlx::query(AssertSqlSafe(update.as_str())).bind("paid").bind(token).bind(1).bind(token);
-        assert_eq!(update.execute(&mut database).await.unwrap().rows_affected(), taken, "token {token}");
+        let update = sqlx::query(AssertSqlSafe(update.as_str()))
+            .bind("paid")
+            .bind(token)
+            .bind(1)
+            .bind(token);
+        assert_eq!(
+            update.execute(&mut database).await.unwrap().rows_affected(),
+            taken,
+            "token {token}"
+        );
     }
 }

@@ -23,7 +23,10 @@ async fn requests_in_flight_are_answered_and_new_ones_refused() {
     let service = running.service.take().unwrap();
     let address = service.address();
     let closing = tokio::spawn(service.close());
-    eventually(Duration::from_secs(5), async || tokio::net::TcpStream::connect(address).await.is_err()).await;
+    eventually(Duration::from_secs(5), async || {
+        tokio::net::TcpStream::connect(address).await.is_err()
+    })
+    .await;
     assert!(!closing.is_finished(), "a client waits for an answer");
     in_the_way.release().await.unwrap();
     assert_eq!(in_flight.await.unwrap().ok()["locked_stock"], 2);
@@ -35,7 +38,12 @@ async fn requests_in_flight_are_answered_and_new_ones_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_room_full_of_watchers_does_not_hold_up_the_end() {
     let mut running = Running::start().await;
-    let watching = running.client.ask(reqwest::Method::GET, "/v1/room/stream").send().await.unwrap();
+    let watching = running
+        .client
+        .ask(reqwest::Method::GET, "/v1/room/stream")
+        .send()
+        .await
+        .unwrap();
     let service = running.service.take().unwrap();
     let closed = tokio::time::timeout(Duration::from_secs(10), service.close()).await;
     assert!(closed.unwrap());
@@ -58,7 +66,10 @@ async fn leases_are_released_on_the_nodes() {
     let client = Client::new(service.url());
     client.make(1, 1_000).await;
     let requests = (0..50).map(|_| client.change(1, "lock", json!({"quantity": 1})));
-    futures_util::future::join_all(requests).await.into_iter().for_each(|answer| drop(answer.ok()));
+    futures_util::future::join_all(requests)
+        .await
+        .into_iter()
+        .for_each(|answer| drop(answer.ok()));
     assert!(service.close().await && instance.close(Duration::from_secs(10)).await);
     for node in &nodes {
         assert_eq!(node.keys("lock:*").await, Vec::<String>::new());

@@ -30,7 +30,11 @@ impl Shop {
         let running = running.await;
         running.client.make(1, 5).await;
         running.client.make(2, 5).await;
-        let mut shop = Self { backend, running, path: String::new() };
+        let mut shop = Self {
+            backend,
+            running,
+            path: String::new(),
+        };
         shop.path = shop.newest().await;
         assert_eq!(shop.path, "/v1/changes?after=2");
         shop
@@ -58,11 +62,16 @@ impl Shop {
         let change = Change::new(key, Operation::Add, Quantity::new(1).unwrap());
         let (request, mut row, mut entries) = (RequestId::make(), read, Vec::new());
         for position in 0..changes {
-            let changed = row.change(&change, None, None, (&request, position)).unwrap();
+            let changed = row
+                .change(&change, None, None, (&request, position))
+                .unwrap();
             row = changed.row;
             entries.push(changed.entry);
         }
-        transaction.write(&[RowWrite::new(&read, row)]).await.unwrap();
+        transaction
+            .write(&[RowWrite::new(&read, row)])
+            .await
+            .unwrap();
         transaction.append(&entries).await.unwrap();
         transaction
     }
@@ -81,7 +90,11 @@ async fn a_change_that_is_committed_late_is_delivered_late_and_once() {
         add(&shop.running.client, 2).await;
         assert_eq!(shop.next().await, [(2, version)]);
     }
-    assert_eq!(shop.newest().await, shop.path, "a new consumer does not miss it either");
+    assert_eq!(
+        shop.newest().await,
+        shop.path,
+        "a new consumer does not miss it either"
+    );
     assert_eq!(shop.next().await, []);
     late.commit().await.unwrap();
     add(&shop.running.client, 1).await;
@@ -97,7 +110,12 @@ async fn more_changes_than_fit_into_one_answer_may_be_committed_late() {
     assert_eq!(shop.next().await, [(2, 1)]);
     late.commit().await.unwrap();
     let found = [shop.next().await, shop.next().await].concat();
-    assert!(found.into_iter().eq((1..=1_500).map(|version| (1, version))), "some are missing or come twice");
+    assert!(
+        found
+            .into_iter()
+            .eq((1..=1_500).map(|version| (1, version))),
+        "some are missing or come twice"
+    );
     assert_eq!(shop.newest().await, shop.path);
 }
 
@@ -107,11 +125,13 @@ async fn more_changes_than_fit_into_one_answer_may_be_committed_late() {
 async fn changes_are_handed_out_after_a_later_commit() {
     let mut shop = Shop::open().await;
     add(&shop.running.client, 1).await;
-    let updated =
-        "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) FROM product_stocks WHERE variant_id = 1";
+    let updated = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) FROM product_stocks WHERE variant_id = 1";
     let before = shop.backend.by_hand(updated).await;
     assert_eq!(shop.next().await, [(1, 1)]);
-    assert!(shop.backend.by_hand(updated).await > before, "nothing was committed after the change was read");
+    assert!(
+        shop.backend.by_hand(updated).await > before,
+        "nothing was committed after the change was read"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,9 +151,15 @@ async fn numbers_of_transactions_that_were_rolled_back_are_forgotten_after_a_min
 async fn a_cursor_fits_into_a_url_however_many_transactions_are_rolled_back() {
     let mut shop = Shop::open().await;
     let change = json!({"variant_id": 1, "warehouse_id": 0, "operation": "add", "quantity": 1});
-    shop.running.client.post("/v1/operations", json!({"operations": vec![change; 800]})).await.ok();
+    shop.running
+        .client
+        .post("/v1/operations", json!({"operations": vec![change; 800]}))
+        .await
+        .ok();
     // Removes every other number, as if its transaction had been rolled back.
-    shop.backend.by_hand("DELETE FROM product_stock_logs WHERE id > 2 AND id % 2 = 1").await;
+    shop.backend
+        .by_hand("DELETE FROM product_stock_logs WHERE id > 2 AND id % 2 = 1")
+        .await;
     let mut found = Vec::new();
     loop {
         match shop.next().await {
@@ -141,9 +167,18 @@ async fn a_cursor_fits_into_a_url_however_many_transactions_are_rolled_back() {
             new => found.extend(new),
         }
     }
-    assert!((100..300).contains(&found.len()), "the others wait: {}", found.len());
+    assert!(
+        (100..300).contains(&found.len()),
+        "the others wait: {}",
+        found.len()
+    );
     assert!(shop.path.len() < 4_000, "{}", shop.path);
     shop.two_minutes_later().await;
     found.extend(shop.next().await);
-    assert!(found.into_iter().eq((1..=400).map(|number| (1, 2 * number))), "some are missing or come twice");
+    assert!(
+        found
+            .into_iter()
+            .eq((1..=400).map(|number| (1, 2 * number))),
+        "some are missing or come twice"
+    );
 }

@@ -13,7 +13,11 @@ struct Connection(TcpStream);
 
 impl Connection {
     async fn to(running: &Running) -> Self {
-        Self(TcpStream::connect(running.service.as_ref().unwrap().address()).await.unwrap())
+        Self(
+            TcpStream::connect(running.service.as_ref().unwrap().address())
+                .await
+                .unwrap(),
+        )
     }
 
     async fn send(&mut self, text: &str) {
@@ -23,7 +27,10 @@ impl Connection {
     /// Reads the next answer, which is short enough to come at once. Empty if the connection is closed.
     async fn answer(&mut self) -> String {
         let mut answer = vec![0; 65_536];
-        let read = tokio::time::timeout(Duration::from_secs(10), self.0.read(&mut answer)).await.unwrap().unwrap();
+        let read = tokio::time::timeout(Duration::from_secs(10), self.0.read(&mut answer))
+            .await
+            .unwrap()
+            .unwrap();
         String::from_utf8_lossy(&answer[..read]).into_owned()
     }
 }
@@ -39,12 +46,20 @@ async fn health_is_told_however_a_load_balancer_asks() {
             ("GET", "HTTP/1.1\r\nHost:\r\n"),
             // Envoy and nginx send the name of their upstream, and cloud balancers an address.
             ("GET", "HTTP/1.1\r\nHost: stock_cluster\r\n"),
-            ("HEAD", "HTTP/1.1\r\nHost: 10.0.0.1:8080\r\nUser-Agent: ELB-HealthChecker/2.0\r\n"),
+            (
+                "HEAD",
+                "HTTP/1.1\r\nHost: 10.0.0.1:8080\r\nUser-Agent: ELB-HealthChecker/2.0\r\n",
+            ),
         ] {
             let mut connection = Connection::to(&running).await;
-            connection.send(&format!("{method} {path} {rest}\r\n")).await;
+            connection
+                .send(&format!("{method} {path} {rest}\r\n"))
+                .await;
             let answer = connection.answer().await;
-            assert!(answer.split(' ').nth(1) == Some("200"), "{method} {path} {rest}: {answer}");
+            assert!(
+                answer.split(' ').nth(1) == Some("200"),
+                "{method} {path} {rest}: {answer}"
+            );
         }
     }
 }
@@ -62,14 +77,24 @@ async fn a_body_that_comes_late_does_not_break_the_next_request() {
         ("/healthz", "application/json", "405"),
     ] {
         let mut connection = Connection::to(&running).await;
-        let head = format!("host: localhost\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n", body.len());
-        connection.send(&format!("POST {path} HTTP/1.1\r\n{head}")).await;
+        let head = format!(
+            "host: localhost\r\ncontent-type: {kind}\r\ncontent-length: {}\r\n\r\n",
+            body.len()
+        );
+        connection
+            .send(&format!("POST {path} HTTP/1.1\r\n{head}"))
+            .await;
         // The service has the head of the request, and knows its answer.
         tokio::time::sleep(Duration::from_millis(100)).await;
         connection.send(&body).await;
         let answer = connection.answer().await;
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {answer}");
-        connection.send("GET /v1/stocks/1/0 HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
+        assert!(
+            answer.starts_with(&format!("HTTP/1.1 {status}")),
+            "{path}: {answer}"
+        );
+        connection
+            .send("GET /v1/stocks/1/0 HTTP/1.1\r\nhost: localhost\r\n\r\n")
+            .await;
         let next = connection.answer().await;
         assert!(next.starts_with("HTTP/1.1 200"), "{path}: {next}");
     }
@@ -80,9 +105,14 @@ async fn a_body_that_comes_late_does_not_break_the_next_request() {
 async fn a_connection_is_not_closed_without_a_word() {
     let running = Running::start().await;
     let mut connection = Connection::to(&running).await;
-    connection.send("POST /nowhere HTTP/1.1\r\nhost: localhost\r\ncontent-length: 100\r\n\r\n{").await;
+    connection
+        .send("POST /nowhere HTTP/1.1\r\nhost: localhost\r\ncontent-length: 100\r\n\r\n{")
+        .await;
     let answer = connection.answer().await;
-    assert!(answer.starts_with("HTTP/1.1 404") && answer.contains("connection: close"), "{answer}");
+    assert!(
+        answer.starts_with("HTTP/1.1 404") && answer.contains("connection: close"),
+        "{answer}"
+    );
     assert_eq!(connection.answer().await, "");
 }
 
@@ -90,7 +120,9 @@ async fn a_connection_is_not_closed_without_a_word() {
 async fn an_idle_connection_is_closed_in_its_time() {
     let running = Running::with(|service| service.idle_timeout = Duration::from_secs(1)).await;
     let mut connection = Connection::to(&running).await;
-    connection.send("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n").await;
+    connection
+        .send("GET /healthz HTTP/1.1\r\nhost: localhost\r\n\r\n")
+        .await;
     assert!(connection.answer().await.starts_with("HTTP/1.1 200"));
     assert_eq!(connection.answer().await, "");
 }

@@ -37,9 +37,16 @@ async fn two_instances_sell_everything_once_and_know_each_others_requests() {
             }
         })
     });
-    let sold: Vec<u64> = futures_util::future::join_all(buyers).await.into_iter().map(Result::unwrap).collect();
+    let sold: Vec<u64> = futures_util::future::join_all(buyers)
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect();
     assert_eq!(sold.iter().sum::<u64>(), 100, "{sold:?}");
-    let rows = server.query("test", "SELECT COUNT(*) FROM product_stock_logs").await.unwrap();
+    let rows = server
+        .query("test", "SELECT COUNT(*) FROM product_stock_logs")
+        .await
+        .unwrap();
     assert_eq!(rows[0][0].as_deref(), Some("101"), "with the creation");
 
     clients[0].make(2, 10).await;
@@ -52,26 +59,47 @@ async fn two_instances_sell_everything_once_and_know_each_others_requests() {
 async fn an_instance_with_other_lock_nodes_is_refused() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite:{}", folder.path().join("stock.db").display());
-    let first = Instance::open(&config(&[("DATABASE_URL", &database)]), Mode::Service).await.unwrap();
+    let first = Instance::open(&config(&[("DATABASE_URL", &database)]), Mode::Service)
+        .await
+        .unwrap();
     first.close(std::time::Duration::from_secs(5)).await;
-    let others = [("DATABASE_URL", &*database), ("REDLOCK_NODES", "redis://:hush@127.0.0.1:1")];
-    let refused = Instance::open(&config(&others), Mode::Service).await.unwrap_err();
+    let others = [
+        ("DATABASE_URL", &*database),
+        ("REDLOCK_NODES", "redis://:hush@127.0.0.1:1"),
+    ];
+    let refused = Instance::open(&config(&others), Mode::Service)
+        .await
+        .unwrap_err();
     let message = refused.downcast::<SettingsError>().unwrap().to_string();
-    for part in ["REDLOCK_NODES", "agreed on other lock nodes", "stock locks adopt"] {
+    for part in [
+        "REDLOCK_NODES",
+        "agreed on other lock nodes",
+        "stock locks adopt",
+    ] {
         assert!(message.contains(part), "{message}");
     }
     assert!(!message.contains("hush"), "{message}");
     let row_lock = [others[0], others[1], ("STOCK_REPOSITORY", "row-lock")];
-    Instance::open(&config(&row_lock), Mode::Service).await.unwrap();
+    Instance::open(&config(&row_lock), Mode::Service)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
 async fn settings_that_do_not_go_together_are_refused() {
     for (settings, parts) in [
-        (&[("DATABASE_URL", "mysql://h/d")][..], &["REDLOCK_NODES", "in-process"][..]),
-        (&[("STOCK_REPOSITORY", "resident")], &["STOCK_REPOSITORY", "resident", "REDIS_HOST"]),
+        (
+            &[("DATABASE_URL", "mysql://h/d")][..],
+            &["REDLOCK_NODES", "in-process"][..],
+        ),
+        (
+            &[("STOCK_REPOSITORY", "resident")],
+            &["STOCK_REPOSITORY", "resident", "REDIS_HOST"],
+        ),
     ] {
-        let refused = Instance::open(&config(settings), Mode::Service).await.unwrap_err();
+        let refused = Instance::open(&config(settings), Mode::Service)
+            .await
+            .unwrap_err();
         let message = refused.downcast::<SettingsError>().unwrap().to_string();
         assert!(parts.iter().all(|part| message.contains(part)), "{message}");
     }

@@ -38,7 +38,12 @@ impl Running {
         change(&mut config);
         let (service, instance) = open(&config, Mode::Service).await;
         let client = Client::new(service.url());
-        Self { service: Some(service), instance, client, folder }
+        Self {
+            service: Some(service),
+            instance,
+            client,
+            folder,
+        }
     }
 
     /// The same as a demo, in which visitors can stop lock nodes.
@@ -48,7 +53,12 @@ impl Running {
         config.bind = ([127, 0, 0, 1], 0).into();
         let (service, instance) = open(&config, Mode::Demo).await;
         let client = Client::new(service.url());
-        Self { service: Some(service), instance, client, folder }
+        Self {
+            service: Some(service),
+            instance,
+            client,
+            folder,
+        }
     }
 
     pub(crate) fn database(&self) -> String {
@@ -93,12 +103,22 @@ impl Client {
     pub(crate) async fn until_under_way(&self, requests: usize) {
         let line = format!("stock_http_requests_in_flight {}", requests + 1);
         let is_there = |figures: &str| figures.lines().any(|found| found == line);
-        let looked = async || self.get("/metrics").await.body.as_str().is_some_and(is_there);
+        let looked = async || {
+            self.get("/metrics")
+                .await
+                .body
+                .as_str()
+                .is_some_and(is_there)
+        };
         testkit::eventually(Duration::from_secs(10), looked).await;
     }
 
     pub(crate) fn new(url: &str) -> Self {
-        Self { http: http_client(), url: url.to_owned(), token: None }
+        Self {
+            http: http_client(),
+            url: url.to_owned(),
+            token: None,
+        }
     }
 
     /// The URL of the service.
@@ -116,7 +136,10 @@ impl Client {
 
     /// The same client with a token.
     pub(crate) fn with_token(&self, token: &str) -> Self {
-        Self { token: Some(token.to_owned()), ..self.clone() }
+        Self {
+            token: Some(token.to_owned()),
+            ..self.clone()
+        }
     }
 
     pub(crate) async fn get(&self, path: &str) -> Answer {
@@ -132,13 +155,23 @@ impl Client {
             if answer.body.to_string().contains(text) {
                 return answer;
             }
-            assert!(started.elapsed() < Duration::from_secs(10), "{text} is not in {answer:?}");
+            assert!(
+                started.elapsed() < Duration::from_secs(10),
+                "{text} is not in {answer:?}"
+            );
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 
     pub(crate) async fn put(&self, path: &str, body: Value) -> Answer {
-        Answer::of(self.ask(Method::PUT, path).json(&body).send().await.unwrap()).await
+        Answer::of(
+            self.ask(Method::PUT, path)
+                .json(&body)
+                .send()
+                .await
+                .unwrap(),
+        )
+        .await
     }
 
     /// Adds a request id, unless the body has one.
@@ -153,13 +186,19 @@ impl Client {
 
     /// Creates a record with this many units.
     pub(crate) async fn make(&self, variant: u64, stock: u64) {
-        let made = self.put(&format!("/v1/stocks/{variant}/0"), json!({"product_id": 7, "stock": stock})).await;
+        let made = self
+            .put(
+                &format!("/v1/stocks/{variant}/0"),
+                json!({"product_id": 7, "stock": stock}),
+            )
+            .await;
         assert_eq!(made.status, 201, "{made:?}");
     }
 
     /// An operation on a variant in warehouse 0.
     pub(crate) async fn change(&self, variant: u64, operation: &str, body: Value) -> Answer {
-        self.post(&format!("/v1/stocks/{variant}/0/{operation}"), body).await
+        self.post(&format!("/v1/stocks/{variant}/0/{operation}"), body)
+            .await
     }
 }
 
@@ -168,17 +207,33 @@ impl Answer {
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let text = response.text().await.unwrap();
         let body = serde_json::from_str(&text).unwrap_or(Value::String(text));
-        Self { status, headers, body }
+        Self {
+            status,
+            headers,
+            body,
+        }
     }
 
     /// Checks that the answer is a valid problem with this status and code.
     #[track_caller]
     pub(crate) fn is_problem(&self, status: u16, code: &str) {
-        assert_eq!((self.status, self.body["code"].as_str()), (status, Some(code)), "{self:?}");
+        assert_eq!(
+            (self.status, self.body["code"].as_str()),
+            (status, Some(code)),
+            "{self:?}"
+        );
         assert_eq!(self.headers["content-type"], "application/problem+json");
         assert_eq!(self.body["status"], status);
-        assert!(self.body["title"].is_string() && self.body["detail"].is_string() && self.body["type"].is_string());
-        assert_eq!(self.headers.contains_key("retry-after"), status == 503, "{self:?}");
+        assert!(
+            self.body["title"].is_string()
+                && self.body["detail"].is_string()
+                && self.body["type"].is_string()
+        );
+        assert_eq!(
+            self.headers.contains_key("retry-after"),
+            status == 503,
+            "{self:?}"
+        );
         assert!(self.headers.contains_key("x-request-id"));
     }
 

@@ -30,7 +30,13 @@ impl Backend {
         let folder = TempDir::new().unwrap();
         let url = format!("sqlite:{}", folder.path().join("stock.db").display());
         let store = migrated(&url).await;
-        Self { leased: store.clone(), store, url, _folder: Some(folder), server: None }
+        Self {
+            leased: store.clone(),
+            store,
+            url,
+            _folder: Some(folder),
+            server: None,
+        }
     }
 
     /// A shared MariaDB or MySQL server: that of the environment, or a new one. Tests must not stop it.
@@ -49,7 +55,13 @@ impl Backend {
         server.create_database(&name).await.unwrap();
         let url = server.url(&name);
         let store = migrated(&url).await;
-        Self { leased: leased(&url).await, store, url, _folder: None, server: Some(server) }
+        Self {
+            leased: leased(&url).await,
+            store,
+            url,
+            _folder: None,
+            server: Some(server),
+        }
     }
 
     /// The server of the database.
@@ -61,12 +73,17 @@ impl Backend {
     pub(crate) async fn by_hand(&self, sql: &str) -> Vec<Option<i64>> {
         let Some(server) = &self.server else {
             let mut connection = SqliteConnection::connect(&self.url).await.unwrap();
-            let rows = sqlx::query(AssertSqlSafe(sql)).fetch_all(&mut connection).await.unwrap();
+            let rows = sqlx::query(AssertSqlSafe(sql))
+                .fetch_all(&mut connection)
+                .await
+                .unwrap();
             return rows.iter().map(|row| row.get(0)).collect();
         };
         let database = self.url.rsplit('/').next().unwrap();
         let rows = server.query(database, sql).await.unwrap();
-        rows.iter().map(|row| row[0].as_ref().map(|number| number.parse().unwrap())).collect()
+        rows.iter()
+            .map(|row| row[0].as_ref().map(|number| number.parse().unwrap()))
+            .collect()
     }
 
     pub(crate) fn row_lock(&self) -> Arc<dyn StockRepository> {
@@ -88,22 +105,42 @@ pub(crate) async fn migrated(url: &str) -> Arc<Store> {
 
 /// The same for writers with leases.
 pub(crate) async fn leased(url: &str) -> Arc<Store> {
-    leased_with(url, Access { lease: LEASE, ..Access::default() }).await
+    leased_with(
+        url,
+        Access {
+            lease: LEASE,
+            ..Access::default()
+        },
+    )
+    .await
 }
 
 /// Like [`leased`], with another lease time or number of connections.
 pub(crate) async fn leased_with(url: &str, access: Access) -> Arc<Store> {
-    store::open_with(&url.parse().unwrap(), Access { writers: Writers::HoldLeases, ..access }).await.unwrap()
+    store::open_with(
+        &url.parse().unwrap(),
+        Access {
+            writers: Writers::HoldLeases,
+            ..access
+        },
+    )
+    .await
+    .unwrap()
 }
 
 /// Five in-process nodes.
 pub(crate) fn sim_nodes() -> Vec<SimNode> {
-    (1..=5).map(|number| SimNode::new(format!("node-{number}"))).collect()
+    (1..=5)
+        .map(|number| SimNode::new(format!("node-{number}")))
+        .collect()
 }
 
 /// A new lock client for these in-process nodes.
 pub(crate) fn locks_on(nodes: &[SimNode]) -> Redlock {
-    let builder = nodes.iter().cloned().fold(Redlock::builder(), |builder, node| builder.node(node));
+    let builder = nodes
+        .iter()
+        .cloned()
+        .fold(Redlock::builder(), |builder, node| builder.node(node));
     builder.restart_guard(RestartGuard::Off).build().unwrap()
 }
 

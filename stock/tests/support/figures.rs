@@ -4,6 +4,8 @@
 /// `stock::metrics::install` first.
 pub(crate) fn figure(name: &str) -> u64 {
     let text = stock::metrics::rendered();
-    let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     value.map_or(0, |value| value.parse().unwrap())
 }

@@ -4,5 +4,9 @@
 pub(crate) fn http_client() -> reqwest::Client {
     // reqwest needs a TLS provider, even for plain HTTP.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    reqwest::Client::builder().no_proxy().tls_certs_only([]).build().unwrap()
+    reqwest::Client::builder()
+        .no_proxy()
+        .tls_certs_only([])
+        .build()
+        .unwrap()
 }

@@ -34,20 +34,37 @@ impl Service {
     async fn launch(program: Command, settings: &[(&str, &str)]) -> Self {
         let folder = TempDir::new().unwrap();
         let mut command = prepared(program, &["serve", "--bind", "127.0.0.1:0"], settings);
-        command.current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .current_dir(&folder)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let said = Arc::new(Mutex::new(String::new()));
-        let (mut errors, kept) = (BufReader::new(child.stderr.take().unwrap()).lines(), said.clone());
+        let (mut errors, kept) = (
+            BufReader::new(child.stderr.take().unwrap()).lines(),
+            said.clone(),
+        );
         tokio::spawn(async move {
             while let Ok(Some(line)) = errors.next_line().await {
                 kept.lock().unwrap().push_str(&format!("{line}\n"));
             }
         });
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let line = tokio::time::timeout(Duration::from_secs(30), lines.next_line()).await.unwrap().unwrap();
+        let line = tokio::time::timeout(Duration::from_secs(30), lines.next_line())
+            .await
+            .unwrap()
+            .unwrap();
         let line = line.unwrap_or_else(|| panic!("it has ended: {}", said.lock().unwrap()));
-        let url = line.strip_prefix("listening on ").unwrap_or_else(|| panic!("{line}")).to_owned();
-        Self { _child: child, _folder: folder, url, said }
+        let url = line
+            .strip_prefix("listening on ")
+            .unwrap_or_else(|| panic!("{line}"))
+            .to_owned();
+        Self {
+            _child: child,
+            _folder: folder,
+            url,
+            said,
+        }
     }
 
     /// Its log so far.
@@ -60,28 +77,46 @@ impl Service {
     }
 
     pub(crate) async fn get(&self, path: &str) -> reqwest::Response {
-        http_client().get(format!("{}{path}", self.url)).send().await.unwrap()
+        http_client()
+            .get(format!("{}{path}", self.url))
+            .send()
+            .await
+            .unwrap()
     }
 
     /// Sends a JSON body.
     pub(crate) async fn post(&self, path: &str, body: &serde_json::Value) -> reqwest::Response {
-        http_client().post(format!("{}{path}", self.url)).json(body).send().await.unwrap()
+        http_client()
+            .post(format!("{}{path}", self.url))
+            .json(body)
+            .send()
+            .await
+            .unwrap()
     }
 
     /// One of its metrics. Zero if it was never reported.
     pub(crate) async fn figure(&self, name: &str) -> f64 {
         let figures = self.get("/metrics").await.text().await.unwrap();
-        let value = figures.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        let value = figures
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.map_or(0.0, |value| value.parse().unwrap())
     }
 }
 
 /// Runs the program to its end.
 pub(crate) async fn run(args: &[&str], settings: &[(&str, &str)]) -> Output {
-    prepared(Command::new(env!("CARGO_BIN_EXE_stock")), args, settings).output().await.unwrap()
+    prepared(Command::new(env!("CARGO_BIN_EXE_stock")), args, settings)
+        .output()
+        .await
+        .unwrap()
 }
 
 fn prepared(mut program: Command, args: &[&str], settings: &[(&str, &str)]) -> Command {
-    program.args(args).env_clear().envs(settings.iter().copied()).kill_on_drop(true);
+    program
+        .args(args)
+        .env_clear()
+        .envs(settings.iter().copied())
+        .kill_on_drop(true);
     program
 }

@@ -42,9 +42,25 @@ pub(crate) struct Place {
 
 impl Place {
     pub(crate) async fn open(&self) -> Resident {
-        let store = leased_with(&self.database, Access { lease: TTL, ..Access::default() }).await;
-        let locks = Redlock::builder().nodes([&*self.redis]).ttl(TTL).restart_guard(RestartGuard::Off);
-        Resident::open(store, locks.build().unwrap(), ResidentConfig::new(&*self.redis)).await.unwrap()
+        let store = leased_with(
+            &self.database,
+            Access {
+                lease: TTL,
+                ..Access::default()
+            },
+        )
+        .await;
+        let locks = Redlock::builder()
+            .nodes([&*self.redis])
+            .ttl(TTL)
+            .restart_guard(RestartGuard::Off);
+        Resident::open(
+            store,
+            locks.build().unwrap(),
+            ResidentConfig::new(&*self.redis),
+        )
+        .await
+        .unwrap()
     }
 }
 
@@ -68,11 +84,24 @@ impl Seller {
     pub(crate) async fn start(place: &Place) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["--exact", "seller::process", "--nocapture"]);
-        command.env(DATABASE, &place.database).env(REDIS, &place.redis);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        command
+            .env(DATABASE, &place.database)
+            .env(REDIS, &place.redis);
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let input = child.stdin.take().unwrap();
-        while !lines.next_line().await.unwrap().expect("the process has ended").contains(READY) {}
+        while !lines
+            .next_line()
+            .await
+            .unwrap()
+            .expect("the process has ended")
+            .contains(READY)
+        {}
         let answered = Arc::new(Mutex::new(Vec::new()));
         let told = answered.clone();
         let reading = tokio::spawn(async move {
@@ -82,7 +111,13 @@ impl Seller {
                 }
             }
         });
-        Self { child, input, answered, reading, fate: None }
+        Self {
+            child,
+            input,
+            answered,
+            reading,
+            fate: None,
+        }
     }
 
     /// Starts to sell single units.
@@ -98,10 +133,19 @@ impl Seller {
 
     /// Waits until the process has reached the point.
     pub(crate) async fn has_met(&mut self) {
-        let wanted = if self.fate == Some(Fate::Killed) { ['Z', 'X'] } else { ['T', 't'] };
+        let wanted = if self.fate == Some(Fate::Killed) {
+            ['Z', 'X']
+        } else {
+            ['T', 't']
+        };
         let stat = format!("/proc/{}/stat", self.pid().as_raw_nonzero());
         let is_so = async || match tokio::fs::read_to_string(&stat).await {
-            Ok(stat) => stat.rsplit(')').next().unwrap().trim_start().starts_with(wanted),
+            Ok(stat) => stat
+                .rsplit(')')
+                .next()
+                .unwrap()
+                .trim_start()
+                .starts_with(wanted),
             Err(_) => true,
         };
         testkit::eventually(Duration::from_secs(20), is_so).await;
@@ -116,13 +160,19 @@ impl Seller {
         if self.fate != Some(Fate::Killed) {
             self.say("end").await;
         }
-        tokio::time::timeout(Duration::from_secs(60), self.child.wait()).await.unwrap().unwrap();
+        tokio::time::timeout(Duration::from_secs(60), self.child.wait())
+            .await
+            .unwrap()
+            .unwrap();
         (&mut self.reading).await.unwrap();
         std::mem::take(&mut self.answered.lock().unwrap())
     }
 
     async fn say(&mut self, line: &str) {
-        self.input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
+        self.input
+            .write_all(format!("{line}\n").as_bytes())
+            .await
+            .unwrap();
     }
 
     fn pid(&self) -> Pid {
@@ -133,8 +183,13 @@ impl Seller {
 
 /// The work of the process.
 pub(crate) async fn work() {
-    let Ok(database) = std::env::var(DATABASE) else { return };
-    let place = Place { database, redis: std::env::var(REDIS).unwrap() };
+    let Ok(database) = std::env::var(DATABASE) else {
+        return;
+    };
+    let place = Place {
+        database,
+        redis: std::env::var(REDIS).unwrap(),
+    };
     let resident = Arc::new(place.open().await);
     println!("{READY}");
     let is_over = Arc::new(AtomicBool::new(false));
@@ -144,7 +199,8 @@ pub(crate) async fn work() {
         match line.split_once(' ') {
             Some(("sell", variant)) => {
                 let key = StockKey::new(variant.parse().unwrap(), 0).unwrap();
-                (0..CLIENTS).for_each(|_| drop(clients.spawn(buy(resident.clone(), key, is_over.clone()))));
+                (0..CLIENTS)
+                    .for_each(|_| drop(clients.spawn(buy(resident.clone(), key, is_over.clone()))));
             }
             Some(("Killed", moment)) => once(moment, nix::sys::signal::SIGKILL),
             Some(("Stopped", moment)) => once(moment, nix::sys::signal::SIGSTOP),
@@ -159,7 +215,8 @@ pub(crate) async fn work() {
 async fn buy(resident: Arc<Resident>, key: StockKey, is_over: Arc<AtomicBool>) {
     while !is_over.load(Ordering::SeqCst) {
         let id = RequestId::make();
-        let request = Request::one(Change::new(key, Operation::Lock, suite::quantity(1))).id(id.clone());
+        let request =
+            Request::one(Change::new(key, Operation::Lock, suite::quantity(1))).id(id.clone());
         // The database ends the connections of a paused process, so some requests must be repeated.
         while resident.apply(request.clone()).await.is_err() {
             tokio::time::sleep(Duration::from_millis(2)).await;

@@ -39,12 +39,23 @@ pub(crate) fn short_locks(nodes: &str) -> Redlock {
 }
 
 pub(crate) fn urls(nodes: &[RedisServer]) -> String {
-    nodes.iter().map(RedisServer::url).collect::<Vec<_>>().join(",")
+    nodes
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// The redlock repository of the process.
 pub(crate) async fn repository(database: &str, nodes: &str) -> Redlocked {
-    let store = leased_with(database, Access { lease: TTL, ..Access::default() }).await;
+    let store = leased_with(
+        database,
+        Access {
+            lease: TTL,
+            ..Access::default()
+        },
+    )
+    .await;
     Redlocked::new(store, short_locks(nodes))
 }
 
@@ -63,14 +74,26 @@ impl Worker {
 
     pub(crate) async fn start(database: &str, nodes: &str, planted: Option<&str>) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "worker::process", "--nocapture"]).env(DATABASE, database).env(NODES, nodes);
+        command
+            .args(["--exact", "worker::process", "--nocapture"])
+            .env(DATABASE, database)
+            .env(NODES, nodes);
         planted.iter().for_each(|planted| {
             command.env(PLANTED, planted);
         });
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let input = child.stdin.take().unwrap();
-        let mut worker = Self { child, input, lines };
+        let mut worker = Self {
+            child,
+            input,
+            lines,
+        };
         assert_eq!(worker.answer().await, "ready");
         worker
     }
@@ -88,7 +111,11 @@ impl Worker {
         let stat = format!("/proc/{}/stat", self.pid().as_raw_nonzero());
         let is_stopped = async || {
             let stat = tokio::fs::read_to_string(&stat).await.unwrap();
-            stat.rsplit(')').next().unwrap().trim_start().starts_with('T')
+            stat.rsplit(')')
+                .next()
+                .unwrap()
+                .trim_start()
+                .starts_with('T')
         };
         testkit::eventually(Duration::from_secs(20), is_stopped).await;
     }
@@ -99,7 +126,9 @@ impl Worker {
 
     /// Waits for the answer: the number of locked units of each record.
     pub(crate) async fn locked(&mut self) -> u64 {
-        let answer = tokio::time::timeout(Duration::from_secs(30), self.answer()).await.unwrap();
+        let answer = tokio::time::timeout(Duration::from_secs(30), self.answer())
+            .await
+            .unwrap();
         answer.parse().unwrap_or_else(|_| panic!("{answer}"))
     }
 
@@ -120,25 +149,36 @@ impl Worker {
 
 /// The work of the process.
 pub(crate) async fn work() {
-    let Ok(database) = std::env::var(DATABASE) else { return };
+    let Ok(database) = std::env::var(DATABASE) else {
+        return;
+    };
     if let Ok(planted) = std::env::var(PLANTED) {
         fail::cfg(planted, "return").unwrap();
     }
     let nodes = std::env::var(NODES).unwrap();
     let repository: Arc<dyn StockRepository> = match &*nodes {
-        "" => Arc::new(RowLock::new(store::open(&database.parse().unwrap()).await.unwrap())),
+        "" => Arc::new(RowLock::new(
+            store::open(&database.parse().unwrap()).await.unwrap(),
+        )),
         nodes => Arc::new(repository(&database, nodes).await),
     };
     println!("{ANSWER}ready");
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     while let Some(line) = lines.next_line().await.unwrap() {
         let words: Vec<_> = line.split(' ').collect();
-        let keys = words[0].split(',').map(|variant| StockKey::new(variant.parse().unwrap(), 0).unwrap());
-        let changes: Vec<_> = keys.map(|key| Change::new(key, Operation::Lock, suite::quantity(1))).collect();
+        let keys = words[0]
+            .split(',')
+            .map(|variant| StockKey::new(variant.parse().unwrap(), 0).unwrap());
+        let changes: Vec<_> = keys
+            .map(|key| Change::new(key, Operation::Lock, suite::quantity(1)))
+            .collect();
         let stopped = stop_once_at(words[1]);
         let (mut locked, most) = (0, words[2].parse::<u64>().unwrap());
         while locked < most && !stopped.load(Ordering::SeqCst) {
-            repository.apply(Request::batch(changes.clone())).await.unwrap();
+            repository
+                .apply(Request::batch(changes.clone()))
+                .await
+                .unwrap();
             locked += 1;
         }
         println!("{ANSWER}{locked}");

@@ -1,12 +1,21 @@
 //! The commands in the benchmarks of `redlock` work.
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 
 use std::process::Command;
 
 use testkit::documents::Document;
 
 /// Makes a run short. These options come last, so they replace those of the document.
-const BRIEFLY: [&str; 5] = ["--bench", "--rounds=1", "--seconds=0.1", "--leases=100", "--hold=0.5"];
+const BRIEFLY: [&str; 5] = [
+    "--bench",
+    "--rounds=1",
+    "--seconds=0.1",
+    "--leases=100",
+    "--hold=0.5",
+];
 
 #[test]
 fn every_documented_run_of_the_lock_bench_prints_its_goals() {
@@ -15,8 +24,16 @@ fn every_documented_run_of_the_lock_bench_prints_its_goals() {
     assert!(runs.len() >= 5, "{runs:?}");
     for arguments in runs {
         let mut bench = Command::new(env!("CARGO_BIN_EXE_locks"));
-        let output = bench.args(&arguments).args(BRIEFLY).current_dir(&folder).output().unwrap();
+        let output = bench
+            .args(&arguments)
+            .args(BRIEFLY)
+            .current_dir(&folder)
+            .output()
+            .unwrap();
         let has_goals = String::from_utf8_lossy(&output.stdout).contains("## Goals");
-        assert!(output.status.success() && has_goals, "{arguments:?}: {output:?}");
+        assert!(
+            output.status.success() && has_goals,
+            "{arguments:?}: {output:?}"
+        );
     }
 }

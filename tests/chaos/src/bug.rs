@@ -35,9 +35,15 @@ mod tests {
 
     /// All code in a folder.
     fn code(folder: &Path) -> String {
-        let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+        let entries = fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().path());
         let read = |path: std::path::PathBuf| {
-            if path.is_dir() { code(&path) } else { fs::read_to_string(path).unwrap_or_default() }
+            if path.is_dir() {
+                code(&path)
+            } else {
+                fs::read_to_string(path).unwrap_or_default()
+            }
         };
         entries.map(read).collect()
     }
@@ -45,11 +51,15 @@ mod tests {
     #[test]
     fn every_bug_can_be_planted() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        let code =
-            ["redlock/src", "stock/src", "tests/chaos/src/client"].map(|folder| code(&root.join(folder))).concat();
+        let code = ["redlock/src", "stock/src", "tests/chaos/src/client"]
+            .map(|folder| code(&root.join(folder)))
+            .concat();
         for bug in BUGS {
             let planted = [format!("planted(\"{bug}\")"), format!("&str = \"{bug}\"")];
-            assert!(planted.iter().any(|planted| code.contains(planted)), "no code knows {bug}");
+            assert!(
+                planted.iter().any(|planted| code.contains(planted)),
+                "no code knows {bug}"
+            );
         }
     }
 }

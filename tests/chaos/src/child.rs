@@ -70,7 +70,11 @@ impl Child {
     }
 
     /// The same for a service, which gets its orders as variables.
-    pub(crate) async fn serve(command: Command, name: &str, record: Arc<Record>) -> anyhow::Result<Arc<Self>> {
+    pub(crate) async fn serve(
+        command: Command,
+        name: &str,
+        record: Arc<Record>,
+    ) -> anyhow::Result<Arc<Self>> {
         Self::begin(command, Manners::Service, name, None, record, |_| {}).await
     }
 
@@ -91,8 +95,13 @@ impl Child {
             // Sent over standard input, because other users can see arguments, and URLs may have passwords.
             input.write_all(format!("{orders}\n").as_bytes()).await?;
         }
-        let line = timeout(PATIENCE, lines.next_line()).await.context("a child does not begin")??;
-        let place = line.as_deref().and_then(|line| line.strip_prefix(manners.greeting())).map(str::to_owned);
+        let line = timeout(PATIENCE, lines.next_line())
+            .await
+            .context("a child does not begin")??;
+        let place = line
+            .as_deref()
+            .and_then(|line| line.strip_prefix(manners.greeting()))
+            .map(str::to_owned);
         let place = place.with_context(|| format!("a child did not begin but said {line:?}"))?;
         let (end, ended) = watch::channel(false);
         let wanted = Arc::new(AtomicBool::new(false));
@@ -106,7 +115,15 @@ impl Child {
         });
         let id = process.id();
         let (process, input) = (Mutex::new(process), Mutex::new(Some(input)));
-        Ok(Arc::new(Self { process, id, manners, place, input, wanted, ended }))
+        Ok(Arc::new(Self {
+            process,
+            id,
+            manners,
+            place,
+            input,
+            wanted,
+            ended,
+        }))
     }
 
     /// Its process id.
@@ -127,7 +144,10 @@ impl Child {
     pub(crate) async fn say(&self, line: &str) -> anyhow::Result<()> {
         let mut input = self.input.lock().await;
         let input = input.as_mut().context("the child was told to end")?;
-        input.write_all(format!("{line}\n").as_bytes()).await.context("the child has ended")
+        input
+            .write_all(format!("{line}\n").as_bytes())
+            .await
+            .context("the child has ended")
     }
 
     /// Tells the child to end, and waits for its last lines.
@@ -146,7 +166,9 @@ impl Child {
             let _ = ended.wait_for(|ended| *ended).await;
             self.exit_status().await
         });
-        let status = status.await.with_context(|| format!("does not end within {within:?}"))??;
+        let status = status
+            .await
+            .with_context(|| format!("does not end within {within:?}"))??;
         match status {
             Some(0) => Ok(()),
             Some(status) => bail!("ends with status {status}"),
@@ -168,13 +190,19 @@ impl Child {
     }
 
     fn pid(&self) -> anyhow::Result<Pid> {
-        i32::try_from(self.id).ok().and_then(Pid::from_raw).context("a process without an id")
+        i32::try_from(self.id)
+            .ok()
+            .and_then(Pid::from_raw)
+            .context("a process without an id")
     }
 
     /// Whether the process is paused.
     pub(crate) fn is_stopped(&self) -> bool {
         // The name before the state is in brackets, and may have any characters.
-        let state = |stat: String| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('T'));
+        let state = |stat: String| {
+            stat.rsplit_once(") ")
+                .is_some_and(|(_, state)| state.starts_with('T'))
+        };
         fs::read_to_string(format!("/proc/{}/stat", self.id)).is_ok_and(state)
     }
 

@@ -58,9 +58,18 @@ pub async fn serve() -> anyhow::Result<()> {
     let ledger = Ledger::connect(&orders.ledger).await?;
     let (sections, over) = (AtomicU64::new(0), AtomicBool::new(false));
     let dropping = tokio::sync::Notify::new();
-    let work = Arc::new(Work { orders, redlock, ledger, sections, over, dropping });
+    let work = Arc::new(Work {
+        orders,
+        redlock,
+        ledger,
+        sections,
+        over,
+        dropping,
+    });
     println!("{READY}");
-    let tasks: Vec<_> = (0..work.orders.tasks).map(|number| tokio::spawn(work.clone().task(number))).collect();
+    let tasks: Vec<_> = (0..work.orders.tasks)
+        .map(|number| tokio::spawn(work.clone().task(number)))
+        .collect();
     while let Some(line) = lines.next_line().await? {
         if line == "drop" {
             work.dropping.notify_waiters();
@@ -76,16 +85,29 @@ pub async fn serve() -> anyhow::Result<()> {
 
 /// Plants bugs in this process. Their names are separated by commas.
 pub(crate) fn plant(bugs: Option<&str>) -> anyhow::Result<()> {
-    let mut planted = bugs.unwrap_or_default().split(',').filter(|bug| !bug.is_empty());
+    let mut planted = bugs
+        .unwrap_or_default()
+        .split(',')
+        .filter(|bug| !bug.is_empty());
     planted
         .try_for_each(|bug| fail::cfg(bug, "return"))
         .map_err(|error| anyhow::anyhow!("a bug cannot be planted: {error}"))
 }
 
 fn locks(orders: &Orders) -> anyhow::Result<Redlock> {
-    let guard = if orders.quarantine { RestartGuard::MaxTtl } else { RestartGuard::Off };
-    let builder = Redlock::builder().nodes(&orders.nodes).ttl(orders.ttl()).max_ttl(orders.ttl()).restart_guard(guard);
-    let builder = builder.node_timeout(Duration::from_millis(orders.node_timeout_ms)).owner(&orders.name);
+    let guard = if orders.quarantine {
+        RestartGuard::MaxTtl
+    } else {
+        RestartGuard::Off
+    };
+    let builder = Redlock::builder()
+        .nodes(&orders.nodes)
+        .ttl(orders.ttl())
+        .max_ttl(orders.ttl())
+        .restart_guard(guard);
+    let builder = builder
+        .node_timeout(Duration::from_millis(orders.node_timeout_ms))
+        .owner(&orders.name);
     Ok(builder.key_prefix(&orders.prefix).build()?)
 }
 
@@ -103,18 +125,31 @@ async fn vote(redlock: &Redlock) -> anyhow::Result<()> {
             Err(_) => {}
         }
         let inspection = redlock.inspect("chaos:warm-up").await;
-        let there = inspection.nodes.iter().filter(|node| matches!(node.state, NodeState::Free)).count();
-        sleep(Duration::from_millis(if there == inspection.nodes.len() { 20 } else { 50 })).await;
+        let there = inspection
+            .nodes
+            .iter()
+            .filter(|node| matches!(node.state, NodeState::Free))
+            .count();
+        sleep(Duration::from_millis(if there == inspection.nodes.len() {
+            20
+        } else {
+            50
+        }))
+        .await;
     }
 }
 
 impl Work {
     async fn task(self: Arc<Self>, number: u64) {
-        let mut rng = StdRng::seed_from_u64(self.orders.seed.wrapping_mul(1_000).wrapping_add(number));
+        let mut rng =
+            StdRng::seed_from_u64(self.orders.seed.wrapping_mul(1_000).wrapping_add(number));
         while !self.over.load(Ordering::Relaxed) {
             let section = self.sections.fetch_add(1, Ordering::Relaxed);
             Section::new(&self, section, &mut rng).run().await;
-            sleep(Duration::from_millis(rng.random_range(1..=self.orders.pause_ms))).await;
+            sleep(Duration::from_millis(
+                rng.random_range(1..=self.orders.pause_ms),
+            ))
+            .await;
         }
     }
 

@@ -11,7 +11,10 @@ pub(crate) type Nanos = u64;
 /// Now.
 pub(crate) fn now() -> Nanos {
     let time = clock_gettime(ClockId::Boottime);
-    let (seconds, nanos) = (u64::try_from(time.tv_sec).unwrap_or(0), u64::try_from(time.tv_nsec).unwrap_or(0));
+    let (seconds, nanos) = (
+        u64::try_from(time.tv_sec).unwrap_or(0),
+        u64::try_from(time.tv_nsec).unwrap_or(0),
+    );
     seconds * 1_000_000_000 + nanos
 }
 

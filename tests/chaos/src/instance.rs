@@ -17,7 +17,9 @@ use stock::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use stock::store::{self, Access, Writers};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
-pub(crate) use self::orders::{Answer, Ask, Kind, Levels, NO_ANSWER, Orders, Outcome, Part, Question};
+pub(crate) use self::orders::{
+    Answer, Ask, Kind, Levels, NO_ANSWER, Orders, Outcome, Part, Question,
+};
 use crate::child::READY;
 use crate::client::plant;
 
@@ -74,15 +76,30 @@ async fn open(orders: &Orders) -> anyhow::Result<Repository> {
         Kind::Redlock => Writers::HoldLeases,
         Kind::RowLock => Writers::Queue,
     };
-    let access = Access { lease: ttl, writers, ..Access::default() };
+    let access = Access {
+        lease: ttl,
+        writers,
+        ..Access::default()
+    };
     let store = store::open_with(&orders.database.parse()?, access).await?;
     if orders.kind == Kind::RowLock {
         return Ok(Repository::RowLock(RowLock::new(store)));
     }
-    let guard = if orders.quarantine { RestartGuard::MaxTtl } else { RestartGuard::Off };
-    let builder = Redlock::builder().nodes(&orders.nodes).ttl(ttl).max_ttl(ttl).restart_guard(guard);
+    let guard = if orders.quarantine {
+        RestartGuard::MaxTtl
+    } else {
+        RestartGuard::Off
+    };
+    let builder = Redlock::builder()
+        .nodes(&orders.nodes)
+        .ttl(ttl)
+        .max_ttl(ttl)
+        .restart_guard(guard);
     let redlock = builder.owner(&orders.name).build()?;
-    Ok(Repository::Redlocked(Redlocked::new(store, redlock.clone()).wait(WAIT), redlock))
+    Ok(Repository::Redlocked(
+        Redlocked::new(store, redlock.clone()).wait(WAIT),
+        redlock,
+    ))
 }
 
 async fn answer(repository: Arc<Repository>, number: u64, question: Question) {
@@ -92,7 +109,9 @@ async fn answer(repository: Arc<Repository>, number: u64, question: Question) {
         Question::StopAt { moment } => stop_once_at(&moment),
         Question::GoOn { moment } => {
             fail::remove(moment);
-            Outcome::Done { records: Vec::new() }
+            Outcome::Done {
+                records: Vec::new(),
+            }
         }
     };
     tell(&Answer { number, outcome });
@@ -107,12 +126,22 @@ fn tell(answer: &Answer) {
 async fn change(repository: &dyn StockRepository, id: &str, parts: &[Part]) -> Outcome {
     let request = match request(id, parts) {
         Ok(request) => request,
-        Err(error) => return Outcome::Refused { code: error.to_string() },
+        Err(error) => {
+            return Outcome::Refused {
+                code: error.to_string(),
+            };
+        }
     };
     match repository.apply(request).await {
-        Ok(answer) => Outcome::Done { records: answer.records.iter().map(Levels::of).collect() },
-        Err(error @ RepositoryError::OutcomeUnknown { .. }) => Outcome::Unknown { why: error.to_string() },
-        Err(error) => Outcome::Refused { code: error.code().to_string() },
+        Ok(answer) => Outcome::Done {
+            records: answer.records.iter().map(Levels::of).collect(),
+        },
+        Err(error @ RepositoryError::OutcomeUnknown { .. }) => Outcome::Unknown {
+            why: error.to_string(),
+        },
+        Err(error) => Outcome::Refused {
+            code: error.code().to_string(),
+        },
     }
 }
 
@@ -134,10 +163,18 @@ fn change_of(part: &Part) -> anyhow::Result<Change> {
 }
 
 async fn read(repository: &dyn StockRepository, variant: u64) -> Outcome {
-    let Ok(key) = StockKey::new(variant, 0) else { return Outcome::Refused { code: "invalid".to_owned() } };
+    let Ok(key) = StockKey::new(variant, 0) else {
+        return Outcome::Refused {
+            code: "invalid".to_owned(),
+        };
+    };
     match repository.get(key).await {
-        Ok(record) => Outcome::Done { records: vec![Levels::of(&record)] },
-        Err(error) => Outcome::Refused { code: error.code().to_string() },
+        Ok(record) => Outcome::Done {
+            records: vec![Levels::of(&record)],
+        },
+        Err(error) => Outcome::Refused {
+            code: error.code().to_string(),
+        },
     }
 }
 
@@ -152,7 +189,9 @@ fn stop_once_at(moment: &str) -> Outcome {
         }
     };
     match fail::cfg_callback(moment, stop) {
-        Ok(()) => Outcome::Done { records: Vec::new() },
+        Ok(()) => Outcome::Done {
+            records: Vec::new(),
+        },
         Err(error) => Outcome::Refused { code: error },
     }
 }

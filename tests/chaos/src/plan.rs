@@ -45,7 +45,11 @@ impl Choice {
         targets: usize,
         make: impl Fn(usize) -> F + 'static,
     ) -> Self {
-        Self { lasts, targets, make: Box::new(move |target| Box::new(make(target))) }
+        Self {
+            lasts,
+            targets,
+            make: Box::new(move |target| Box::new(make(target))),
+        }
     }
 }
 
@@ -56,7 +60,10 @@ pub(crate) fn random(seed: u64, length: Duration, lanes: usize, menu: &[Choice])
     let mut steps = Vec::new();
     for lane in 0..lanes {
         let mine = |choice: &Choice| (lane..choice.targets).step_by(lanes).collect::<Vec<_>>();
-        let menu: Vec<_> = menu.iter().filter(|choice| !mine(choice).is_empty()).collect();
+        let menu: Vec<_> = menu
+            .iter()
+            .filter(|choice| !mine(choice).is_empty())
+            .collect();
         let mut at = HEAD + Duration::from_millis(rng.random_range(0..400));
         while !menu.is_empty() {
             let choice = menu[rng.random_range(0..menu.len())];
@@ -66,7 +73,12 @@ pub(crate) fn random(seed: u64, length: Duration, lanes: usize, menu: &[Choice])
                 break;
             }
             let fault = (choice.make)(mine[rng.random_range(0..mine.len())]);
-            steps.push(Step { lane, at, lasts, fault });
+            steps.push(Step {
+                lane,
+                at,
+                lasts,
+                fault,
+            });
             at += lasts + Duration::from_millis(rng.random_range(100..900));
         }
     }
@@ -100,21 +112,36 @@ pub(crate) async fn carry_out(steps: Vec<Step>, record: &Arc<Record>) -> anyhow:
 }
 
 async fn one(step: Step, started: Instant, record: &Record) -> anyhow::Result<()> {
-    let Step { at, lasts, fault, .. } = step;
+    let Step {
+        at, lasts, fault, ..
+    } = step;
     if let Err(reason) = fault.available() {
         record.note(format!("not done: {}: {reason}", fault.name()));
         return Ok(());
     }
     sleep_until(started + at).await;
     let (from, begun) = (now(), Instant::now());
-    fault.inject().await.with_context(|| format!("{} cannot be done", fault.name()))?;
+    fault
+        .inject()
+        .await
+        .with_context(|| format!("{} cannot be done", fault.name()))?;
     sleep_until(begun + lasts).await;
     let bites = fault.bites().await;
-    fault.undo().await.with_context(|| format!("{} cannot be undone", fault.name()))?;
+    fault
+        .undo()
+        .await
+        .with_context(|| format!("{} cannot be undone", fault.name()))?;
     if bites {
-        record.fault(Span { name: fault.name(), from, to: now() });
+        record.fault(Span {
+            name: fault.name(),
+            from,
+            to: now(),
+        });
     } else {
-        record.note(format!("not done: {}: it did not come to that", fault.name()));
+        record.note(format!(
+            "not done: {}: it did not come to that",
+            fault.name()
+        ));
     }
     Ok(())
 }

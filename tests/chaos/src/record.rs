@@ -61,7 +61,11 @@ impl Record {
 
     /// Adds a request with its final outcome.
     pub(crate) fn takes(&self, op: Op) {
-        if let Some(Told { at, verdict: Verdict::Done { .. } }) = op.told {
+        if let Some(Told {
+            at,
+            verdict: Verdict::Done { .. },
+        }) = op.told
+        {
             self.counts(at, 1);
         }
         lock(&self.ops).push(op);
@@ -96,7 +100,10 @@ impl Record {
     /// Whether no operation has succeeded since the last fault.
     pub(crate) fn waits_for_work(&self) -> bool {
         let last = self.hurt_until();
-        !lock(&self.done).iter().rev().any(|(at, done)| *done > 0 && *at >= last)
+        !lock(&self.done)
+            .iter()
+            .rev()
+            .any(|(at, done)| *done > 0 && *at >= last)
     }
 
     /// Returns the whole record, after the end of the run.

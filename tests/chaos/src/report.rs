@@ -60,11 +60,23 @@ const TO_ITS_END: &str = "run to its end";
 impl Report {
     /// The report of a finished run.
     pub(crate) fn new(scenario: &Scenario, settings: &Settings, history: &History) -> Self {
-        let checked = scenario.holds.iter().map(|one| Checked { name: one.name(), broken: one.check(history) });
+        let checked = scenario.holds.iter().map(|one| Checked {
+            name: one.name(),
+            broken: one.check(history),
+        });
         let mut invariants: Vec<_> = checked.collect();
-        invariants.push(Checked { name: ODD, broken: history.broken.clone() });
-        let unhurt = history.faults.is_empty().then(|| "there was none, so nothing was shown".to_owned());
-        invariants.push(Checked { name: "faults were done", broken: unhurt.into_iter().collect() });
+        invariants.push(Checked {
+            name: ODD,
+            broken: history.broken.clone(),
+        });
+        let unhurt = history
+            .faults
+            .is_empty()
+            .then(|| "there was none, so nothing was shown".to_owned());
+        invariants.push(Checked {
+            name: "faults were done",
+            broken: unhurt.into_iter().collect(),
+        });
         Self::of(scenario, settings, history, invariants)
     }
 
@@ -77,14 +89,29 @@ impl Report {
         error: &anyhow::Error,
     ) -> Self {
         // If a process has ended by itself, its next fault is impossible. So this may be the cause.
-        let odd = Checked { name: ODD, broken: history.broken.clone() };
-        let end = Checked { name: TO_ITS_END, broken: vec![format!("{error:#}")] };
+        let odd = Checked {
+            name: ODD,
+            broken: history.broken.clone(),
+        };
+        let end = Checked {
+            name: TO_ITS_END,
+            broken: vec![format!("{error:#}")],
+        };
         Self::of(scenario, settings, history, vec![end, odd])
     }
 
-    fn of(scenario: &Scenario, settings: &Settings, history: &History, invariants: Vec<Checked>) -> Self {
+    fn of(
+        scenario: &Scenario,
+        settings: &Settings,
+        history: &History,
+        invariants: Vec<Checked>,
+    ) -> Self {
         let at = |moment| seconds(history.started, moment);
-        let fault = |Span { name, from, to }: &Span| Fault { name: name.clone(), from: at(*from), to: at(*to) };
+        let fault = |Span { name, from, to }: &Span| Fault {
+            name: name.clone(),
+            from: at(*from),
+            to: at(*to),
+        };
         let mut faults: Vec<_> = history.faults.iter().map(fault).collect();
         faults.sort_by(|one, other| one.from.total_cmp(&other.from));
         let (seconds, done) = (at(history.ended), history.total());
@@ -94,7 +121,9 @@ impl Report {
             seed: settings.seed,
             bug: settings.bug.clone(),
             replay: settings.replay(scenario),
-            passed: invariants.iter().all(|invariant| invariant.broken.is_empty()),
+            passed: invariants
+                .iter()
+                .all(|invariant| invariant.broken.is_empty()),
             seconds,
             done,
             per_second: u32::try_from(done).map_or(f64::MAX, f64::from) / seconds.max(0.001),
@@ -113,7 +142,9 @@ impl Report {
     /// Whether the run was finished. Otherwise the invariants were not checked.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.invariants.iter().all(|invariant| invariant.name != TO_ITS_END)
+        self.invariants
+            .iter()
+            .all(|invariant| invariant.name != TO_ITS_END)
     }
 
     /// All violations, each with the name of its invariant.
@@ -121,7 +152,11 @@ impl Report {
         let broken = |checked: &'_ Checked| {
             let name = checked.name;
             let more = checked.broken.len().saturating_sub(SHOWN);
-            let shown = checked.broken.iter().take(SHOWN).map(move |what| format!("{name}: {what}"));
+            let shown = checked
+                .broken
+                .iter()
+                .take(SHOWN)
+                .map(move |what| format!("{name}: {what}"));
             let rest = (more > 0).then(|| format!("{name}: and {more} more"));
             shown.chain(rest).collect::<Vec<_>>()
         };
@@ -132,9 +167,13 @@ impl Report {
     /// replaced by the next run with the same seed.
     pub(crate) fn write(&self, reports: &Path, history: &History) -> anyhow::Result<()> {
         let folder = self.folder(reports);
-        fs::create_dir_all(&folder).with_context(|| format!("{} cannot be made", folder.display()))?;
+        fs::create_dir_all(&folder)
+            .with_context(|| format!("{} cannot be made", folder.display()))?;
         fs::write(folder.join("report.md"), markdown::write(self))?;
-        fs::write(folder.join("report.json"), serde_json::to_string_pretty(self)?)?;
+        fs::write(
+            folder.join("report.json"),
+            serde_json::to_string_pretty(self)?,
+        )?;
         fs::write(folder.join("timeline.svg"), svg::draw(self, history))?;
         if !self.passed() {
             fs::write(folder.join("history.txt"), format!("{history:#?}"))?;
@@ -143,19 +182,33 @@ impl Report {
     }
 
     fn folder(&self, reports: &Path) -> PathBuf {
-        let bug = self.bug.as_deref().map(|bug| format!("-{bug}")).unwrap_or_default();
+        let bug = self
+            .bug
+            .as_deref()
+            .map(|bug| format!("-{bug}"))
+            .unwrap_or_default();
         let name = format!("{}-{}{bug}", self.scenario, self.seed);
         if self.passed() {
             return reports.join(name);
         }
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let since = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
         reports.join(format!("failed-{name}-{}", since.as_secs()))
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { scenario, seed, seconds, done, per_second, faults, .. } = self;
+        let Self {
+            scenario,
+            seed,
+            seconds,
+            done,
+            per_second,
+            faults,
+            ..
+        } = self;
         let word = if self.passed() { "ok    " } else { "FAILED" };
         let faults = faults.len();
         write!(
@@ -186,12 +239,22 @@ mod tests {
         let settings = Settings::new(1, PathBuf::new(), PathBuf::new());
         let record = Record::new();
         record.counts(crate::clock::now(), 1);
-        let told =
-            |record: &Record| Report::new(scenario, &settings, &record.finish()).violations().collect::<Vec<_>>();
-        assert_eq!(told(&record), ["faults were done: there was none, so nothing was shown"]);
+        let told = |record: &Record| {
+            Report::new(scenario, &settings, &record.finish())
+                .violations()
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            told(&record),
+            ["faults were done: there was none, so nothing was shown"]
+        );
         let now = crate::clock::now();
         record.counts(now, 1);
-        record.fault(Span { name: "a fault".to_owned(), from: now, to: now });
+        record.fault(Span {
+            name: "a fault".to_owned(),
+            from: now,
+            to: now,
+        });
         assert_eq!(told(&record), [""; 0]);
     }
 
@@ -203,17 +266,43 @@ mod tests {
         let record = Record::new();
         record.broke("client 1 has ended by itself");
         let history = record.finish();
-        let report = Report::unfinished(scenario, &settings, &history, &anyhow::anyhow!("a server does not start"));
+        let report = Report::unfinished(
+            scenario,
+            &settings,
+            &history,
+            &anyhow::anyhow!("a server does not start"),
+        );
         report.write(folder.path(), &history).unwrap();
         assert!(!report.passed() && !report.is_finished());
-        let kept = fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
-        assert!(kept.file_name().unwrap().to_str().unwrap().starts_with("failed-stock-nodes-7-"), "{kept:?}");
+        let kept = fs::read_dir(folder.path())
+            .unwrap()
+            .next()
+            .unwrap()
+            .unwrap()
+            .path();
+        assert!(
+            kept.file_name()
+                .unwrap()
+                .to_str()
+                .unwrap()
+                .starts_with("failed-stock-nodes-7-"),
+            "{kept:?}"
+        );
         let page = fs::read_to_string(kept.join("report.md")).unwrap();
-        for part in ["a server does not start", "client 1 has ended by itself", &settings.replay(scenario)] {
+        for part in [
+            "a server does not start",
+            "client 1 has ended by itself",
+            &settings.replay(scenario),
+        ] {
             assert!(page.contains(part), "{page}");
         }
-        let json: serde_json::Value = serde_json::from_slice(&fs::read(kept.join("report.json")).unwrap()).unwrap();
+        let json: serde_json::Value =
+            serde_json::from_slice(&fs::read(kept.join("report.json")).unwrap()).unwrap();
         assert_eq!(json["replay"], settings.replay(scenario));
-        assert!(fs::read_to_string(kept.join("timeline.svg")).unwrap().contains("FAILED"));
+        assert!(
+            fs::read_to_string(kept.join("timeline.svg"))
+                .unwrap()
+                .contains("FAILED")
+        );
     }
 }

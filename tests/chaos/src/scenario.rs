@@ -93,7 +93,13 @@ impl Settings {
     /// Settings without a bug, with the usual length of the scenario.
     #[must_use]
     pub fn new(seed: u64, program: PathBuf, reports: PathBuf) -> Self {
-        Self { seed, length: None, bug: None, program, reports }
+        Self {
+            seed,
+            length: None,
+            bug: None,
+            program,
+            reports,
+        }
     }
 
     /// The program `stock`, built with the bugs that can be planted.
@@ -104,10 +110,15 @@ impl Settings {
     /// The command that repeats this run.
     #[must_use]
     pub fn replay(&self, scenario: &Scenario) -> String {
-        let minutes = self.length.map(|length| format!(" --minutes {:.4}", length.as_secs_f64() / 60.0));
+        let minutes = self
+            .length
+            .map(|length| format!(" --minutes {:.4}", length.as_secs_f64() / 60.0));
         let bug = self.bug.as_deref().map(|bug| format!(" --bug {bug}"));
         let (minutes, bug) = (minutes.unwrap_or_default(), bug.unwrap_or_default());
-        format!("cargo xtask chaos --scenario {} --seed {}{minutes}{bug}", scenario.name, self.seed)
+        format!(
+            "cargo xtask chaos --scenario {} --seed {}{minutes}{bug}",
+            scenario.name, self.seed
+        )
     }
 }
 
@@ -136,7 +147,10 @@ pub async fn run(scenario: &Scenario, settings: &Settings) -> anyhow::Result<Rep
         Ok(history) => (Report::new(scenario, settings, &history), history),
         Err(error) => {
             let history = record.finish();
-            (Report::unfinished(scenario, settings, &history, &error), history)
+            (
+                Report::unfinished(scenario, settings, &history, &error),
+                history,
+            )
         }
     };
     report.write(&settings.reports, &history)?;
@@ -149,8 +163,20 @@ mod tests {
 
     #[test]
     fn rounds_are_a_minute_at_most_but_of_load() {
-        let round = |name: &str, left| find(name).unwrap().round(Duration::from_secs(left)).as_secs();
-        assert_eq!((round("lock-hung", 600), round("lock-hung", 30), round("lock-hung", 1)), (60, 30, 8));
+        let round = |name: &str, left| {
+            find(name)
+                .unwrap()
+                .round(Duration::from_secs(left))
+                .as_secs()
+        };
+        assert_eq!(
+            (
+                round("lock-hung", 600),
+                round("lock-hung", 30),
+                round("lock-hung", 1)
+            ),
+            (60, 30, 8)
+        );
         assert_eq!((round("load", 600), round("load", 1)), (600, 16));
     }
 }

@@ -27,7 +27,11 @@ const AFTER_CRASH: &str = "a client acquires after a crash";
 /// Checks every state, and that all interesting cases occur. Returns the number of states.
 fn exhaust<const C: usize>(model: &Protocol<C>) -> usize {
     let checker = model.clone().checker().threads(2).spawn_bfs().join();
-    println!("{} unique states, {} steps deep", checker.unique_state_count(), checker.max_depth());
+    println!(
+        "{} unique states, {} steps deep",
+        checker.unique_state_count(),
+        checker.max_depth()
+    );
     for property in model.properties() {
         let found = checker.discovery(property.name);
         match property.expectation {
@@ -45,7 +49,12 @@ fn exhaust<const C: usize>(model: &Protocol<C>) -> usize {
 /// Expects that `property` does not hold.
 fn refute<const C: usize>(model: Protocol<C>, property: &'static str) {
     let wanted = HasDiscoveries::AnyOf([property].into());
-    let checker = model.checker().threads(2).finish_when(wanted).spawn_bfs().join();
+    let checker = model
+        .checker()
+        .threads(2)
+        .finish_when(wanted)
+        .spawn_bfs()
+        .join();
     let path = checker.assert_any_discovery(property);
     println!("{} steps:\n{path}", path.clone().into_actions().len());
 }
@@ -72,27 +81,54 @@ fn three_clients_whose_keys_vanish_at_any_moment() {
 
 #[test]
 fn a_reader_and_a_writer_that_waits() {
-    let model = Protocol::<2>::new(Timing::AnyMoment).without_tokens().attempts(3).crashes(0).readers(1).marks();
+    let model = Protocol::<2>::new(Timing::AnyMoment)
+        .without_tokens()
+        .attempts(3)
+        .crashes(0)
+        .readers(1)
+        .marks();
     assert_eq!(exhaust(&model), 176_181);
 }
 
 #[test]
 fn leases_of_two_readers_and_a_writer() {
-    let model = Protocol::<3>::new(Timing::Leases).without_tokens().attempts(3).crashes(0).readers(2);
+    let model = Protocol::<3>::new(Timing::Leases)
+        .without_tokens()
+        .attempts(3)
+        .crashes(0)
+        .readers(2);
     assert_eq!(exhaust(&model), 1_317_714);
 }
 
 #[test]
 fn tokens_of_a_reader_and_a_writer() {
-    let model = Protocol::<2>::new(Timing::AnyMoment).attempts(3).crashes(0).readers(1);
-    assert_eq!(exhaust(&Protocol { counters: vec![1], ..model }), 889_026);
+    let model = Protocol::<2>::new(Timing::AnyMoment)
+        .attempts(3)
+        .crashes(0)
+        .readers(1);
+    assert_eq!(
+        exhaust(&Protocol {
+            counters: vec![1],
+            ..model
+        }),
+        889_026
+    );
 }
 
 #[test]
 #[ignore = "takes minutes and gigabytes"]
 fn bigger_tokens_of_two_readers_and_a_writer() {
-    let model = Protocol::<3>::new(Timing::AnyMoment).attempts(3).crashes(0).readers(2);
-    assert_eq!(exhaust(&Protocol { counters: vec![1], ..model }), 5_863_569);
+    let model = Protocol::<3>::new(Timing::AnyMoment)
+        .attempts(3)
+        .crashes(0)
+        .readers(2);
+    assert_eq!(
+        exhaust(&Protocol {
+            counters: vec![1],
+            ..model
+        }),
+        5_863_569
+    );
 }
 
 #[test]
@@ -111,43 +147,77 @@ fn bigger_two_clients_with_leases_and_three_attempts() {
 
 #[test]
 fn without_the_write_back_it_fails() {
-    refute(Protocol::<2>::new(Timing::AnyMoment).with(Flaw::NoWriteBack), ORDERED);
-    refute(Protocol::<2>::new(Timing::AnyMoment).with(Flaw::NoWriteBack), DISTINCT);
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment).with(Flaw::NoWriteBack),
+        ORDERED,
+    );
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment).with(Flaw::NoWriteBack),
+        DISTINCT,
+    );
 }
 
 #[test]
 fn a_write_back_to_nodes_that_are_not_held_fails() {
-    refute(Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheld), DISTINCT);
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheld),
+        DISTINCT,
+    );
 }
 
 /// A late grant may be larger than the token.
 #[test]
 fn a_write_back_to_nodes_that_were_not_heard_of_fails() {
-    refute(Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheard), DISTINCT);
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment).with(Flaw::RaisesUnheard),
+        DISTINCT,
+    );
 }
 
 #[test]
 fn a_validity_counted_from_the_answer_fails() {
-    refute(Protocol::<2>::new(Timing::Leases).with(Flaw::CountsFromAnswer), EXCLUSIVE);
+    refute(
+        Protocol::<2>::new(Timing::Leases).with(Flaw::CountsFromAnswer),
+        EXCLUSIVE,
+    );
 }
 
 #[test]
 fn readers_that_join_a_writer_fail() {
-    refute(Protocol::<2>::new(Timing::Leases).without_tokens().readers(1).with(Flaw::JoinsWriters), EXCLUSIVE);
+    refute(
+        Protocol::<2>::new(Timing::Leases)
+            .without_tokens()
+            .readers(1)
+            .with(Flaw::JoinsWriters),
+        EXCLUSIVE,
+    );
 }
 
 #[test]
 fn a_reader_that_takes_the_others_along_when_it_leaves_fails() {
-    let model = Protocol::<3>::new(Timing::Leases).without_tokens().crashes(0);
+    let model = Protocol::<3>::new(Timing::Leases)
+        .without_tokens()
+        .crashes(0);
     refute(model.readers(2).with(Flaw::LeavesForAll), EXCLUSIVE);
 }
 
 #[test]
 fn readers_that_do_not_wait_behind_a_writer_fail() {
-    refute(Protocol::<2>::new(Timing::AnyMoment).readers(1).marks().with(Flaw::OvertakesWriters), OVERTAKEN);
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment)
+            .readers(1)
+            .marks()
+            .with(Flaw::OvertakesWriters),
+        OVERTAKEN,
+    );
 }
 
 #[test]
 fn readers_that_write_no_token_back_fail() {
-    refute(Protocol::<2>::new(Timing::AnyMoment).readers(1).with(Flaw::NoWriteBack), ORDERED);
+    refute(
+        Protocol::<2>::new(Timing::AnyMoment)
+            .readers(1)
+            .with(Flaw::NoWriteBack),
+        ORDERED,
+    );
 }

@@ -5,7 +5,10 @@
 //! injects faults, and `record.rs` has the events and the invariants. `mixed.rs` runs managers with different settings.
 //! `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(clippy::unwrap_used, reason = "in a test a failed unwrap is a failed test")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
 
 #[path = "simulation/client.rs"]
 mod client;
@@ -33,7 +36,9 @@ const SHARE: u64 = SEEDS / 4;
 
 /// The planted bug of this process.
 fn bug() -> Option<String> {
-    std::env::var("SIMULATION_BUG").ok().filter(|bug| !bug.is_empty())
+    std::env::var("SIMULATION_BUG")
+        .ok()
+        .filter(|bug| !bug.is_empty())
 }
 
 /// Runs `seeds` until one breaks an invariant.
@@ -50,7 +55,11 @@ fn run_all(seeds: Range<u64>) -> Report {
 
 /// Panics with the violations and the command that repeats them.
 fn insist(report: &Report) {
-    assert!(report.violations.is_empty(), "{}", report.violations.join("\n"));
+    assert!(
+        report.violations.is_empty(),
+        "{}",
+        report.violations.join("\n")
+    );
 }
 
 /// Runs a part of the seeds. Every invariant must hold, and all interesting cases must occur.
@@ -59,7 +68,10 @@ fn share(number: u64) {
     insist(&report);
     println!("{SHARE} seeds: {:#?}", report.met);
     let missing = report.met.missing();
-    assert!(missing.is_empty(), "{SHARE} seeds met no {missing:?}: they prove less than they should");
+    assert!(
+        missing.is_empty(),
+        "{SHARE} seeds met no {missing:?}: they prove less than they should"
+    );
 }
 
 #[test]
@@ -87,8 +99,21 @@ fn every_invariant_holds_fourth_quarter() {
 fn managers_of_any_settings_never_hold_two_valid_leases() {
     let report = run_all(MIXED..MIXED + SHARE);
     insist(&report);
-    for wanted in ["acquisition", "contention", "crash that lost all data", "quarantine"] {
-        assert!(report.met.counts.get(wanted).is_some_and(|times| *times > SHARE), "{wanted}: {:?}", report.met);
+    for wanted in [
+        "acquisition",
+        "contention",
+        "crash that lost all data",
+        "quarantine",
+    ] {
+        assert!(
+            report
+                .met
+                .counts
+                .get(wanted)
+                .is_some_and(|times| *times > SHARE),
+            "{wanted}: {:?}",
+            report.met
+        );
     }
 }
 
@@ -100,7 +125,11 @@ fn a_seed_replays_to_the_letter() {
             assert_eq!(one, other, "seed {seed}, line {line}");
         }
         assert_eq!(first.history.len(), second.history.len(), "seed {seed}");
-        assert!(first.history.len() > 50, "seed {seed} is a schedule: {} lines", first.history.len());
+        assert!(
+            first.history.len() > 50,
+            "seed {seed} is a schedule: {} lines",
+            first.history.len()
+        );
     }
 }
 
@@ -109,7 +138,9 @@ fn a_seed_replays_to_the_letter() {
 #[test]
 #[ignore = "runs what the environment names"]
 fn replay() {
-    let Ok(seeds) = std::env::var("SIMULATION_SEEDS") else { return };
+    let Ok(seeds) = std::env::var("SIMULATION_SEEDS") else {
+        return;
+    };
     if let Some(bug) = bug() {
         fail::cfg(bug, "return").unwrap();
     }
@@ -132,11 +163,22 @@ fn caught(bug: &str, broken: &str) {
 fn caught_among(seeds: Range<u64>, bug: &str, broken: &str) {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["replay", "--exact", "--ignored", "--nocapture"]);
-    command.env("SIMULATION_SEEDS", format!("{}..{}", seeds.start, seeds.end)).env("SIMULATION_BUG", bug);
+    command
+        .env(
+            "SIMULATION_SEEDS",
+            format!("{}..{}", seeds.start, seeds.end),
+        )
+        .env("SIMULATION_BUG", bug);
     let output = command.output().unwrap();
     let told = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success(), "seeds {seeds:?} do not find `{bug}`: {told}");
-    assert!(told.contains(broken), "`{bug}` broke something else: {told}");
+    assert!(
+        !output.status.success(),
+        "seeds {seeds:?} do not find `{bug}`: {told}"
+    );
+    assert!(
+        told.contains(broken),
+        "`{bug}` broke something else: {told}"
+    );
     println!("{told}");
 }
 
@@ -168,12 +210,20 @@ fn it_finds_restarted_nodes_that_vote_too_early() {
 
 #[test]
 fn it_finds_uptimes_that_are_believed_although_clocks_differ() {
-    caught_among(MIXED..MIXED + SHARE, "clock-difference-ignored", "valid at the same time");
+    caught_among(
+        MIXED..MIXED + SHARE,
+        "clock-difference-ignored",
+        "valid at the same time",
+    );
 }
 
 #[test]
 fn it_finds_clients_that_ignore_the_max_ttl_of_others() {
-    caught_among(MIXED..MIXED + SHARE, "max-ttl-of-others-ignored", "valid at the same time");
+    caught_among(
+        MIXED..MIXED + SHARE,
+        "max-ttl-of-others-ignored",
+        "valid at the same time",
+    );
 }
 
 #[test]

@@ -52,7 +52,10 @@ impl ContainerHost {
         // The reaper gets the name first, because the process may die while the container is created.
         Reaper::get()?.watch_container(&name)?;
         let host = Self { recipe, name, port };
-        let refused = |error: FaultError| StartError::Container { image: host.image(), reason: error.to_string() };
+        let refused = |error: FaultError| StartError::Container {
+            image: host.image(),
+            reason: error.to_string(),
+        };
         host.create().await.map_err(refused)?;
         host.launch().await.map_err(refused)?;
         Ok(host)
@@ -65,8 +68,12 @@ impl ContainerHost {
 
     /// The address inside of the container network. The published port goes through a proxy.
     pub(crate) async fn direct_addr(&self) -> Result<SocketAddr, FaultError> {
-        let text = self.inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}").await?;
-        let address = text.parse().map_err(|_| FaultError::Container(format!("{} has no address", self.name)))?;
+        let text = self
+            .inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}")
+            .await?;
+        let address = text
+            .parse()
+            .map_err(|_| FaultError::Container(format!("{} has no address", self.name)))?;
         Ok(SocketAddr::new(address, self.recipe.port))
     }
 
@@ -77,13 +84,18 @@ impl ContainerHost {
 
     /// Whether the server has ended. False if the engine does not answer.
     pub(crate) async fn has_ended(&self) -> bool {
-        self.inspect("{{.State.Status}}").await.is_ok_and(|status| status != "running" && status != "paused")
+        self.inspect("{{.State.Status}}")
+            .await
+            .is_ok_and(|status| status != "running" && status != "paused")
     }
 
     /// The end of the server's log.
     pub(crate) async fn log(&self) -> String {
         let output = output(&["logs", "--tail", "20", &self.name]).await;
-        output.map_or_else(|error| error.to_string(), |output| text(&[output.stdout, output.stderr].concat()))
+        output.map_or_else(
+            |error| error.to_string(),
+            |output| text(&[output.stdout, output.stderr].concat()),
+        )
     }
 
     /// Starts the container, after its creation or a kill.
@@ -126,7 +138,12 @@ impl ContainerHost {
     }
 
     async fn create(&self) -> Result<(), FaultError> {
-        let Recipe { image, port, env, command } = &self.recipe;
+        let Recipe {
+            image,
+            port,
+            env,
+            command,
+        } = &self.recipe;
         let ports = format!("{}:{port}", self.addr());
         let mut args = vec!["create", "--name", &self.name, "--publish", &ports];
         args.extend(env.iter().flat_map(|variable| ["--env", variable]));
@@ -168,14 +185,21 @@ pub(crate) fn available() -> bool {
 pub(crate) fn has_image(image: &str) -> bool {
     let quick = Duration::from_secs(10);
     succeeds(&["info"], quick)
-        && (succeeds(&["image", "inspect", image], quick) || succeeds(&["pull", "--quiet", image], DONE_WITHIN))
+        && (succeeds(&["image", "inspect", image], quick)
+            || succeeds(&["pull", "--quiet", image], DONE_WITHIN))
 }
 
 /// Whether `docker` succeeds in time. Blocks the thread.
 fn succeeds(args: &[&str], within: Duration) -> bool {
     let mut command = std::process::Command::new("docker");
-    command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    let Ok(mut child) = command.spawn() else { return false };
+    command
+        .args(args)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let Ok(mut child) = command.spawn() else {
+        return false;
+    };
     let deadline = Instant::now() + within;
     while Instant::now() < deadline {
         match child.try_wait() {
@@ -192,13 +216,28 @@ fn succeeds(args: &[&str], within: Duration) -> bool {
 /// Runs `docker`, and returns its output.
 async fn docker(args: &[&str]) -> Result<String, FaultError> {
     let output = output(args).await?;
-    if output.status.success() { Ok(text(&output.stdout)) } else { Err(FaultError::Container(text(&output.stderr))) }
+    if output.status.success() {
+        Ok(text(&output.stdout))
+    } else {
+        Err(FaultError::Container(text(&output.stderr)))
+    }
 }
 
 async fn output(args: &[&str]) -> io::Result<Output> {
-    let output = Command::new("docker").args(args).stdin(Stdio::null()).kill_on_drop(true).output();
-    let late = |_| io::Error::other(format!("`docker {}` did not end within {DONE_WITHIN:?}", args.join(" ")));
-    tokio::time::timeout(DONE_WITHIN, output).await.map_err(late)?
+    let output = Command::new("docker")
+        .args(args)
+        .stdin(Stdio::null())
+        .kill_on_drop(true)
+        .output();
+    let late = |_| {
+        io::Error::other(format!(
+            "`docker {}` did not end within {DONE_WITHIN:?}",
+            args.join(" ")
+        ))
+    };
+    tokio::time::timeout(DONE_WITHIN, output)
+        .await
+        .map_err(late)?
 }
 
 fn text(bytes: &[u8]) -> String {

@@ -31,7 +31,14 @@ pub(crate) struct LocalHost {
 impl LocalHost {
     /// Prepares a server without starting it. `args` already have the folder and the port.
     pub(crate) fn new(program: PathBuf, args: Vec<String>, folder: Folder, port: Port) -> Self {
-        Self { process: Mutex::new(None), program, args, env: Vec::new(), folder, port }
+        Self {
+            process: Mutex::new(None),
+            program,
+            args,
+            env: Vec::new(),
+            folder,
+            port,
+        }
     }
 
     /// Adds variables to the server's environment.
@@ -67,12 +74,20 @@ impl LocalHost {
 
     /// Starts the process, without waiting for an answer.
     pub(crate) async fn launch(&self) -> Result<(), StartError> {
-        let log = OpenOptions::new().create(true).append(true).open(self.folder.path().join(LOG));
+        let log = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(self.folder.path().join(LOG));
         let log = log.map_err(StartError::io("cannot open the server's log"))?;
-        let twin = log.try_clone().map_err(StartError::io("cannot open the server's log"))?;
+        let twin = log
+            .try_clone()
+            .map_err(StartError::io("cannot open the server's log"))?;
         let mut command = Command::new(&self.program);
         // The reaper finds a server by its working folder, even if it never got its process id.
-        command.args(&self.args).envs(self.env.iter().cloned()).current_dir(self.folder.path());
+        command
+            .args(&self.args)
+            .envs(self.env.iter().cloned())
+            .current_dir(self.folder.path());
         command.stdin(Stdio::null()).stdout(log).stderr(twin);
         *self.process.lock().await = Some(Process::spawn(&mut command)?);
         Ok(())
@@ -80,8 +95,17 @@ impl LocalHost {
 
     /// Returns an error with the log if the process has ended by itself.
     pub(crate) async fn check_alive(&self) -> Result<(), StartError> {
-        if self.process.lock().await.as_mut().is_none_or(Process::has_ended) {
-            return Err(StartError::Exited { program: self.program(), log: self.log() });
+        if self
+            .process
+            .lock()
+            .await
+            .as_mut()
+            .is_none_or(Process::has_ended)
+        {
+            return Err(StartError::Exited {
+                program: self.program(),
+                log: self.log(),
+            });
         }
         Ok(())
     }
@@ -107,7 +131,11 @@ impl LocalHost {
     /// Pauses the process.
     pub(crate) async fn pause(&self) -> Result<(), FaultError> {
         let process = self.process.lock().await;
-        Ok(process.as_ref().ok_or(FaultError::NotRunning)?.pause().await?)
+        Ok(process
+            .as_ref()
+            .ok_or(FaultError::NotRunning)?
+            .pause()
+            .await?)
     }
 
     /// Resumes the process.

@@ -40,7 +40,11 @@ pub(super) async fn pump(
     orders: watch::Receiver<Order>,
 ) -> io::Result<()> {
     let (chunks, due) = mpsc::channel(IN_FLIGHT);
-    tokio::try_join!(read(from, chunks, direction, orders.clone()), write(to, due, direction, orders)).map(drop)
+    tokio::try_join!(
+        read(from, chunks, direction, orders.clone()),
+        write(to, due, direction, orders)
+    )
+    .map(drop)
 }
 
 type Chunk = (Instant, Vec<u8>);
@@ -63,7 +67,11 @@ async fn read(
             return Ok(());
         }
         let delay = direction.passes(orders.borrow().mode).unwrap_or_default();
-        if chunks.send((Instant::now() + delay, buffer[..length].to_vec())).await.is_err() {
+        if chunks
+            .send((Instant::now() + delay, buffer[..length].to_vec()))
+            .await
+            .is_err()
+        {
             return Ok(());
         }
     }
@@ -93,5 +101,7 @@ async fn sleep_until(due: Instant) {
 }
 
 async fn wait_open(direction: Direction, orders: &mut watch::Receiver<Order>) {
-    let _ = orders.wait_for(|order| direction.passes(order.mode).is_some()).await;
+    let _ = orders
+        .wait_for(|order| direction.passes(order.mode).is_some())
+        .await;
 }

@@ -10,7 +10,14 @@ use crate::program;
 use crate::redis::RedisServer;
 
 /// The arguments of every server. Those of the caller come later and replace them.
-const ALWAYS: [&str; 6] = ["--save", "", "--maxmemory-policy", "noeviction", "--protected-mode", "no"];
+const ALWAYS: [&str; 6] = [
+    "--save",
+    "",
+    "--maxmemory-policy",
+    "noeviction",
+    "--protected-mode",
+    "no",
+];
 
 /// Settings of a [`RedisServer`].
 #[derive(Debug, Clone)]
@@ -27,7 +34,13 @@ pub struct RedisBuilder {
 impl Default for RedisBuilder {
     fn default() -> Self {
         let image = ("redis:7", "redis-server");
-        Self { args: Vec::new(), env: Vec::new(), persistent: false, program: None, image }
+        Self {
+            args: Vec::new(),
+            env: Vec::new(),
+            persistent: false,
+            program: None,
+            image,
+        }
     }
 }
 
@@ -87,7 +100,8 @@ impl RedisBuilder {
         let host = match program {
             Some(program) => {
                 let (folder, port) = (Folder::create()?, Port::draw()?);
-                let host = LocalHost::new(program, self.local_args(&port), folder, port).with_env(&self.env);
+                let host = LocalHost::new(program, self.local_args(&port), folder, port)
+                    .with_env(&self.env);
                 host.launch().await?;
                 Host::Local(host)
             }
@@ -107,21 +121,31 @@ impl RedisBuilder {
 
     async fn ready(&self, host: Host) -> Result<RedisServer, StartError> {
         let url = format!("redis://{}", host.addr());
-        let server = RedisServer { host, url, hello: self.hello(), persistent: self.persistent };
+        let server = RedisServer {
+            host,
+            url,
+            hello: self.hello(),
+            persistent: self.persistent,
+        };
         server.wait_ready().await?;
         Ok(server)
     }
 
     fn local_args(&self, port: &Port) -> Vec<String> {
         let port = port.number().to_string();
-        let mut args: Vec<_> = ["--port", &port, "--bind", "127.0.0.1"].map(str::to_owned).into();
+        let mut args: Vec<_> = ["--port", &port, "--bind", "127.0.0.1"]
+            .map(str::to_owned)
+            .into();
         args.extend(self.common_args());
         args
     }
 
     fn common_args(&self) -> Vec<String> {
-        let appending: &[&str] =
-            if self.persistent { &["--appendonly", "yes", "--appendfsync", "always"] } else { &["--appendonly", "no"] };
+        let appending: &[&str] = if self.persistent {
+            &["--appendonly", "yes", "--appendfsync", "always"]
+        } else {
+            &["--appendonly", "no"]
+        };
         let ours = ALWAYS.iter().chain(appending).map(|&word| word.to_owned());
         ours.chain(self.args.iter().cloned()).collect()
     }
@@ -129,8 +153,13 @@ impl RedisBuilder {
     /// The first commands of each connection of this library.
     fn hello(&self) -> Vec<Vec<String>> {
         let mut pairs = self.args.windows(2);
-        let password = pairs.find(|pair| pair[0] == "--requirepass").map(|pair| pair[1].clone());
-        password.map(|password| vec!["AUTH".to_owned(), password]).into_iter().collect()
+        let password = pairs
+            .find(|pair| pair[0] == "--requirepass")
+            .map(|pair| pair[1].clone());
+        password
+            .map(|password| vec!["AUTH".to_owned(), password])
+            .into_iter()
+            .collect()
     }
 
     async fn container_host(&self) -> Result<Host, StartError> {
@@ -140,12 +169,23 @@ impl RedisBuilder {
         }
         let mut command = vec![program.to_owned()];
         command.extend(self.common_args());
-        Ok(Host::Container(ContainerHost::start(Recipe { image, port: 6379, env: &[], command }).await?))
+        Ok(Host::Container(
+            ContainerHost::start(Recipe {
+                image,
+                port: 6379,
+                env: &[],
+                command,
+            })
+            .await?,
+        ))
     }
 }
 
 fn not_installed() -> StartError {
     let advice = "install redis-server or valkey-server (Debian, Ubuntu: apt-get install redis-server; macOS: brew \
                   install redis), or a container engine that has or can pull redis:7";
-    StartError::NotInstalled { what: "Redis server", advice: advice.to_owned() }
+    StartError::NotInstalled {
+        what: "Redis server",
+        advice: advice.to_owned(),
+    }
 }

@@ -18,9 +18,16 @@ const VARIABLE: &str = "TEST_REDIS_URLS";
 /// As [`RedisServer::start`] and [`RedisServer::named`].
 pub async fn shared_redis(count: usize) -> Result<Vec<RedisServer>, StartError> {
     let named = std::env::var(VARIABLE).unwrap_or_default();
-    let urls: Vec<_> = named.split(',').map(str::trim).filter(|url| !url.is_empty()).collect();
+    let urls: Vec<_> = named
+        .split(',')
+        .map(str::trim)
+        .filter(|url| !url.is_empty())
+        .collect();
     if urls.len() >= count && count > 0 {
-        urls.into_iter().take(count).map(RedisServer::named).collect()
+        urls.into_iter()
+            .take(count)
+            .map(RedisServer::named)
+            .collect()
     } else {
         RedisServer::fleet(count).await
     }
@@ -33,16 +40,31 @@ impl RedisServer {
     ///
     /// [`StartError::Named`] if the URL is invalid, or its host cannot be found.
     pub fn named(text: &str) -> Result<Self, StartError> {
-        let wrong = |reason: String| StartError::Named { url: text.to_owned(), reason };
+        let wrong = |reason: String| StartError::Named {
+            url: text.to_owned(),
+            reason,
+        };
         let url = Url::parse(text).map_err(|error| wrong(error.to_string()))?;
         if url.scheme() != "redis" {
             return Err(wrong("does not begin with redis://".to_owned()));
         }
-        let place = (url.host_str().unwrap_or("127.0.0.1"), url.port().unwrap_or(6379));
-        let mut addrs = place.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
-        let addr = addrs.next().ok_or_else(|| wrong("its host has no address".to_owned()))?;
+        let place = (
+            url.host_str().unwrap_or("127.0.0.1"),
+            url.port().unwrap_or(6379),
+        );
+        let mut addrs = place
+            .to_socket_addrs()
+            .map_err(|error| wrong(error.to_string()))?;
+        let addr = addrs
+            .next()
+            .ok_or_else(|| wrong("its host has no address".to_owned()))?;
         let (host, hello) = (Host::Elsewhere(addr), hello(&url));
-        Ok(Self { host, url: text.to_owned(), hello, persistent: false })
+        Ok(Self {
+            host,
+            url: text.to_owned(),
+            hello,
+            persistent: false,
+        })
     }
 }
 
@@ -51,7 +73,14 @@ fn hello(url: &Url) -> Vec<Vec<String>> {
     let mut hello = Vec::new();
     if let Some(password) = url.password() {
         let user = Some(url.username()).filter(|user| !user.is_empty());
-        hello.push(["AUTH"].into_iter().chain(user).chain([password]).map(str::to_owned).collect());
+        hello.push(
+            ["AUTH"]
+                .into_iter()
+                .chain(user)
+                .chain([password])
+                .map(str::to_owned)
+                .collect(),
+        );
     }
     let database = url.path().trim_start_matches('/');
     if !database.is_empty() {

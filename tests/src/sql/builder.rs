@@ -64,13 +64,20 @@ impl SqlBuilder {
         args.extend(self.args.iter().cloned());
         let host = LocalHost::new(installation.server().to_owned(), args, folder, port);
         host.launch().await?;
-        let server = SqlServer { host: Host::Local(host), named: None };
+        let server = SqlServer {
+            host: Host::Local(host),
+            named: None,
+        };
         server.wait_ready().await?;
         Ok(server)
     }
 
     async fn fall_back(&self) -> Result<SqlServer, StartError> {
-        if has_image(IMAGE) { self.start_container().await } else { Err(install::not_installed()) }
+        if has_image(IMAGE) {
+            self.start_container().await
+        } else {
+            Err(install::not_installed())
+        }
     }
 
     /// Starts MySQL 9 in a container.
@@ -83,7 +90,15 @@ impl SqlBuilder {
         command.extend(ALWAYS.iter().map(|&word| word.to_owned()));
         command.extend(self.args.iter().cloned());
         let env = &["MYSQL_ALLOW_EMPTY_PASSWORD=yes", "MYSQL_DATABASE=test"];
-        let host = Host::Container(ContainerHost::start(Recipe { image: IMAGE, port: 3306, env, command }).await?);
+        let host = Host::Container(
+            ContainerHost::start(Recipe {
+                image: IMAGE,
+                port: 3306,
+                env,
+                command,
+            })
+            .await?,
+        );
         let server = SqlServer { host, named: None };
         server.wait_ready().await?;
         Ok(server)

@@ -15,13 +15,18 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) async fn query(url: &str, sql: &str) -> io::Result<Vec<Row>> {
     let answered = async {
         let mut connection = MySqlConnection::connect(url).await?;
-        let rows = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(&mut connection).await?;
+        let rows = sqlx::raw_sql(AssertSqlSafe(sql))
+            .fetch_all(&mut connection)
+            .await?;
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
         let value = |row: &sqlx::mysql::MySqlRow, at| {
-            row.try_get_unchecked::<Option<Vec<u8>>, _>(at).map(|bytes| bytes.map(text))
+            row.try_get_unchecked::<Option<Vec<u8>>, _>(at)
+                .map(|bytes| bytes.map(text))
         };
         let row = |row: &sqlx::mysql::MySqlRow| (0..row.len()).map(|at| value(row, at)).collect();
-        rows.iter().map(row).collect::<Result<Vec<Row>, sqlx::Error>>()
+        rows.iter()
+            .map(row)
+            .collect::<Result<Vec<Row>, sqlx::Error>>()
     };
     match timeout(ANSWER_WITHIN, answered).await {
         Ok(rows) => rows.map_err(io_error),

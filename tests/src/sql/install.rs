@@ -31,9 +31,15 @@ impl Installation {
     /// The first installed server. MariaDB comes first, because it starts faster and needs less memory.
     pub(crate) fn find() -> Option<Self> {
         let install = program::find(&["mariadb-install-db", "mysql_install_db"]);
-        match (program::find(&["mariadbd"]), install, program::find(&["mysqld"])) {
+        match (
+            program::find(&["mariadbd"]),
+            install,
+            program::find(&["mysqld"]),
+        ) {
             (Some(server), Some(install), _) => Some(Self::MariaDb { server, install }),
-            (_, Some(install), Some(server)) if is_mariadb(&server) => Some(Self::MariaDb { server, install }),
+            (_, Some(install), Some(server)) if is_mariadb(&server) => {
+                Some(Self::MariaDb { server, install })
+            }
             (_, _, Some(server)) if !is_mariadb(&server) => Some(Self::MySql { server }),
             _ => None,
         }
@@ -56,8 +62,11 @@ impl Installation {
     }
 
     fn prepare_now(&self, folder: &Path) -> Result<(), StartError> {
-        fs::write(folder.join("start.sql"), AT_START).map_err(StartError::io("cannot write the start script"))?;
-        let template = self.template().map_err(StartError::io("cannot find the SQL server or the test program"))?;
+        fs::write(folder.join("start.sql"), AT_START)
+            .map_err(StartError::io("cannot write the start script"))?;
+        let template = self.template().map_err(StartError::io(
+            "cannot find the SQL server or the test program",
+        ))?;
         let failed = || StartError::io(format!("cannot use the template {}", template.display()));
         let lock = File::create(template.with_extension("lock")).map_err(failed())?;
         lock.lock().map_err(failed())?;
@@ -68,14 +77,20 @@ impl Installation {
         self.initialize(folder)?;
         // Copies and then renames, so that a killed process leaves no incomplete template.
         let partial = template.with_extension("partial");
-        copy_folder(&folder.join("data"), &partial).and_then(|()| fs::rename(&partial, &template)).map_err(failed())
+        copy_folder(&folder.join("data"), &partial)
+            .and_then(|()| fs::rename(&partial, &template))
+            .map_err(failed())
     }
 
     /// Returns the path of the template data folder. Tests copy the template, because creating system tables takes
     /// seconds. Each server binary has its own template, beside the test program.
     fn template(&self) -> io::Result<PathBuf> {
         let server = fs::metadata(self.server())?;
-        Ok(std::env::current_exe()?.with_file_name(format!("sql-template-{}-{}", server.len(), server.mtime())))
+        Ok(std::env::current_exe()?.with_file_name(format!(
+            "sql-template-{}-{}",
+            server.len(),
+            server.mtime()
+        )))
     }
 
     /// Creates the system tables. NOTE: after a change of the arguments, the template must get another name.
@@ -83,7 +98,11 @@ impl Installation {
         let mut command = match self {
             Self::MariaDb { install, .. } => {
                 let mut command = Command::new(install);
-                command.args(["--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db"]);
+                command.args([
+                    "--no-defaults",
+                    "--auth-root-authentication-method=normal",
+                    "--skip-test-db",
+                ]);
                 // The default log has 96 MB. On a slow disk, writing it takes most of the time.
                 command.arg("--innodb-log-file-size=24M");
                 command
@@ -96,16 +115,25 @@ impl Installation {
         };
         // At its start, a server removes old temporary tables. In a shared folder it would remove those of other
         // servers.
-        command.arg(format!("--tmpdir={}", folder.display())).env("TMPDIR", folder);
-        command.arg(format!("--datadir={}", folder.join("data").display())).args(as_root());
+        command
+            .arg(format!("--tmpdir={}", folder.display()))
+            .env("TMPDIR", folder);
+        command
+            .arg(format!("--datadir={}", folder.join("data").display()))
+            .args(as_root());
         command.current_dir(folder).stdin(Stdio::null());
         let program = command.get_program().to_string_lossy().into_owned();
-        let output = command.output().map_err(StartError::io(format!("cannot start {program}")))?;
+        let output = command
+            .output()
+            .map_err(StartError::io(format!("cannot start {program}")))?;
         if output.status.success() {
             return Ok(());
         }
         let log = [output.stdout, output.stderr].concat();
-        Err(StartError::Exited { program, log: String::from_utf8_lossy(&log).into_owned() })
+        Err(StartError::Exited {
+            program,
+            log: String::from_utf8_lossy(&log).into_owned(),
+        })
     }
 
     /// The arguments of a server with this folder and this port.
@@ -147,11 +175,16 @@ fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Both servers need this argument to run as root.
 fn as_root() -> Option<String> {
-    rustix::process::geteuid().is_root().then(|| "--user=root".to_owned())
+    rustix::process::geteuid()
+        .is_root()
+        .then(|| "--user=root".to_owned())
 }
 
 fn is_mariadb(server: &Path) -> bool {
-    let output = Command::new(server).arg("--version").stdin(Stdio::null()).output();
+    let output = Command::new(server)
+        .arg("--version")
+        .stdin(Stdio::null())
+        .output();
     output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains("MariaDB"))
 }
 
@@ -159,5 +192,8 @@ fn is_mariadb(server: &Path) -> bool {
 pub(crate) fn not_installed() -> StartError {
     let advice = "install mariadb-server or mysql-server (Debian, Ubuntu: apt-get install mariadb-server; macOS: brew \
                   install mariadb), or a container engine that has or can pull mysql:9";
-    StartError::NotInstalled { what: "MariaDB or MySQL server", advice: advice.to_owned() }
+    StartError::NotInstalled {
+        what: "MariaDB or MySQL server",
+        advice: advice.to_owned(),
+    }
 }

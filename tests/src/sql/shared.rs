@@ -30,14 +30,27 @@ impl SqlServer {
     ///
     /// [`StartError::Named`] if the URL is invalid, or its host cannot be found.
     pub fn named(text: &str) -> Result<Self, StartError> {
-        let wrong = |reason: String| StartError::Named { url: text.to_owned(), reason };
+        let wrong = |reason: String| StartError::Named {
+            url: text.to_owned(),
+            reason,
+        };
         let url = Url::parse(text).map_err(|error| wrong(error.to_string()))?;
         if url.scheme() != "mysql" {
             return Err(wrong("does not begin with mysql://".to_owned()));
         }
-        let place = (url.host_str().unwrap_or("127.0.0.1"), url.port().unwrap_or(3306));
-        let mut addrs = place.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
-        let addr = addrs.next().ok_or_else(|| wrong("its host has no address".to_owned()))?;
-        Ok(Self { host: Host::Elsewhere(addr), named: Some(url) })
+        let place = (
+            url.host_str().unwrap_or("127.0.0.1"),
+            url.port().unwrap_or(3306),
+        );
+        let mut addrs = place
+            .to_socket_addrs()
+            .map_err(|error| wrong(error.to_string()))?;
+        let addr = addrs
+            .next()
+            .ok_or_else(|| wrong("its host has no address".to_owned()))?;
+        Ok(Self {
+            host: Host::Elsewhere(addr),
+            named: Some(url),
+        })
     }
 }

@@ -13,11 +13,17 @@ use crate::output::Output;
 const MOMENT: Duration = Duration::from_secs(1);
 
 /// Acquires the lock, and explains a long wait. `None` if another client holds it and the command is to be skipped.
-pub(crate) async fn acquire(redlock: &Redlock, options: &Run, output: Output) -> Result<Option<Guard>, LockError> {
+pub(crate) async fn acquire(
+    redlock: &Redlock,
+    options: &Run,
+    output: Output,
+) -> Result<Option<Guard>, LockError> {
     let acquiring = async {
         let names = options.resources();
         let request = match options.wait {
-            _ if options.if_held == IfHeld::Skip => return acquire_unless_held(redlock, options).await,
+            _ if options.if_held == IfHeld::Skip => {
+                return acquire_unless_held(redlock, options).await;
+            }
             None => redlock.lock(names),
             Some(Patience::Once) => redlock.try_lock(names),
             Some(Patience::For(wait)) => redlock.lock(names).wait(wait),
@@ -68,13 +74,21 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
                 // Counted from the first refusal. If slow nodes used up the time before, all hosts could skip.
                 let is_over = contended_since.get_or_insert_with(Instant::now).elapsed() >= limit;
                 // With an even number of nodes a failed attempt does not tell.
-                if is_over || holder.is_some() || redlock.inspect(options.resources()).await.holder().is_some() {
+                if is_over
+                    || holder.is_some()
+                    || redlock
+                        .inspect(options.resources())
+                        .await
+                        .holder()
+                        .is_some()
+                {
                     return Ok(None);
                 }
             }
             // Nodes that have just started vote soon.
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
-            LockError::Unavailable { .. } if options.wait.is_none() && error.retry_after().is_some() => {}
+            LockError::Unavailable { .. }
+                if options.wait.is_none() && error.retry_after().is_some() => {}
             _ => return Err(error),
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;
@@ -84,16 +98,30 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
 /// Returns why the lock cannot be acquired now: nodes that do not vote, or its holder.
 async fn obstacle(redlock: &Redlock, options: &Run) -> Option<String> {
     let nodes = redlock.node_status();
-    let ineligible = nodes.iter().filter_map(|(node, cause)| Some(format!("{node}: {}", cause.as_ref()?)));
+    let ineligible = nodes
+        .iter()
+        .filter_map(|(node, cause)| Some(format!("{node}: {}", cause.as_ref()?)));
     let ineligible: Vec<_> = ineligible.collect();
     if nodes.len() - ineligible.len() <= nodes.len() / 2 {
-        let is_fresh = nodes.iter().any(|(_, cause)| matches!(cause, Some(Cause::Quarantined { .. })));
-        let hint = if is_fresh { " (in tests, `--restart-guard off` skips this wait)" } else { "" };
-        return Some(format!("waiting for lock nodes: {}{hint}", ineligible.join("; ")));
+        let is_fresh = nodes
+            .iter()
+            .any(|(_, cause)| matches!(cause, Some(Cause::Quarantined { .. })));
+        let hint = if is_fresh {
+            " (in tests, `--restart-guard off` skips this wait)"
+        } else {
+            ""
+        };
+        return Some(format!(
+            "waiting for lock nodes: {}{hint}",
+            ineligible.join("; ")
+        ));
     }
     if options.if_held == IfHeld::Skip {
         return None;
     }
     let holder = redlock.inspect(options.resources()).await.holder()?;
-    Some(format!("waiting for `{}`, held by {holder}", options.resources().join(", ")))
+    Some(format!(
+        "waiting for `{}`, held by {holder}",
+        options.resources().join(", ")
+    ))
 }

@@ -48,18 +48,35 @@ impl Child {
         };
         family::adopt_orphans();
         let mut starting = Command::new(program);
-        starting.args(args).envs(environment.iter().map(|(name, value)| (name, value)));
+        starting
+            .args(args)
+            .envs(environment.iter().map(|(name, value)| (name, value)));
         if !in_foreground {
             starting.process_group(0);
         }
-        let process = starting.spawn().map_err(|error| Failure::not_started(&program.to_string_lossy(), &error))?;
-        let pid = process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        let pid = pid.ok_or_else(|| Failure::system("the command cannot be watched", &"it has no id"))?;
-        Ok(Self { process, pid, leads_group: !in_foreground, ended: false })
+        let process = starting
+            .spawn()
+            .map_err(|error| Failure::not_started(&program.to_string_lossy(), &error))?;
+        let pid = process
+            .id()
+            .and_then(|id| i32::try_from(id).ok())
+            .and_then(Pid::from_raw);
+        let pid =
+            pid.ok_or_else(|| Failure::system("the command cannot be watched", &"it has no id"))?;
+        Ok(Self {
+            process,
+            pid,
+            leads_group: !in_foreground,
+            ended: false,
+        })
     }
 
     /// Waits for the exit status of the command. Meanwhile forwards our signals, and reaps its orphans.
-    pub(crate) async fn attended(&mut self, signals: &mut Signals, in_foreground: bool) -> Result<u8, Failure> {
+    pub(crate) async fn attended(
+        &mut self,
+        signals: &mut Signals,
+        in_foreground: bool,
+    ) -> Result<u8, Failure> {
         let refused = |error: io::Error| Failure::system("the command cannot be watched", &error);
         let mut deaths = signal(SignalKind::child()).map_err(refused)?;
         loop {
@@ -99,7 +116,11 @@ impl Child {
     /// Forwards `signal` to the whole process group of the command.
     fn forward(&self, signal: Signal) {
         // A command that catches TSTP would continue without a lock, because we stop and renew nothing.
-        let passed = if signal == Signal::TSTP { Signal::STOP } else { signal };
+        let passed = if signal == Signal::TSTP {
+            Signal::STOP
+        } else {
+            signal
+        };
         self.signal_group(passed);
         if signal == Signal::TSTP {
             let _ = kill_process(rustix::process::getpid(), Signal::STOP);
@@ -108,7 +129,11 @@ impl Child {
 
     fn signal_group(&self, signal: Signal) {
         // An error means that no process is left.
-        let _ = if self.leads_group { kill_process_group(self.pid, signal) } else { kill_process(self.pid, signal) };
+        let _ = if self.leads_group {
+            kill_process_group(self.pid, signal)
+        } else {
+            kill_process(self.pid, signal)
+        };
     }
 
     fn signal_all(&self, signal: Signal) {

@@ -31,7 +31,9 @@ mod linux {
     pub(crate) fn living() -> Vec<Pid> {
         let processes = processes().unwrap_or_default();
         let us = getpid().as_raw_pid();
-        let alive = processes.iter().filter(|(pid, process)| !process.dead && descends(&processes, **pid, us));
+        let alive = processes
+            .iter()
+            .filter(|(pid, process)| !process.dead && descends(&processes, **pid, us));
         alive.filter_map(|(pid, _)| Pid::from_raw(*pid)).collect()
     }
 
@@ -39,8 +41,13 @@ mod linux {
     pub(crate) fn bury(command: Pid) {
         let us = getpid().as_raw_pid();
         let processes = processes().unwrap_or_default();
-        let adopted = processes.iter().filter(|(_, process)| process.dead && process.parent == us);
-        for pid in adopted.filter_map(|(pid, _)| Pid::from_raw(*pid)).filter(|pid| *pid != command) {
+        let adopted = processes
+            .iter()
+            .filter(|(_, process)| process.dead && process.parent == us);
+        for pid in adopted
+            .filter_map(|(pid, _)| Pid::from_raw(*pid))
+            .filter(|pid| *pid != command)
+        {
             let _ = waitpid(Some(pid), WaitOptions::NOHANG);
         }
     }
@@ -58,9 +65,12 @@ mod linux {
     }
 
     fn processes() -> io::Result<BTreeMap<i32, Process>> {
-        let names = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        let names =
+            fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
         let numbers = names.filter_map(|name| name.parse().ok());
-        Ok(numbers.filter_map(|pid: i32| Some((pid, process(pid)?))).collect())
+        Ok(numbers
+            .filter_map(|pid: i32| Some((pid, process(pid)?)))
+            .collect())
     }
 
     fn process(pid: i32) -> Option<Process> {
@@ -74,7 +84,10 @@ mod linux {
         let (_, fields) = stat.rsplit_once(')')?;
         let mut fields = fields.split_ascii_whitespace();
         let dead = matches!(fields.next()?, "Z" | "X" | "x");
-        Some(Process { dead, parent: fields.next()?.parse().ok()? })
+        Some(Process {
+            dead,
+            parent: fields.next()?.parse().ok()?,
+        })
     }
 
     #[cfg(test)]
@@ -91,7 +104,15 @@ mod linux {
         #[test]
         fn circles_end() {
             let processes = [(2, 3), (3, 2), (4, 5), (5, 1)];
-            let process = |(pid, parent)| (pid, Process { parent, dead: false });
+            let process = |(pid, parent)| {
+                (
+                    pid,
+                    Process {
+                        parent,
+                        dead: false,
+                    },
+                )
+            };
             let processes = processes.into_iter().map(process).collect();
             assert!(!descends(&processes, 2, 1));
             assert!(descends(&processes, 4, 1));

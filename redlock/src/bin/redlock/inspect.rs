@@ -25,14 +25,22 @@ pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Resul
             })
         },
     );
-    if verdict.answered() { Ok(OK) } else { Err(unanswered(&inspection)) }
+    if verdict.answered() {
+        Ok(OK)
+    } else {
+        Err(unanswered(&inspection))
+    }
 }
 
 /// The combined answer of all nodes.
 #[derive(Debug)]
 pub(crate) enum Verdict {
     /// One value is on a quorum of nodes.
-    Held { value: Vec<u8>, on: usize, of: usize },
+    Held {
+        value: Vec<u8>,
+        on: usize,
+        of: usize,
+    },
     /// A quorum of nodes answered, and no value is on a quorum of them.
     Free { held_on: usize },
     /// Too few nodes answered to say.
@@ -48,17 +56,31 @@ impl Verdict {
             return Err(Failure::usage(refusal));
         }
         let mut counts: BTreeMap<&[u8], usize> = BTreeMap::new();
-        for value in inspection.nodes.iter().filter_map(|node| node.state.value()) {
+        for value in inspection
+            .nodes
+            .iter()
+            .filter_map(|node| node.state.value())
+        {
             *counts.entry(value).or_default() += 1;
         }
         if let Some((value, on)) = counts.iter().find(|(_, on)| **on >= quorum) {
-            return Ok(Self::Held { value: value.to_vec(), on: *on, of });
+            return Ok(Self::Held {
+                value: value.to_vec(),
+                on: *on,
+                of,
+            });
         }
-        let answered = inspection.nodes.iter().filter(|node| !matches!(node.state, NodeState::Error(_))).count();
+        let answered = inspection
+            .nodes
+            .iter()
+            .filter(|node| !matches!(node.state, NodeState::Error(_)))
+            .count();
         if answered < quorum {
             return Ok(Self::Unknown { answered, of });
         }
-        Ok(Self::Free { held_on: counts.values().sum() })
+        Ok(Self::Free {
+            held_on: counts.values().sum(),
+        })
     }
 
     fn holder(&self) -> Option<&[u8]> {
@@ -85,12 +107,19 @@ impl Verdict {
 impl std::fmt::Display for Verdict {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Held { value, on, of } => write!(f, "held by {} on {on} of {of} nodes", output::value(value)),
+            Self::Held { value, on, of } => {
+                write!(f, "held by {} on {on} of {of} nodes", output::value(value))
+            }
             Self::Free { held_on: 0 } => f.write_str("free"),
             Self::Free { held_on } => {
-                write!(f, "free: no client holds a quorum (values on {held_on} nodes are being set, or left over)")
+                write!(
+                    f,
+                    "free: no client holds a quorum (values on {held_on} nodes are being set, or left over)"
+                )
             }
-            Self::Unknown { answered, of } => write!(f, "unknown: {answered} of {of} nodes answered"),
+            Self::Unknown { answered, of } => {
+                write!(f, "unknown: {answered} of {of} nodes answered")
+            }
         }
     }
 }
@@ -98,7 +127,9 @@ impl std::fmt::Display for Verdict {
 /// Returns why the resource is invalid, if it is.
 fn refusal(inspection: &Inspection) -> Option<String> {
     inspection.nodes.iter().find_map(|node| match &node.state {
-        NodeState::Error(failure) if failure.cause == Cause::InvalidResource => Some(failure.detail.clone()),
+        NodeState::Error(failure) if failure.cause == Cause::InvalidResource => {
+            Some(failure.detail.clone())
+        }
         _ => None,
     })
 }
@@ -115,12 +146,18 @@ pub(crate) fn unanswered(inspection: &Inspection) -> Failure {
         .collect();
     let list: Vec<_> = failures.iter().map(ToString::to_string).collect();
     let nodes: Value = failures.into_iter().map(output::node_failure).collect();
-    Failure::unavailable(format!("no quorum of lock nodes answered: {}", list.join("; "))).with("nodes", nodes)
+    Failure::unavailable(format!(
+        "no quorum of lock nodes answered: {}",
+        list.join("; ")
+    ))
+    .with("nodes", nodes)
 }
 
 fn node(node: &NodeInspection) -> Value {
     match &node.state {
-        NodeState::Held { value, remaining, .. } => json!({
+        NodeState::Held {
+            value, remaining, ..
+        } => json!({
             "node": node.node,
             "state": "held",
             "value": output::value(value),

@@ -44,8 +44,11 @@ fn execute(command: &Command, output: Output) -> Result<u8, Failure> {
         clap_complete::generate(*shell, &mut Cli::command(), "redlock", &mut output.stdout());
         return Ok(OK);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::system("the process cannot be set up", &error))?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
+    let runtime =
+        runtime.map_err(|error| Failure::system("the process cannot be set up", &error))?;
     runtime.block_on(async {
         match command {
             Command::Run(options) => run::run(options, output).await,
@@ -60,7 +63,10 @@ fn execute(command: &Command, output: Output) -> Result<u8, Failure> {
 /// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not with clap's 2, because
 /// a command under the lock may return 2 itself.
 fn misused(error: &clap::Error) -> ExitCode {
-    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
+    if matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    ) {
         let _ = error.print();
         return ExitCode::SUCCESS;
     }
@@ -69,7 +75,9 @@ fn misused(error: &clap::Error) -> ExitCode {
     // What comes after `--` belongs to the command that would have been run.
     let mut ours = std::env::args_os().take_while(|word| word != "--");
     if ours.any(|word| word == "--json") {
-        Output::new(true).failure(&Failure::usage(message.trim_start_matches("error: ").trim_end()));
+        Output::new(true).failure(&Failure::usage(
+            message.trim_start_matches("error: ").trim_end(),
+        ));
     } else if message == plain {
         // In colour.
         let _ = error.print();
@@ -81,10 +89,16 @@ fn misused(error: &clap::Error) -> ExitCode {
 
 /// Hides our arguments with an `@` in `message`, because they may be URLs with a password.
 fn without_secrets(message: &str) -> String {
-    let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
-    words.filter(|word| word.contains('@')).fold(message.to_owned(), |message, word| {
-        let value =
-            word.strip_prefix("--").and_then(|option| option.split_once('=')).map_or(&*word, |(_, value)| value);
-        message.replace(value, "***")
-    })
+    let words = std::env::args_os()
+        .skip(1)
+        .map(|word| word.to_string_lossy().into_owned());
+    words
+        .filter(|word| word.contains('@'))
+        .fold(message.to_owned(), |message, word| {
+            let value = word
+                .strip_prefix("--")
+                .and_then(|option| option.split_once('='))
+                .map_or(&*word, |(_, value)| value);
+            message.replace(value, "***")
+        })
 }

@@ -7,7 +7,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use redlock::RestartGuard;
 
-const ALLOWED_TIMES: &str = "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
+const ALLOWED_TIMES: &str =
+    "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
 const ALLOWED_GUARDS: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
@@ -62,14 +63,21 @@ impl Command {
 /// nodes answers; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
 /// started or found.
 #[derive(Debug, Args)]
-#[command(after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
-  redlock run report --at-least 5s --if-held skip -- /usr/local/bin/report.sh")]
+#[command(
+    after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
+  redlock run report --at-least 5s --if-held skip -- /usr/local/bin/report.sh"
+)]
 pub(crate) struct Run {
     /// The resource to lock. Several are locked all or none.
     #[arg(value_name = "NAME")]
     names: Vec<String>,
     /// The resource to lock, given as an option. Can be repeated.
-    #[arg(long = "resource", short = 'r', value_name = "NAME", required_unless_present = "names")]
+    #[arg(
+        long = "resource",
+        short = 'r',
+        value_name = "NAME",
+        required_unless_present = "names"
+    )]
     resources: Vec<String>,
     /// Lease time: how long the lock remains if redlock is killed.
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
@@ -105,7 +113,11 @@ pub(crate) struct Run {
 impl Run {
     /// Returns the names to lock, wherever they stand.
     pub(crate) fn resources(&self) -> Vec<&str> {
-        self.names.iter().chain(&self.resources).map(String::as_str).collect()
+        self.names
+            .iter()
+            .chain(&self.resources)
+            .map(String::as_str)
+            .collect()
     }
 }
 
@@ -243,7 +255,10 @@ mod tests {
     fn waits_are_read() {
         assert_eq!(patience("0"), Ok(Patience::Once));
         assert_eq!(patience("0s"), Ok(Patience::Once));
-        assert_eq!(patience("1m 30s"), Ok(Patience::For(Duration::from_secs(90))));
+        assert_eq!(
+            patience("1m 30s"),
+            Ok(Patience::For(Duration::from_secs(90)))
+        );
         assert_eq!(patience("forever"), Ok(Patience::Forever));
         assert_eq!(patience("15"), Ok(Patience::For(Duration::from_secs(15))));
         assert!(patience("1.5").unwrap_err().contains("expected seconds"));

@@ -24,7 +24,11 @@ impl Output {
 
     /// Prints the answer of a subcommand on standard output, as text or JSON.
     pub(crate) fn answer(self, text: impl FnOnce() -> String, value: impl FnOnce() -> Value) {
-        let line = if self.json { value().to_string() } else { text() };
+        let line = if self.json {
+            value().to_string()
+        } else {
+            text()
+        };
         let _ = writeln!(self.stdout(), "{line}");
     }
 
@@ -144,7 +148,12 @@ pub(crate) struct Failure {
 
 impl Failure {
     fn new(status: u8, code: &'static str, message: impl Into<String>) -> Self {
-        Self { status, code, message: message.into(), details: Map::new() }
+        Self {
+            status,
+            code,
+            message: message.into(),
+            details: Map::new(),
+        }
     }
 
     /// An option or a variable is invalid.
@@ -164,7 +173,11 @@ impl Failure {
 
     /// The lock was lost. `what` says what happened to the command.
     pub(crate) fn lost(resource: &str, reason: LossReason, what: &str) -> Self {
-        let failure = Self::new(LOST, "lost", format!("the lock on `{resource}` was lost: {reason}; {what}"));
+        let failure = Self::new(
+            LOST,
+            "lost",
+            format!("the lock on `{resource}` was lost: {reason}; {what}"),
+        );
         let word = match reason {
             LossReason::Deadline => "deadline",
             LossReason::Quorum => "quorum",
@@ -177,9 +190,17 @@ impl Failure {
     /// The command could not be started.
     pub(crate) fn not_started(program: &str, error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::NotFound {
-            return Self::new(NOT_FOUND, "not_found", format!("`{program}`: command not found"));
+            return Self::new(
+                NOT_FOUND,
+                "not_found",
+                format!("`{program}`: command not found"),
+            );
         }
-        Self::new(NOT_STARTABLE, "not_startable", format!("`{program}` cannot be started: {error}"))
+        Self::new(
+            NOT_STARTABLE,
+            "not_startable",
+            format!("`{program}` cannot be started: {error}"),
+        )
     }
 
     /// The system refused something.
@@ -202,12 +223,20 @@ impl From<LockError> for Failure {
     fn from(error: LockError) -> Self {
         let message = error.to_string();
         match reason(&error) {
-            LockError::Contended { retry_after, holder, .. } => Self::contended(message)
+            LockError::Contended {
+                retry_after,
+                holder,
+                ..
+            } => Self::contended(message)
                 .with("retry_after_ms", json!(millis(*retry_after)))
                 .with("holder", json!(holder)),
             LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),
             // The ttl of the manager is checked before.
-            LockError::InvalidTtl { ttl, problem: TtlProblem::AboveMax { max_ttl }, .. } => Self::usage(format!(
+            LockError::InvalidTtl {
+                ttl,
+                problem: TtlProblem::AboveMax { max_ttl },
+                ..
+            } => Self::usage(format!(
                 "--at-least: {ttl:?} is longer than the longest lease, the --max-ttl of {max_ttl:?}"
             )),
             _ => Self::usage(message),

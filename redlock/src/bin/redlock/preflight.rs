@@ -14,7 +14,13 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     let preflight = redlock.preflight().await;
     let quorum = preflight.has_quorum();
     output.answer(
-        || if options.verbose { format!("{}\n{preflight}", votes(&preflight)) } else { summary(&preflight) },
+        || {
+            if options.verbose {
+                format!("{}\n{preflight}", votes(&preflight))
+            } else {
+                summary(&preflight)
+            }
+        },
         || {
             json!({
                 "quorum": quorum,
@@ -23,17 +29,31 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
             })
         },
     );
-    if quorum { Ok(OK) } else { Err(Failure::unavailable("no quorum of lock nodes votes")) }
+    if quorum {
+        Ok(OK)
+    } else {
+        Err(Failure::unavailable("no quorum of lock nodes votes"))
+    }
 }
 
 /// What matters: how many nodes vote, and what to fix.
 fn summary(preflight: &Preflight) -> String {
-    let warnings = preflight.warnings.iter().map(|warning| format!("\nwarning: {warning}"));
+    let warnings = preflight
+        .warnings
+        .iter()
+        .map(|warning| format!("\nwarning: {warning}"));
     votes(preflight) + &warnings.collect::<String>()
 }
 
 fn votes(preflight: &Preflight) -> String {
-    let (all, voting) = (preflight.nodes.len(), preflight.nodes.iter().filter(|node| votes_now(node)).count());
+    let (all, voting) = (
+        preflight.nodes.len(),
+        preflight
+            .nodes
+            .iter()
+            .filter(|node| votes_now(node))
+            .count(),
+    );
     match voting {
         1 if all == 1 => "the only node votes".to_owned(),
         _ if voting == all => format!("all {all} nodes vote"),

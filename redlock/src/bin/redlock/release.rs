@@ -72,7 +72,11 @@ async fn take_away(url: &str, key: &str, seen: &NodeState, patience: Duration) -
     };
     let deleting = async {
         let mut connection = connect(url, patience).await?;
-        Script::new(RELEASE).key(key).arg(value).invoke_async::<i64>(&mut connection).await
+        Script::new(RELEASE)
+            .key(key)
+            .arg(value)
+            .invoke_async::<i64>(&mut connection)
+            .await
     };
     match tokio::time::timeout(patience * 2, deleting).await {
         Ok(Ok(1)) => Outcome::Released,
@@ -88,12 +92,17 @@ async fn connect(url: &str, patience: Duration) -> RedisResult<MultiplexedConnec
         .set_connection_timeout(Some(patience))
         // `take_away` limits the whole time.
         .set_response_timeout(None);
-    Client::open(url)?.get_multiplexed_async_connection_with_config(&config).await
+    Client::open(url)?
+        .get_multiplexed_async_connection_with_config(&config)
+        .await
 }
 
 fn judge(resource: &str, nodes: &[Node]) -> Result<u8, Failure> {
     let quorum = nodes.len() / 2 + 1;
-    let failed: Vec<_> = nodes.iter().filter(|node| matches!(node.outcome, Outcome::Failed(_))).collect();
+    let failed: Vec<_> = nodes
+        .iter()
+        .filter(|node| matches!(node.outcome, Outcome::Failed(_)))
+        .collect();
     if nodes.len() - failed.len() < quorum {
         let list: Vec<_> = failed.iter().map(ToString::to_string).collect();
         return Err(Failure::unavailable(format!(
@@ -101,8 +110,12 @@ fn judge(resource: &str, nodes: &[Node]) -> Result<u8, Failure> {
             list.join("; ")
         )));
     }
-    if nodes.iter().any(|node| matches!(node.outcome, Outcome::Changed)) {
-        let message = format!("another client has locked `{resource}` meanwhile; its lock was not released");
+    if nodes
+        .iter()
+        .any(|node| matches!(node.outcome, Outcome::Changed))
+    {
+        let message =
+            format!("another client has locked `{resource}` meanwhile; its lock was not released");
         return Err(Failure::contended(message));
     }
     Ok(OK)
@@ -125,7 +138,12 @@ impl Node {
 
     fn json(&self) -> Value {
         let mut value = json!({ "node": self.seen.node, "outcome": self.word() });
-        if let NodeState::Held { value: bytes, remaining, .. } = &self.seen.state {
+        if let NodeState::Held {
+            value: bytes,
+            remaining,
+            ..
+        } = &self.seen.state
+        {
             value["value"] = json!(output::value(bytes));
             value["remaining_ms"] = json!(remaining.map(output::millis));
         }
@@ -139,7 +157,12 @@ impl Node {
 impl fmt::Display for Node {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = &self.seen.node;
-        let whose = self.seen.state.value().map(output::value).unwrap_or_default();
+        let whose = self
+            .seen
+            .state
+            .value()
+            .map(output::value)
+            .unwrap_or_default();
         match &self.outcome {
             Outcome::Free => write!(f, "{name}: free"),
             Outcome::Released => write!(f, "{name}: released {whose}"),

@@ -31,7 +31,9 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     let outcome = under_the_lock(&redlock, options, output).await;
     if !redlock.close(CLOSING).await && outcome.is_ok() {
         let most = output::shown(options.ttl.max(options.at_least));
-        output.warn(&format!("no quorum of nodes confirmed the release; the lock ends in {most} at the latest"));
+        output.warn(&format!(
+            "no quorum of nodes confirmed the release; the lock ends in {most} at the latest"
+        ));
     }
     outcome
 }
@@ -49,9 +51,16 @@ async fn under_the_lock(redlock: &Redlock, options: &Run, output: Output) -> Res
         output.event("skipped", json!({ "resources": options.resources() }));
         return Ok(OK);
     };
-    output.event("acquired", json!({ "resources": options.resources(), "fence": guard.fence().get() }));
+    output.event(
+        "acquired",
+        json!({ "resources": options.resources(), "fence": guard.fence().get() }),
+    );
     signals.pass_on_more(in_foreground)?;
-    let mut child = Child::start(&options.command, &environment(options, &guard), in_foreground)?;
+    let mut child = Child::start(
+        &options.command,
+        &environment(options, &guard),
+        in_foreground,
+    )?;
     let ended = tokio::select! {
         biased;
         // Polled first: if the command ends and the lock is lost at the same moment, the lock counts as lost.
@@ -70,7 +79,10 @@ async fn under_the_lock(redlock: &Redlock, options: &Run, output: Output) -> Res
 }
 
 fn environment(options: &Run, guard: &Guard) -> [(&'static str, String); 2] {
-    [("REDLOCK_FENCE", guard.fence().to_string()), ("REDLOCK_RESOURCE", options.resources().join("\n"))]
+    [
+        ("REDLOCK_FENCE", guard.fence().to_string()),
+        ("REDLOCK_RESOURCE", options.resources().join("\n")),
+    ]
 }
 
 /// Ends the command and its descendants, because the lock was lost.
@@ -81,7 +93,11 @@ async fn lost(options: &Run, reason: LossReason, child: &mut Child, output: Outp
     let has_ended = child.end(options.grace).await;
     // If no thread could be started, only the warning is missing.
     let _ = warning.map(JoinHandle::join);
-    let what = if has_ended { "the command was ended" } else { "the command was killed and is not gone yet" };
+    let what = if has_ended {
+        "the command was ended"
+    } else {
+        "the command was killed and is not gone yet"
+    };
     Failure::lost(&options.resources().join(", "), reason, what)
 }
 

@@ -24,16 +24,24 @@ impl Urls {
     pub(crate) fn read(options: &NodeOptions) -> Result<Self, Failure> {
         let (list, source) = if options.nodes.is_empty() {
             let text = variable(NODES)?.ok_or_else(|| {
-                Failure::usage(format!("no lock nodes: set {NODES}, or give --nodes; {ALLOWED_NODES}"))
+                Failure::usage(format!(
+                    "no lock nodes: set {NODES}, or give --nodes; {ALLOWED_NODES}"
+                ))
             })?;
             (vec![text], NODES)
         } else {
             (options.nodes.clone(), "--nodes")
         };
-        let list: Vec<String> = list.iter().flat_map(|urls| split_urls(urls)).map(str::to_owned).collect();
+        let list: Vec<String> = list
+            .iter()
+            .flat_map(|urls| split_urls(urls))
+            .map(str::to_owned)
+            .collect();
         if list.iter().any(String::is_empty) {
             let shown = mask_urls(&list.join(","));
-            return Err(Failure::usage(format!("{source}: `{shown}` has a comma without a URL; {ALLOWED_NODES}")));
+            return Err(Failure::usage(format!(
+                "{source}: `{shown}` has a comma without a URL; {ALLOWED_NODES}"
+            )));
         }
         Ok(Self { list, source })
     }
@@ -41,7 +49,12 @@ impl Urls {
     /// Returns a warning if one node fewer would survive as many failures.
     pub(crate) fn warning(&self) -> Option<String> {
         let nodes = self.list.len();
-        let text = || format!("{nodes} nodes survive no more failures than {} would: use an odd number", nodes - 1);
+        let text = || {
+            format!(
+                "{nodes} nodes survive no more failures than {} would: use an odd number",
+                nodes - 1
+            )
+        };
         nodes.is_multiple_of(2).then(text)
     }
 
@@ -66,7 +79,9 @@ impl Urls {
             Some(max_ttl) => builder.max_ttl(max_ttl).ttl(max_ttl),
             None => builder,
         };
-        change(builder).build().map_err(|error| self.refused(&error))
+        change(builder)
+            .build()
+            .map_err(|error| self.refused(&error))
     }
 
     fn refused(&self, error: &ConfigError) -> Failure {
@@ -86,8 +101,11 @@ fn guard(options: &NodeOptions) -> Result<RestartGuard, Failure> {
     if let Some(guard) = options.restart_guard {
         return Ok(guard);
     }
-    let Some(text) = variable(GUARD)? else { return Ok(RestartGuard::MaxTtl) };
-    restart_guard(&text).map_err(|allowed| Failure::usage(format!("{GUARD}: `{text}` cannot be used: {allowed}")))
+    let Some(text) = variable(GUARD)? else {
+        return Ok(RestartGuard::MaxTtl);
+    };
+    restart_guard(&text)
+        .map_err(|allowed| Failure::usage(format!("{GUARD}: `{text}` cannot be used: {allowed}")))
 }
 
 /// Reads a variable. `None` if it is unset or empty.

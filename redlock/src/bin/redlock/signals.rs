@@ -23,7 +23,9 @@ pub(crate) struct Signals {
 impl Signals {
     /// Handles the signals that end a process.
     pub(crate) fn ending() -> Result<Self, Failure> {
-        let mut signals = Self { streams: Vec::new() };
+        let mut signals = Self {
+            streams: Vec::new(),
+        };
         signals.listen(&ENDING)?;
         Ok(signals)
     }
@@ -31,7 +33,11 @@ impl Signals {
     /// Handles more signals, which only the command understands.
     pub(crate) fn pass_on_more(&mut self, in_foreground: bool) -> Result<(), Failure> {
         self.listen(&FOR_THE_CHILD)?;
-        if in_foreground { Ok(()) } else { self.listen(&JOB_CONTROL) }
+        if in_foreground {
+            Ok(())
+        } else {
+            self.listen(&JOB_CONTROL)
+        }
     }
 
     /// Waits for the next signal.
@@ -54,9 +60,13 @@ impl Signals {
         let ignored = ignored();
         // Signals that were ignored at our start (`nohup`, background jobs of a script) must stay ignored in the child.
         // The child inherits that only if we do not listen.
-        for signal in signals.iter().filter(|signal| ignored & (1 << (signal.as_raw() - 1)) == 0) {
+        for signal in signals
+            .iter()
+            .filter(|signal| ignored & (1 << (signal.as_raw() - 1)) == 0)
+        {
             let stream = unix::signal(SignalKind::from_raw(signal.as_raw()));
-            let stream = stream.map_err(|error| Failure::system("signal handlers cannot be installed", &error))?;
+            let stream = stream
+                .map_err(|error| Failure::system("signal handlers cannot be installed", &error))?;
             self.streams.push((*signal, stream));
         }
         Ok(())
@@ -67,12 +77,17 @@ impl Signals {
 fn ignored() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0)
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .unwrap_or(0)
 }
 
 /// Whether this process is in the foreground of a terminal, which sends Ctrl-C to the whole process group.
 pub(crate) fn in_foreground() -> bool {
-    let foreground = || -> io::Result<_> { Ok(rustix::termios::tcgetpgrp(std::fs::File::open("/dev/tty")?)?) };
+    let foreground = || -> io::Result<_> {
+        Ok(rustix::termios::tcgetpgrp(std::fs::File::open(
+            "/dev/tty",
+        )?)?)
+    };
     foreground().is_ok_and(|group| group == rustix::process::getpgrp())
 }
 

@@ -46,7 +46,18 @@ impl<'a, S: Session> Exchange<'a, S> {
         let (open, answers, now) = (VecDeque::new(), FuturesOrdered::new(), Instant::now());
         let next_info = now + until_info(state);
         let (must_load, again) = (false, Vec::new());
-        Self { session, state, inbox, open, answers, last_answer: now, next_info, must_load, again, reloads: 0 }
+        Self {
+            session,
+            state,
+            inbox,
+            open,
+            answers,
+            last_answer: now,
+            next_info,
+            must_load,
+            again,
+            reloads: 0,
+        }
     }
 
     /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to do.
@@ -77,18 +88,28 @@ impl<'a, S: Session> Exchange<'a, S> {
 
     /// Closes the connection. Returns the requests that will get no answer, oldest first.
     pub(super) fn into_requests(self) -> Vec<Pending> {
-        self.again.into_iter().chain(self.open.into_iter().flat_map(|(requests, _)| requests)).collect()
+        self.again
+            .into_iter()
+            .chain(self.open.into_iter().flat_map(|(requests, _)| requests))
+            .collect()
     }
 
     /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
     fn check(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
         if !self.open.is_empty() && now >= self.last_answer + SILENCE {
-            return Err(NodeError::new(Cause::Timeout, format!("no answer for {SILENCE:?}")));
+            return Err(NodeError::new(
+                Cause::Timeout,
+                format!("no answer for {SILENCE:?}"),
+            ));
         }
         if now >= self.next_info {
             let max_ttl = self.state.known.lock().eligibility.max_ttl();
-            self.call(vec![Pending::new(Request::Info { max_ttl }, None, self.state)]);
+            self.call(vec![Pending::new(
+                Request::Info { max_ttl },
+                None,
+                self.state,
+            )]);
             self.next_info = now + until_info(self.state);
         }
         Ok(self.next_info.min(self.last_answer + SILENCE))
@@ -105,7 +126,11 @@ impl<'a, S: Session> Exchange<'a, S> {
                 Request::Info { .. } => self.call(vec![pending]),
                 _ => requests.extend(self.admit(pending)),
             }
-            next = if keys < most_keys { self.inbox.ready() } else { None };
+            next = if keys < most_keys {
+                self.inbox.ready()
+            } else {
+                None
+            };
         }
         // A release must find the subscriptions as they were before it, because it counts them.
         self.subscribe();
@@ -119,8 +144,15 @@ impl<'a, S: Session> Exchange<'a, S> {
         if pending.is_expired() {
             return None;
         }
-        let refusal = self.state.known.lock().eligibility.refusal(&self.state.name, &pending.request);
-        let Some(refusal) = refusal else { return Some(pending) };
+        let refusal = self
+            .state
+            .known
+            .lock()
+            .eligibility
+            .refusal(&self.state.name, &pending.request);
+        let Some(refusal) = refusal else {
+            return Some(pending);
+        };
         pending.answer(Err(refusal));
         None
     }
@@ -154,19 +186,33 @@ impl<'a, S: Session> Exchange<'a, S> {
     async fn load(&mut self) -> Result<(), NodeError> {
         self.reloads += 1;
         if self.reloads > RELOADS {
-            return Err(NodeError::new(Cause::Protocol, "the server forgets the lock script again and again"));
+            return Err(NodeError::new(
+                Cause::Protocol,
+                "the server forgets the lock script again and again",
+            ));
         }
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
-        timeout(CONNECT, self.state.introduce(&mut self.session)).await.map_err(silent)??;
+        timeout(CONNECT, self.state.introduce(&mut self.session))
+            .await
+            .map_err(silent)??;
         self.must_load = false;
-        self.again.drain(..).rev().for_each(|pending| self.inbox.first.push_front(pending));
+        self.again
+            .drain(..)
+            .rev()
+            .for_each(|pending| self.inbox.first.push_front(pending));
         Ok(())
     }
 
     fn answered(&mut self, answer: Result<S::Answer, CallError>) -> Result<(), NodeError> {
-        let Some((requests, since)) = self.open.pop_front() else { return Ok(()) };
+        let Some((requests, since)) = self.open.pop_front() else {
+            return Ok(());
+        };
         self.last_answer = Instant::now();
-        metrics::time("redlock_command_seconds", Some(&self.state.name), self.last_answer - since);
+        metrics::time(
+            "redlock_command_seconds",
+            Some(&self.state.name),
+            self.last_answer - since,
+        );
         let replies = match answer {
             Ok(answer) => S::replies(&requests, answer),
             Err(CallError::Refused(error)) => vec![Err(error); requests.len()],
@@ -205,7 +251,10 @@ impl<'a, S: Session> Exchange<'a, S> {
                 return Err(error);
             }
         };
-        if self.must_load && pending.is_repeated && matches!(pending.request, Request::Acquire { .. }) {
+        if self.must_load
+            && pending.is_repeated
+            && matches!(pending.request, Request::Acquire { .. })
+        {
             // The release that precedes this acquire is sent again, and would delete the key. So the acquire follows it.
             self.again.push(pending);
             return Ok(());
@@ -213,7 +262,9 @@ impl<'a, S: Session> Exchange<'a, S> {
         let mut outcome = Ok(());
         match &mut reply {
             // The release that was sent first may have deleted the key.
-            reply @ Reply::NotHeld if is_release && pending.is_repeated => *reply = Reply::Released { listeners: 0 },
+            reply @ Reply::NotHeld if is_release && pending.is_repeated => {
+                *reply = Reply::Released { listeners: 0 }
+            }
             Reply::Released { listeners } if *listeners > 0 => {
                 let keys = pending.request.lock_keys();
                 *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
@@ -239,7 +290,9 @@ impl<'a, S: Session> Exchange<'a, S> {
     fn notified(&self, notice: &Notice) {
         // Not in the loop's head: that would keep the lock while subscribers run.
         let subscribers = self.state.subscriptions.lock().subscribers(&notice.key);
-        subscribers.iter().for_each(|subscriber| subscriber(notice.value.as_deref()));
+        subscribers
+            .iter()
+            .for_each(|subscriber| subscriber(notice.value.as_deref()));
     }
 }
 

@@ -27,7 +27,13 @@ impl Pending {
             _ => None,
         };
         let open = Arc::clone(state.open(&request).0);
-        Self { request, responder, expires, is_repeated: false, _open: open }
+        Self {
+            request,
+            responder,
+            expires,
+            is_repeated: false,
+            _open: open,
+        }
     }
 
     /// Answers the caller, if one still waits.
@@ -60,15 +66,24 @@ impl Pending {
         let release = match &self.request {
             Request::Acquire { claim, ttl, .. } => {
                 let claim = Arc::clone(claim);
-                Some(Request::Release { claim, notify: false, keep: Duration::ZERO, ttl: *ttl })
+                Some(Request::Release {
+                    claim,
+                    notify: false,
+                    keep: Duration::ZERO,
+                    ttl: *ttl,
+                })
             }
             _ => None,
         };
-        release.map(|release| Self::new(release, None, state)).into_iter().chain([self])
+        release
+            .map(|release| Self::new(release, None, state))
+            .into_iter()
+            .chain([self])
     }
 
     /// Whether this is a release whose keys have expired.
     pub(super) fn is_expired(&self) -> bool {
-        self.expires.is_some_and(|expires| expires <= Instant::now())
+        self.expires
+            .is_some_and(|expires| expires <= Instant::now())
     }
 }

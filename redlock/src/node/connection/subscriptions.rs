@@ -22,14 +22,19 @@ pub(super) struct Subscriptions {
 impl Subscriptions {
     pub(super) fn add(&mut self, keys: &Arc<[String]>, subscriber: &Subscriber) {
         for key in keys.iter() {
-            self.by_key.entry(key.clone()).or_default().push((Arc::clone(keys), subscriber.clone()));
+            self.by_key
+                .entry(key.clone())
+                .or_default()
+                .push((Arc::clone(keys), subscriber.clone()));
         }
         self.changed.extend(keys.iter().cloned());
     }
 
     fn remove(&mut self, keys: &[String], subscriber: &Subscriber) {
         for key in keys {
-            let Some(subscribers) = self.by_key.get_mut(key) else { continue };
+            let Some(subscribers) = self.by_key.get_mut(key) else {
+                continue;
+            };
             subscribers.retain(|(_, other)| !Arc::ptr_eq(other, subscriber));
             if subscribers.is_empty() {
                 self.by_key.remove(key);
@@ -47,7 +52,8 @@ impl Subscriptions {
     /// Returns the keys to subscribe to now, and those to unsubscribe from.
     pub(super) fn changes(&mut self) -> (Vec<String>, Vec<String>) {
         let changed = std::mem::take(&mut self.changed).into_iter();
-        let changed = changed.filter(|key| self.by_key.contains_key(key) != self.active.contains(key));
+        let changed =
+            changed.filter(|key| self.by_key.contains_key(key) != self.active.contains(key));
         let (new, old): (Vec<_>, Vec<_>) = changed.partition(|key| self.by_key.contains_key(key));
         self.active.extend(new.iter().cloned());
         for key in &old {
@@ -57,7 +63,12 @@ impl Subscriptions {
     }
 
     pub(super) fn subscribers(&self, key: &str) -> Vec<Subscriber> {
-        self.by_key.get(key).into_iter().flatten().map(|(_, subscriber)| subscriber.clone()).collect()
+        self.by_key
+            .get(key)
+            .into_iter()
+            .flatten()
+            .map(|(_, subscriber)| subscriber.clone())
+            .collect()
     }
 
     /// Whether the server counts this connection as a subscriber of `keys` only because of waiters for exactly these
@@ -77,7 +88,10 @@ pub(super) struct Unsubscribe {
 
 impl Drop for Unsubscribe {
     fn drop(&mut self) {
-        self.state.subscriptions.lock().remove(&self.keys, &self.subscriber);
+        self.state
+            .subscriptions
+            .lock()
+            .remove(&self.keys, &self.subscriber);
         self.state.resubscribe.notify_one();
     }
 }
@@ -105,8 +119,12 @@ mod tests {
 
     #[test]
     fn a_waiter_for_several_keys_counts_like_another_process() {
-        let (mut subscriptions, subscriber): (_, Subscriber) = (Subscriptions::default(), Arc::new(|_| ()));
-        assert!(!subscriptions.counts_itself(&keys(["a"])), "no subscription");
+        let (mut subscriptions, subscriber): (_, Subscriber) =
+            (Subscriptions::default(), Arc::new(|_| ()));
+        assert!(
+            !subscriptions.counts_itself(&keys(["a"])),
+            "no subscription"
+        );
         subscriptions.add(&keys(["a"]), &subscriber);
         subscriptions.changes();
         assert!(subscriptions.counts_itself(&keys(["a"])));

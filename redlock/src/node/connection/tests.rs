@@ -24,7 +24,13 @@ struct Server {
 impl Server {
     fn reply(&mut self, pending: &Pending) -> Answered {
         self.is_locked = matches!(pending.request, Request::Acquire { .. });
-        Ok(if self.is_locked { Reply::Granted { token: FencingToken::ZERO } } else { Reply::Released { listeners: 0 } })
+        Ok(if self.is_locked {
+            Reply::Granted {
+                token: FencingToken::ZERO,
+            }
+        } else {
+            Reply::Released { listeners: 0 }
+        })
     }
 }
 
@@ -39,7 +45,10 @@ impl Session for Arc<Mutex<Server>> {
         let mut server = self.lock();
         let answer = match server.errors.pop() {
             Some(error) => Err(error),
-            None => Ok(requests.iter().map(|pending| server.reply(pending)).collect()),
+            None => Ok(requests
+                .iter()
+                .map(|pending| server.reply(pending))
+                .collect()),
         };
         Box::pin(async {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -60,7 +69,10 @@ impl Session for Arc<Mutex<Server>> {
     }
 
     fn limits(&self) -> CallLimits {
-        CallLimits { calls: self.lock().calls, keys: 1 }
+        CallLimits {
+            calls: self.lock().calls,
+            keys: 1,
+        }
     }
 }
 
@@ -74,20 +86,40 @@ async fn a_release_that_is_sent_again_does_not_delete_the_repeated_acquire() {
 }
 
 async fn keeps_its_grant(calls: usize) -> bool {
-    let errors = vec![CallError::UnknownScript, CallError::Broken(NodeError::new(Cause::Refused, "closed"))];
-    let server = Arc::new(Mutex::new(Server { is_locked: false, calls, errors }));
+    let errors = vec![
+        CallError::UnknownScript,
+        CallError::Broken(NodeError::new(Cause::Refused, "closed")),
+    ];
+    let server = Arc::new(Mutex::new(Server {
+        is_locked: false,
+        calls,
+        errors,
+    }));
     let session = Arc::clone(&server);
     let transport = Transport {
         connect: Box::new(move || Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
-        clock: Clock::Tokio { epoch: Duration::ZERO },
+        clock: Clock::Tokio {
+            epoch: Duration::ZERO,
+        },
         rng: Arc::new(Rng::System),
         is_cluster: false,
     };
     let connection = Connection::new("node".into(), transport);
-    let (claim, ttl) = (Arc::new(Claim::new(["order:42".to_owned()].into(), "value")), Duration::from_secs(10));
+    let (claim, ttl) = (
+        Arc::new(Claim::new(["order:42".to_owned()].into(), "value")),
+        Duration::from_secs(10),
+    );
     let (deliver, answer) = tokio::sync::oneshot::channel();
     let responder = Responder::new(|answer| drop(deliver.send(answer)));
-    connection.send(Request::Acquire { claim, ttl, proposal: FencingToken::ZERO, span: 1 }, responder);
+    connection.send(
+        Request::Acquire {
+            claim,
+            ttl,
+            proposal: FencingToken::ZERO,
+            span: 1,
+        },
+        responder,
+    );
 
     assert!(matches!(answer.await.unwrap(), Ok(Reply::Granted { .. })));
     // Time is paused, so the worker has done everything by then.

@@ -33,8 +33,19 @@ pub(super) struct Inbox {
 }
 
 impl<S: Session> Worker<S> {
-    pub(super) fn new(transport: Arc<Transport<S>>, state: Arc<State>, requests: UnboundedReceiver<Pending>) -> Self {
-        Self { transport, state, inbox: Inbox { requests, first: VecDeque::new() } }
+    pub(super) fn new(
+        transport: Arc<Transport<S>>,
+        state: Arc<State>,
+        requests: UnboundedReceiver<Pending>,
+    ) -> Self {
+        Self {
+            transport,
+            state,
+            inbox: Inbox {
+                requests,
+                first: VecDeque::new(),
+            },
+        }
     }
 
     /// Runs until every handle is dropped and no release is left.
@@ -48,11 +59,18 @@ impl<S: Session> Worker<S> {
                 Ok(session) => {
                     outage = None;
                     let since = Instant::now();
-                    let Err(error) = self.serve(session).await else { return };
-                    pause = if since.elapsed() > PAUSES.1 { PAUSES.0 } else { 2 * pause };
+                    let Err(error) = self.serve(session).await else {
+                        return;
+                    };
+                    pause = if since.elapsed() > PAUSES.1 {
+                        PAUSES.0
+                    } else {
+                        2 * pause
+                    };
                     // Reconnects at once, unless connections keep breaking soon after they come up.
                     if pause < PAUSES.1 {
-                        self.state.log(move |node| tracing::debug!(%node, %error, "connection lost"));
+                        self.state
+                            .log(move |node| tracing::debug!(%node, %error, "connection lost"));
                         continue;
                     }
                     error
@@ -72,7 +90,11 @@ impl<S: Session> Worker<S> {
     }
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
-        let Self { transport, state, inbox } = self;
+        let Self {
+            transport,
+            state,
+            inbox,
+        } = self;
         let connecting = timeout(CONNECT, async {
             let mut session = (transport.connect)().await?;
             state.subscriptions.lock().reset();
@@ -86,7 +108,9 @@ impl<S: Session> Worker<S> {
                 connecting.await
             }
         };
-        connected.map_err(|_| NodeError::unsent(Cause::Timeout, format!("no connection within {CONNECT:?}")))?
+        connected.map_err(|_| {
+            NodeError::unsent(Cause::Timeout, format!("no connection within {CONNECT:?}"))
+        })?
     }
 
     /// Uses a connection until it breaks. `Ok` when the work is done.
@@ -128,7 +152,9 @@ impl Inbox {
 
     /// Returns the next request that is ready, without waiting.
     pub(super) fn ready(&mut self) -> Option<Pending> {
-        self.first.pop_front().or_else(|| self.requests.try_recv().ok())
+        self.first
+            .pop_front()
+            .or_else(|| self.requests.try_recv().ok())
     }
 
     /// Keeps an undelivered release for the next connection.
@@ -140,7 +166,11 @@ impl Inbox {
 }
 
 /// Refuses requests with `outage` until `until` is over. Keeps releases.
-async fn refuse_during<O>(inbox: &mut Inbox, outage: &NodeError, until: impl Future<Output = O>) -> O {
+async fn refuse_during<O>(
+    inbox: &mut Inbox,
+    outage: &NodeError,
+    until: impl Future<Output = O>,
+) -> O {
     let mut until = pin!(until);
     loop {
         tokio::select! {

@@ -14,14 +14,23 @@ use crate::protocol::resource::MAX_TTL_KEY;
 /// Returns the command that carries out `requests`, in order.
 pub(super) fn call(requests: &[Pending]) -> Cmd {
     let requests = || requests.iter().map(|pending| &pending.request);
-    let keys = requests().map(|request| request.lock_keys().len() + counters(request).len() + marks(request).len());
+    let keys = requests()
+        .map(|request| request.lock_keys().len() + counters(request).len() + marks(request).len());
     let mut command = Cmd::new();
-    command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys.sum::<usize>());
+    command
+        .arg("EVALSHA")
+        .arg(SCRIPT.get_hash())
+        .arg(keys.sum::<usize>());
     for request in requests() {
-        command.arg(request.lock_keys()).arg(counters(request)).arg(marks(request));
+        command
+            .arg(request.lock_keys())
+            .arg(counters(request))
+            .arg(marks(request));
     }
     match requests().next() {
-        Some(request) if requests().len() == 1 && is_alone(request) => add_alone(&mut command, request),
+        Some(request) if requests().len() == 1 && is_alone(request) => {
+            add_alone(&mut command, request)
+        }
         _ => {
             let mut registers = Registers::new();
             requests().for_each(|request| registers.add(&mut command, request));
@@ -33,8 +42,15 @@ pub(super) fn call(requests: &[Pending]) -> Cmd {
 /// Returns the command that tells the server the longest lease of this client.
 pub(super) fn tell(max_ttl: Duration) -> Cmd {
     let mut command = Cmd::new();
-    command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(1).arg(MAX_TTL_KEY);
-    command.arg("max_ttl").arg(millis(max_ttl)).arg(millis(told_for(max_ttl)));
+    command
+        .arg("EVALSHA")
+        .arg(SCRIPT.get_hash())
+        .arg(1)
+        .arg(MAX_TTL_KEY);
+    command
+        .arg("max_ttl")
+        .arg(millis(max_ttl))
+        .arg(millis(told_for(max_ttl)));
     command
 }
 
@@ -51,19 +67,38 @@ pub(super) fn is_alone(request: &Request) -> bool {
 
 fn add_alone(command: &mut Cmd, request: &Request) {
     match request {
-        Request::Acquire { claim, ttl, proposal, .. } => {
-            command.arg(ACQUIRE_ALONE).arg(claim.value()).arg(proposal.get()).arg(millis(*ttl));
+        Request::Acquire {
+            claim,
+            ttl,
+            proposal,
+            ..
+        } => {
+            command
+                .arg(ACQUIRE_ALONE)
+                .arg(claim.value())
+                .arg(proposal.get())
+                .arg(millis(*ttl));
         }
         Request::Extend { claim, ttl, token } => {
-            command.arg(EXTEND_ALONE).arg(claim.value()).arg(token.get()).arg(millis(*ttl));
+            command
+                .arg(EXTEND_ALONE)
+                .arg(claim.value())
+                .arg(token.get())
+                .arg(millis(*ttl));
         }
         Request::Release { claim, notify, .. } => {
-            command.arg(RELEASE_ALONE).arg(claim.value()).arg(u8::from(*notify));
+            command
+                .arg(RELEASE_ALONE)
+                .arg(claim.value())
+                .arg(u8::from(*notify));
             return;
         }
         _ => unreachable!("`is_alone` admits no others"),
     }
-    let remember = request.claim().map(|claim| claim.remember()).filter(|time| *time != REMEMBER_TOKENS);
+    let remember = request
+        .claim()
+        .map(|claim| claim.remember())
+        .filter(|time| *time != REMEMBER_TOKENS);
     command.arg(remember.map(millis));
 }
 
@@ -73,12 +108,21 @@ struct Registers([(&'static str, u64); 5]);
 impl Registers {
     /// The values at the beginning of a call.
     fn new() -> Self {
-        Self([("n", 1), ("ttl", 0), ("span", 1), ("notify", 1), ("remember", millis(REMEMBER_TOKENS))])
+        Self([
+            ("n", 1),
+            ("ttl", 0),
+            ("span", 1),
+            ("notify", 1),
+            ("remember", millis(REMEMBER_TOKENS)),
+        ])
     }
 
     /// Adds an instruction that sets register `name`, unless it has this `value` already.
     fn set(&mut self, command: &mut Cmd, name: &str, value: u64) {
-        let changed = self.0.iter_mut().find(|(other, old)| *other == name && *old != value);
+        let changed = self
+            .0
+            .iter_mut()
+            .find(|(other, old)| *other == name && *old != value);
         if let Some((name, old)) = changed {
             command.arg(*name).arg(value);
             *old = value;
@@ -91,16 +135,39 @@ impl Registers {
         if let Some(claim) = request.claim().filter(|_| !counters(request).is_empty()) {
             self.set(command, "remember", millis(claim.remember()));
         }
-        if let Some(Reading { claim, verb, token, time }) = request.reading() {
-            self.set(command, "notify", u64::from(matches!(request, Request::Release { notify: true, .. })));
-            command.arg("shared").arg(verb).arg(claim.value()).arg(token.get()).arg(millis(time));
+        if let Some(Reading {
+            claim,
+            verb,
+            token,
+            time,
+        }) = request.reading()
+        {
+            self.set(
+                command,
+                "notify",
+                u64::from(matches!(request, Request::Release { notify: true, .. })),
+            );
+            command
+                .arg("shared")
+                .arg(verb)
+                .arg(claim.value())
+                .arg(token.get())
+                .arg(millis(time));
             return;
         }
         match request {
-            Request::Acquire { claim, ttl, proposal, span } => {
+            Request::Acquire {
+                claim,
+                ttl,
+                proposal,
+                span,
+            } => {
                 self.set(command, "ttl", millis(*ttl));
                 self.set(command, "span", u64::from(*span));
-                command.arg("acquire").arg(claim.value()).arg(proposal.get());
+                command
+                    .arg("acquire")
+                    .arg(claim.value())
+                    .arg(proposal.get());
             }
             Request::Raise { claim, token } => {
                 command.arg("raise").arg(claim.value()).arg(token.get());
@@ -113,7 +180,12 @@ impl Registers {
                 self.set(command, "ttl", millis(*ttl));
                 command.arg("heal").arg(claim.value()).arg(token.get());
             }
-            Request::Release { claim, notify, keep: Duration::ZERO, .. } => {
+            Request::Release {
+                claim,
+                notify,
+                keep: Duration::ZERO,
+                ..
+            } => {
                 self.set(command, "notify", u64::from(*notify));
                 command.arg("release").arg(claim.value());
             }

@@ -18,7 +18,9 @@ const AS_PROPOSED: i64 = -2;
 pub(super) fn replies(requests: &[Pending], answer: &Value) -> Vec<Answered> {
     let reply = |(pending, value): (&Pending, &Value)| reply(&pending.request, value);
     match (requests, answer) {
-        ([only], answer) if is_alone(&only.request) || matches!(only.request, Request::Info { .. }) => {
+        ([only], answer)
+            if is_alone(&only.request) || matches!(only.request, Request::Info { .. }) =>
+        {
             vec![reply((only, answer))]
         }
         (requests, Value::Array(values)) if values.len() == requests.len() => {
@@ -32,22 +34,30 @@ fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
     match (request, value) {
         // No other reply of the script is a list of one.
         (_, Value::Array(values)) if values.len() == 1 => Err(refused(&values[0])),
-        (Request::Acquire { proposal, .. }, Value::Int(AS_PROPOSED)) => Ok(Reply::Granted { token: *proposal }),
+        (Request::Acquire { proposal, .. }, Value::Int(AS_PROPOSED)) => {
+            Ok(Reply::Granted { token: *proposal })
+        }
         (Request::Acquire { .. }, Value::BulkString(token)) => granted(token, value),
         (Request::Acquire { .. }, Value::Array(held)) => match &**held {
-            [Value::BulkString(value), Value::Int(left)] => {
-                Ok(Reply::Held { value: value.clone(), remaining: remaining(*left) })
-            }
+            [Value::BulkString(value), Value::Int(left)] => Ok(Reply::Held {
+                value: value.clone(),
+                remaining: remaining(*left),
+            }),
             _ => Err(unexpected(value)),
         },
-        (Request::Release { .. }, Value::Int(listeners @ 1..)) => {
-            Ok(Reply::Released { listeners: usize::try_from(listeners - 1).unwrap_or(usize::MAX) })
-        }
+        (Request::Release { .. }, Value::Int(listeners @ 1..)) => Ok(Reply::Released {
+            listeners: usize::try_from(listeners - 1).unwrap_or(usize::MAX),
+        }),
         (
-            Request::Raise { .. } | Request::Extend { .. } | Request::Heal { .. } | Request::Release { .. },
+            Request::Raise { .. }
+            | Request::Extend { .. }
+            | Request::Heal { .. }
+            | Request::Release { .. },
             Value::Int(0),
         ) => Ok(Reply::NotHeld),
-        (Request::Raise { .. } | Request::Extend { .. } | Request::Heal { .. }, Value::Int(1)) => Ok(Reply::Done),
+        (Request::Raise { .. } | Request::Extend { .. } | Request::Heal { .. }, Value::Int(1)) => {
+            Ok(Reply::Done)
+        }
         (Request::Inspect { .. }, Value::Array(values)) => key_states(values),
         (Request::Info { .. }, value) => Ok(Reply::Info(info(value)?.map(Box::new))),
         (_, value) => Err(unexpected(value)),
@@ -65,21 +75,28 @@ fn refused(text: &Value) -> NodeError {
 }
 
 fn granted(token: &[u8], value: &Value) -> Result<Reply, NodeError> {
-    let number = std::str::from_utf8(token).ok().and_then(|text| text.parse().ok());
-    let token = number.and_then(FencingToken::new).ok_or_else(|| unexpected(value))?;
+    let number = std::str::from_utf8(token)
+        .ok()
+        .and_then(|text| text.parse().ok());
+    let token = number
+        .and_then(FencingToken::new)
+        .ok_or_else(|| unexpected(value))?;
     Ok(Reply::Granted { token })
 }
 
 fn key_states(values: &[Value]) -> Result<Reply, NodeError> {
     let state = |pair: &[Value]| match pair {
         [Value::Nil, _] => Ok(KeyState::Free),
-        [Value::BulkString(value), Value::Int(left)] => {
-            Ok(KeyState::Held { value: value.clone(), remaining: remaining(*left) })
-        }
+        [Value::BulkString(value), Value::Int(left)] => Ok(KeyState::Held {
+            value: value.clone(),
+            remaining: remaining(*left),
+        }),
         [other, ..] => Err(unexpected(other)),
         [] => Err(unexpected(&Value::Nil)),
     };
-    Ok(Reply::Keys(values.chunks(2).map(state).collect::<Result<_, _>>()?))
+    Ok(Reply::Keys(
+        values.chunks(2).map(state).collect::<Result<_, _>>()?,
+    ))
 }
 
 /// Decodes PTTL's answer, which is negative if the key never expires.
@@ -89,7 +106,10 @@ fn remaining(millis: i64) -> Option<Duration> {
 
 fn unexpected(value: &Value) -> NodeError {
     let shown: String = format!("{value:?}").chars().take(100).collect();
-    NodeError::new(Cause::Protocol, format!("not an answer of a lock node: {shown}"))
+    NodeError::new(
+        Cause::Protocol,
+        format!("not an answer of a lock node: {shown}"),
+    )
 }
 
 /// Decodes `INFO` and the longest `max_ttl` of other clients. `None` if the user may not run `INFO`.
@@ -106,19 +126,29 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
     };
     let field = |name: &str| {
         let mut lines = text.lines().filter_map(|line| line.split_once(':'));
-        let value = lines.find(|(key, _)| key.trim().eq_ignore_ascii_case(name)).map(|(_, value)| value.trim());
+        let value = lines
+            .find(|(key, _)| key.trim().eq_ignore_ascii_case(name))
+            .map(|(_, value)| value.trim());
         value.filter(|value| !value.is_empty())
     };
     let is_replica = field("role").is_some_and(|role| ["slave", "replica"].contains(&role));
     Ok(Some(NodeInfo {
         run_id: field("run_id").map(str::to_owned),
-        version: field("valkey_version").or_else(|| field("redis_version")).map(str::to_owned),
-        role: if is_replica { Role::Replica } else { Role::Master },
+        version: field("valkey_version")
+            .or_else(|| field("redis_version"))
+            .map(str::to_owned),
+        role: if is_replica {
+            Role::Replica
+        } else {
+            Role::Master
+        },
         cluster: field("cluster_enabled") == Some("1"),
         uptime_seconds: field("uptime_in_seconds").and_then(|seconds| seconds.parse().ok()),
         append_only: field("aof_enabled") == Some("1"),
         eviction: field("maxmemory_policy").map(str::to_owned),
-        clock_ahead_ms: field("server_time_usec").and_then(|micros| micros.parse().ok()).map(ahead),
+        clock_ahead_ms: field("server_time_usec")
+            .and_then(|micros| micros.parse().ok())
+            .map(ahead),
         max_ttl: told(max_ttl),
     }))
 }
@@ -134,7 +164,9 @@ fn told(value: &Value) -> Option<Duration> {
 
 /// Returns how many milliseconds `micros`, a Unix time, is ahead of the local clock.
 fn ahead(micros: u64) -> i64 {
-    let ours = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let ours = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
     let millis = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
     millis(Duration::from_micros(micros)).saturating_sub(millis(ours))
 }
@@ -145,7 +177,12 @@ mod tests {
 
     fn read(text: &str) -> NodeInfo {
         let text = Value::BulkString(text.as_bytes().to_vec());
-        info(&Value::Array(vec![text, Value::Array(vec![Value::Int(60_000)])])).unwrap().unwrap()
+        info(&Value::Array(vec![
+            text,
+            Value::Array(vec![Value::Int(60_000)]),
+        ]))
+        .unwrap()
+        .unwrap()
     }
 
     #[test]
@@ -154,18 +191,41 @@ mod tests {
             "# Server\r\nredis_version:7.0.15\r\nrun_id:abc\r\nuptime_in_seconds:-3\r\nserver_time_usec:999999\r\n\
              role:slave\r\naof_enabled:1\r\nmaxmemory_policy:allkeys-lru\r\ncluster_enabled:0\r\n",
         );
-        assert_eq!((info.run_id.as_deref(), info.version.as_deref()), (Some("abc"), Some("7.0.15")));
-        assert_eq!((info.role, info.cluster, info.append_only), (Role::Replica, false, true));
-        assert_eq!((info.uptime_seconds, info.eviction.as_deref()), (Some(-3), Some("allkeys-lru")));
-        assert!(info.clock_ahead_ms.unwrap() < -1_000_000, "1970 is long ago");
+        assert_eq!(
+            (info.run_id.as_deref(), info.version.as_deref()),
+            (Some("abc"), Some("7.0.15"))
+        );
+        assert_eq!(
+            (info.role, info.cluster, info.append_only),
+            (Role::Replica, false, true)
+        );
+        assert_eq!(
+            (info.uptime_seconds, info.eviction.as_deref()),
+            (Some(-3), Some("allkeys-lru"))
+        );
+        assert!(
+            info.clock_ahead_ms.unwrap() < -1_000_000,
+            "1970 is long ago"
+        );
         assert_eq!(info.max_ttl, Some(Duration::from_secs(60)));
     }
 
     #[test]
     fn each_field_of_info_may_be_missing_or_unreadable() {
-        let info = read("# Server\nrole:master\nuptime_in_seconds:soon\nserver_time_usec:\nmaxmemory_policy:\n");
-        assert_eq!(info, NodeInfo { max_ttl: info.max_ttl, ..NodeInfo::default() });
-        assert_eq!(read("Uptime_In_Seconds: 7\nrole:replica").uptime_seconds, Some(7));
+        let info = read(
+            "# Server\nrole:master\nuptime_in_seconds:soon\nserver_time_usec:\nmaxmemory_policy:\n",
+        );
+        assert_eq!(
+            info,
+            NodeInfo {
+                max_ttl: info.max_ttl,
+                ..NodeInfo::default()
+            }
+        );
+        assert_eq!(
+            read("Uptime_In_Seconds: 7\nrole:replica").uptime_seconds,
+            Some(7)
+        );
     }
 
     #[test]

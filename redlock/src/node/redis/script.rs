@@ -36,9 +36,17 @@ pub(super) const EXTEND_ALONE: &str = "extend alone";
 /// Fast paths for an operation that is alone in its call: name, registers and block. The registers follow the
 /// arguments. Without the loop, a block takes two thirds of the time.
 const ALONE: [(&str, &str, &str); 3] = [
-    (ACQUIRE_ALONE, "ttl, span, COUNTER_TTL = ARGV[4], 1, ARGV[5] or COUNTER_TTL", ACQUIRE),
+    (
+        ACQUIRE_ALONE,
+        "ttl, span, COUNTER_TTL = ARGV[4], 1, ARGV[5] or COUNTER_TTL",
+        ACQUIRE,
+    ),
     (RELEASE_ALONE, "notify = ARGV[3]", RELEASE),
-    (EXTEND_ALONE, "ttl, COUNTER_TTL = ARGV[4], ARGV[5] or COUNTER_TTL", EXTEND),
+    (
+        EXTEND_ALONE,
+        "ttl, COUNTER_TTL = ARGV[4], ARGV[5] or COUNTER_TTL",
+        EXTEND,
+    ),
 ];
 
 static SOURCE: LazyLock<String> = LazyLock::new(|| {
@@ -50,8 +58,15 @@ static SOURCE: LazyLock<String> = LazyLock::new(|| {
         .replace("--ALONE--", &format!("if {}end", alone.join("elseif ")))
         .replace("--OPERATIONS--", &format!("if {}", blocks.join("elseif ")));
     // Without comments, because a server takes at most 16 kB before the login. More is a protocol error there.
-    let script: Vec<_> = script.lines().filter(|line| !line.trim_start().starts_with("--")).collect();
-    format!("local COUNTER_TTL, MAX_TOKEN = '{}', {MAX_TOKEN}\n{}\n", millis(REMEMBER_TOKENS), script.join("\n"))
+    let script: Vec<_> = script
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("--"))
+        .collect();
+    format!(
+        "local COUNTER_TTL, MAX_TOKEN = '{}', {MAX_TOKEN}\n{}\n",
+        millis(REMEMBER_TOKENS),
+        script.join("\n")
+    )
 });
 
 /// The script, with the hash it is called by.
@@ -82,27 +97,48 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
 pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool) -> NodeError {
     let mut text = without_secret(&error.to_string(), secret);
     let advice = match error.code() {
-        Some("CROSSSLOT") => "; on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`",
-        Some("MOVED") if !routes => "; the server has only a part of a cluster: see `RedisNode::from_cluster_factory`",
+        Some("CROSSSLOT") => {
+            "; on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`"
+        }
+        Some("MOVED") if !routes => {
+            "; the server has only a part of a cluster: see `RedisNode::from_cluster_factory`"
+        }
         _ => "",
     };
     text.push_str(advice);
     let failure = NodeError::new(cause(error), text);
     // Nothing was carried out, and a retry changes nothing.
     let is_lasting = !advice.is_empty() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
-    if is_lasting { failure.into_lasting() } else { failure }
+    if is_lasting {
+        failure.into_lasting()
+    } else {
+        failure
+    }
 }
 
 /// Refusals without a code of their own that end by themselves: too many clients, and a proxy without its server.
-const NOT_NOW: [&str; 3] = ["max number of clients", "no upstream host", "upstream failure"];
+const NOT_NOW: [&str; 3] = [
+    "max number of clients",
+    "no upstream host",
+    "upstream failure",
+];
 
 /// The same for those that stay: the server or a proxy lacks a command, or the database that the URL names.
-const NEVER: [&str; 4] =
-    ["unknown command", "unsupported command", "db index is out of range", "select is not allowed"];
+const NEVER: [&str; 4] = [
+    "unknown command",
+    "unsupported command",
+    "db index is out of range",
+    "select is not allowed",
+];
 
 /// Whether a refusal contains one of `texts`. The client library takes the first word for a code.
 fn says(error: &RedisError, texts: &[&str]) -> bool {
-    let words = format!("{} {}", error.code().unwrap_or_default(), error.detail().unwrap_or_default()).to_lowercase();
+    let words = format!(
+        "{} {}",
+        error.code().unwrap_or_default(),
+        error.detail().unwrap_or_default()
+    )
+    .to_lowercase();
     texts.iter().any(|text| words.contains(text))
 }
 
@@ -124,9 +160,8 @@ pub(super) fn cause_of_code(code: &str) -> Option<Cause> {
         "DENIED" | "NOAUTH" | "NOPERM" | "WRONGPASS" => Some(Cause::Auth),
         "READONLY" => Some(Cause::Replica),
         "WRONGTYPE" => Some(Cause::WrongType),
-        "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS" | "OOM" | "TRYAGAIN" => {
-            Some(Cause::NotReady)
-        }
+        "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS" | "OOM"
+        | "TRYAGAIN" => Some(Cause::NotReady),
         _ => None,
     }
 }
@@ -138,7 +173,11 @@ mod tests {
     /// How an answer of a server is understood: its cause, and whether only a change of settings can help.
     fn understood(answer: &str) -> (Cause, bool) {
         let answer = redis::parse_redis_value(format!("-{answer}\r\n").as_bytes());
-        let failure = node_error(&answer.and_then(redis::Value::extract_error).unwrap_err(), None, false);
+        let failure = node_error(
+            &answer.and_then(redis::Value::extract_error).unwrap_err(),
+            None,
+            false,
+        );
         (failure.cause().clone(), failure.is_lasting())
     }
 
@@ -164,20 +203,39 @@ mod tests {
             assert_eq!(understood(answer), (Cause::NotReady, false), "{answer}");
         }
         let demoted = "READONLY You can't write against a read only replica.";
-        assert_eq!(understood(demoted), (Cause::Replica, false), "it may be promoted");
+        assert_eq!(
+            understood(demoted),
+            (Cause::Replica, false),
+            "it may be promoted"
+        );
     }
 
     #[test]
     fn answers_that_mean_never_end_the_wait() {
         for (answer, cause) in [
-            ("DENIED Redis is running in protected mode because protected mode is enabled", Cause::Auth),
+            (
+                "DENIED Redis is running in protected mode because protected mode is enabled",
+                Cause::Auth,
+            ),
             ("NOAUTH Authentication required.", Cause::Auth),
-            ("NOPERM User locks has no permissions to run the 'evalsha' command", Cause::Auth),
-            ("WRONGPASS invalid username-password pair or user is disabled.", Cause::Auth),
-            ("CROSSSLOT Keys in request don't hash to the same slot", Cause::Protocol),
+            (
+                "NOPERM User locks has no permissions to run the 'evalsha' command",
+                Cause::Auth,
+            ),
+            (
+                "WRONGPASS invalid username-password pair or user is disabled.",
+                Cause::Auth,
+            ),
+            (
+                "CROSSSLOT Keys in request don't hash to the same slot",
+                Cause::Protocol,
+            ),
             ("ERR DB index is out of range", Cause::Protocol),
             ("ERR SELECT is not allowed in cluster mode", Cause::Protocol),
-            ("ERR unknown command 'EVALSHA', with args beginning with: 'x'", Cause::Protocol),
+            (
+                "ERR unknown command 'EVALSHA', with args beginning with: 'x'",
+                Cause::Protocol,
+            ),
             ("MOVED 3999 10.0.0.2:6379", Cause::Protocol),
             ("unsupported command 'SCRIPT'", Cause::Protocol),
         ] {

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
-use redis::{AsyncConnectionConfig, Client, Cmd, ErrorKind, ProtocolVersion, PushInfo, PushKind, RedisResult, Value};
+use redis::{
+    AsyncConnectionConfig, Client, Cmd, ErrorKind, ProtocolVersion, PushInfo, PushKind,
+    RedisResult, Value,
+};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::coop::unconstrained;
 
@@ -36,15 +39,25 @@ impl RedisSession {
         #[cfg(feature = "tls")]
         super::choose_crypto(client);
         let (sender, events) = unbounded_channel();
-        let connected = match connect(client, ProtocolVersion::RESP3, config().set_push_sender(sender)).await {
+        let connected = match connect(
+            client,
+            ProtocolVersion::RESP3,
+            config().set_push_sender(sender),
+        )
+        .await
+        {
             Err(first) if !first.is_io_error() && script::cause(&first) != Cause::NotReady => {
                 let connection = connect(client, ProtocolVersion::RESP2, config()).await;
                 // The first error has the server's words. The second one only says that the login failed. If the first one is
                 // about `HELLO` itself, it may repeat the password.
-                connection.map(|it| (it, false)).map_err(|second| match second.kind() {
-                    ErrorKind::AuthenticationFailed if script::cause(&first) == Cause::Auth => first,
-                    _ => second,
-                })
+                connection
+                    .map(|it| (it, false))
+                    .map_err(|second| match second.kind() {
+                        ErrorKind::AuthenticationFailed if script::cause(&first) == Cause::Auth => {
+                            first
+                        }
+                        _ => second,
+                    })
             }
             connected => connected.map(|it| (it, true)),
         };
@@ -56,7 +69,10 @@ impl RedisSession {
             send: sender_over(connection.clone(), false),
             subscriber: publishes.then_some(connection),
             events,
-            limits: CallLimits { calls: CALLS, keys: KEYS },
+            limits: CallLimits {
+                calls: CALLS,
+                keys: KEYS,
+            },
         })
     }
 
@@ -65,7 +81,12 @@ impl RedisSession {
     pub(super) fn routed<C: ConnectionLike + Clone + Send + Sync + 'static>(connection: C) -> Self {
         let limits = CallLimits { calls: 1, keys: 1 };
         let events = unbounded_channel().1;
-        Self { send: sender_over(connection, true), subscriber: None, events, limits }
+        Self {
+            send: sender_over(connection, true),
+            subscriber: None,
+            events,
+            limits,
+        }
     }
 
     fn is_routed(&self) -> bool {
@@ -75,7 +96,9 @@ impl RedisSession {
 
 /// Turns off the client's timeouts: after a request was given up, the order on the node would be unknown.
 fn config() -> AsyncConnectionConfig {
-    let config = AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
+    let config = AsyncConnectionConfig::new()
+        .set_connection_timeout(None)
+        .set_response_timeout(None);
     // The buffer has room for every open call, so a call is sent at once.
     config.set_pipeline_buffer_size(2 * CALLS)
 }
@@ -87,8 +110,14 @@ async fn connect(
 ) -> RedisResult<MultiplexedConnection> {
     let info = client.get_connection_info().clone();
     // Some services refuse `CLIENT SETINFO`. Without it the login is one command, whose error is never lost.
-    let settings = info.redis_settings().clone().set_protocol(protocol).set_skip_set_lib_name();
-    Client::open(info.set_redis_settings(settings))?.get_multiplexed_async_connection_with_config(&config).await
+    let settings = info
+        .redis_settings()
+        .clone()
+        .set_protocol(protocol)
+        .set_skip_set_lib_name();
+    Client::open(info.set_redis_settings(settings))?
+        .get_multiplexed_async_connection_with_config(&config)
+        .await
 }
 
 /// Sends commands over clones of `connection`.
@@ -100,7 +129,10 @@ where
         let mut connection = connection.clone();
         // Tokio's cooperative budget must not suspend this call: a later one would overtake it.
         Box::pin(unconstrained(async move {
-            let answer = connection.req_packed_command(&command).await.and_then(Value::extract_error);
+            let answer = connection
+                .req_packed_command(&command)
+                .await
+                .and_then(Value::extract_error);
             answer.map_err(|error| script::call_error(&error, routes))
         }))
     })
@@ -109,12 +141,17 @@ where
 impl Session for RedisSession {
     type Answer = Value;
 
-    async fn introduce(&mut self, max_ttl: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+    async fn introduce(
+        &mut self,
+        max_ttl: Option<Duration>,
+    ) -> Result<Option<NodeInfo>, NodeError> {
         let loading = (self.send)(script::load());
         let asking = self.ask_info(max_ttl);
         let (loaded, info) = join(loading, asking).await;
         let failed = |error| match error {
-            CallError::UnknownScript => NodeError::new(Cause::Protocol, "the lock script is refused"),
+            CallError::UnknownScript => {
+                NodeError::new(Cause::Protocol, "the lock script is refused")
+            }
             CallError::Refused(error) | CallError::Broken(error) => error,
         };
         loaded.map_err(failed)?;
@@ -141,12 +178,16 @@ impl Session for RedisSession {
         let channels: Vec<_> = keys.iter().map(|key| format!("{CHANNEL}{key}")).collect();
         let connection = self.subscriber.clone();
         Box::pin(unconstrained(async move {
-            let Some(mut connection) = connection else { return Ok(Value::Nil) };
+            let Some(mut connection) = connection else {
+                return Ok(Value::Nil);
+            };
             let changed = match is_wanted {
                 true => connection.subscribe(&channels).await,
                 false => connection.unsubscribe(&channels).await,
             };
-            changed.map(|()| Value::Nil).map_err(|error| script::call_error(&error, false))
+            changed
+                .map(|()| Value::Nil)
+                .map_err(|error| script::call_error(&error, false))
         }))
     }
 
@@ -160,10 +201,18 @@ impl Session for RedisSession {
             let channel = String::from_utf8(data.next().unwrap_or_default()).unwrap_or_default();
             let key = channel.strip_prefix(CHANNEL).unwrap_or_default().to_owned();
             match kind {
-                PushKind::Message => return Ok(Notice { key, value: data.next() }),
+                PushKind::Message => {
+                    return Ok(Notice {
+                        key,
+                        value: data.next(),
+                    });
+                }
                 PushKind::Subscribe => return Ok(Notice { key, value: None }),
                 PushKind::Disconnection => {
-                    return Err(NodeError::new(Cause::Refused, "the server closed the connection"));
+                    return Err(NodeError::new(
+                        Cause::Refused,
+                        "the server closed the connection",
+                    ));
                 }
                 _ => {}
             }

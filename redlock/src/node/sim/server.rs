@@ -77,7 +77,9 @@ struct Subscription {
 /// Delivers the notices that the last answers caused. Not under the server's lock, because subscribers may use it.
 pub(super) fn deliver_notices(server: &Mutex<Server>) {
     let notices = std::mem::take(&mut server.lock().notices);
-    notices.iter().for_each(|(released, key, claim)| released(key, claim.value()));
+    notices
+        .iter()
+        .for_each(|(released, key, claim)| released(key, claim.value()));
 }
 
 /// Tokio's clock, run faster or slower.
@@ -109,7 +111,10 @@ impl Server {
             keys: BTreeMap::new(),
             counters: BTreeMap::new(),
             max_ttl: (Duration::ZERO, Duration::ZERO),
-            clock: NodeClock { rate: 1.0, since: None },
+            clock: NodeClock {
+                rate: 1.0,
+                since: None,
+            },
             starts: 0,
             started: None,
             ahead: 0,
@@ -140,22 +145,30 @@ impl Server {
 
     /// Tells `released` of releases of one of `keys`.
     pub(super) fn subscribe(&mut self, subscriber: usize, keys: Arc<[String]>, released: Released) {
-        self.subscriptions.push(Subscription { subscriber, keys, released });
+        self.subscriptions.push(Subscription {
+            subscriber,
+            keys,
+            released,
+        });
     }
 
     /// Ends the subscription of `subscriber` to `key`.
     pub(super) fn unsubscribe(&mut self, subscriber: usize, key: &str) {
-        self.subscriptions.retain(|other| other.subscriber != subscriber || !other.keys.iter().any(|own| own == key));
+        self.subscriptions.retain(|other| {
+            other.subscriber != subscriber || !other.keys.iter().any(|own| own == key)
+        });
     }
 
     /// Ends one subscription.
     pub(super) fn end(&mut self, released: &Released) {
-        self.subscriptions.retain(|other| !Arc::ptr_eq(&other.released, released));
+        self.subscriptions
+            .retain(|other| !Arc::ptr_eq(&other.released, released));
     }
 
     /// Ends all subscriptions of `subscriber`.
     pub(super) fn disconnect(&mut self, subscriber: usize) {
-        self.subscriptions.retain(|other| other.subscriber != subscriber);
+        self.subscriptions
+            .retain(|other| other.subscriber != subscriber);
     }
 
     /// How many keys are held now.
@@ -185,7 +198,9 @@ impl Server {
 
     pub(super) fn info(&mut self, max_ttl: Option<Duration>) -> NodeInfo {
         let now = self.clock.now();
-        let up = self.started.map_or(i64::MAX, |started| i64::try_from((now - started).as_secs()).unwrap_or(i64::MAX));
+        let up = self.started.map_or(i64::MAX, |started| {
+            i64::try_from((now - started).as_secs()).unwrap_or(i64::MAX)
+        });
         NodeInfo {
             run_id: Some(format!("{}#{}", self.name, self.starts)),
             version: Some(env!("CARGO_PKG_VERSION").to_owned()),
@@ -198,38 +213,70 @@ impl Server {
     }
 
     /// Carries out `request`. Waiters of `own` for the same keys do not count as subscribers to a release.
-    pub(super) fn answer(&mut self, own: Option<usize>, request: &Request) -> Result<Reply, NodeError> {
+    pub(super) fn answer(
+        &mut self,
+        own: Option<usize>,
+        request: &Request,
+    ) -> Result<Reply, NodeError> {
         let now = self.expire();
         if let Some(reading) = request.reading() {
             let is_told = matches!(request, Request::Release { notify: true, .. });
             return self.share(&reading, now, is_told.then_some(own));
         }
         Ok(match request {
-            Request::Acquire { claim, ttl, proposal, span } => {
+            Request::Acquire {
+                claim,
+                ttl,
+                proposal,
+                span,
+            } => {
                 return self.acquire(claim, (now, *ttl), *proposal, *span);
             }
             Request::Raise { claim, token } => self.raise(claim, *token),
             Request::Extend { claim, ttl, token } => self.extend(claim, (now, *ttl), *token),
             Request::Heal { claim, ttl, token } => self.heal(claim, (now, *ttl), *token),
-            Request::Release { claim, notify, keep: Duration::ZERO, .. } => self.release(own, claim, *notify),
+            Request::Release {
+                claim,
+                notify,
+                keep: Duration::ZERO,
+                ..
+            } => self.release(own, claim, *notify),
             Request::Release { claim, keep, .. } => self.expire_early(claim, (now, *keep)),
-            Request::Inspect { keys } => Reply::Keys(keys.iter().map(|key| self.inspect(key, now)).collect()),
+            Request::Inspect { keys } => {
+                Reply::Keys(keys.iter().map(|key| self.inspect(key, now)).collect())
+            }
             Request::Info { max_ttl } => Reply::Info(Some(Box::new(self.info(*max_ttl)))),
         })
     }
 
-    fn acquire(&mut self, claim: &Claim, lease: Lease, proposal: FencingToken, span: u32) -> Result<Reply, NodeError> {
+    fn acquire(
+        &mut self,
+        claim: &Claim,
+        lease: Lease,
+        proposal: FencingToken,
+        span: u32,
+    ) -> Result<Reply, NodeError> {
         if let Some((value, expires)) = claim.keys().iter().find_map(|key| self.keys.get(key)) {
-            return Ok(Reply::Held { value: value.clone().into_bytes(), remaining: Some(*expires - lease.0) });
+            return Ok(Reply::Held {
+                value: value.clone().into_bytes(),
+                remaining: Some(*expires - lease.0),
+            });
         }
         let mut token = proposal;
         // One after another, as the script does it: where one is used up, those before it stay raised.
         for (place, key) in claim.counters().iter().enumerate() {
             let Some(needed) = granted(self.counters.get(key).copied(), token, span) else {
-                return Err(NodeError::new(Cause::Protocol, "the fencing counter is used up"));
+                return Err(NodeError::new(
+                    Cause::Protocol,
+                    "the fencing counter is used up",
+                ));
             };
             token = needed;
-            self.counters.extend(claim.counters()[..=place].iter().map(|key| (key.clone(), token)));
+            self.counters.extend(
+                claim.counters()[..=place]
+                    .iter()
+                    .map(|key| (key.clone(), token)),
+            );
         }
         self.set(claim, lease);
         self.counts.grants += 1;
@@ -261,7 +308,11 @@ impl Server {
     }
 
     fn heal(&mut self, claim: &Claim, lease: Lease, token: FencingToken) -> Reply {
-        let foreign = |key| self.keys.get(key).is_some_and(|(value, _)| value != claim.value());
+        let foreign = |key| {
+            self.keys
+                .get(key)
+                .is_some_and(|(value, _)| value != claim.value())
+        };
         if claim.keys().iter().any(foreign) {
             return Reply::NotHeld;
         }
@@ -278,43 +329,78 @@ impl Server {
         let all = self.holds(claim);
         let mut listeners = 0;
         for key in claim.keys().iter() {
-            if self.keys.get(key).is_some_and(|(value, _)| value == claim.value()) {
+            if self
+                .keys
+                .get(key)
+                .is_some_and(|(value, _)| value == claim.value())
+            {
                 self.keys.remove(key);
                 if notify {
                     listeners = listeners.max(self.publish(own, key, claim));
                 }
             }
         }
-        if all { Reply::Released { listeners } } else { Reply::NotHeld }
+        if all {
+            Reply::Released { listeners }
+        } else {
+            Reply::NotHeld
+        }
     }
 
     /// Lets the keys of `claim` expire at the end of `lease`, unless they expire sooner.
     fn expire_early(&mut self, claim: &Claim, lease: Lease) -> Reply {
         let all = self.holds(claim);
-        let own = self.keys.iter_mut().filter(|(key, (value, _))| claim.keys().contains(key) && value == claim.value());
+        let own = self
+            .keys
+            .iter_mut()
+            .filter(|(key, (value, _))| claim.keys().contains(key) && value == claim.value());
         own.for_each(|(_, (_, expires))| *expires = end(lease).min(*expires));
-        if all { Reply::Released { listeners: 0 } } else { Reply::NotHeld }
+        if all {
+            Reply::Released { listeners: 0 }
+        } else {
+            Reply::NotHeld
+        }
     }
 
     /// Publishes the release of `key`. Returns the number of subscribers.
-    pub(super) fn publish(&mut self, own: Option<usize>, key: &String, claim: &Arc<Claim>) -> usize {
-        let subscribed = || self.subscriptions.iter().filter(|other| other.keys.contains(key));
-        let notice = |other: &Subscription| (Arc::clone(&other.released), key.clone(), Arc::clone(claim));
+    pub(super) fn publish(
+        &mut self,
+        own: Option<usize>,
+        key: &String,
+        claim: &Arc<Claim>,
+    ) -> usize {
+        let subscribed = || {
+            self.subscriptions
+                .iter()
+                .filter(|other| other.keys.contains(key))
+        };
+        let notice =
+            |other: &Subscription| (Arc::clone(&other.released), key.clone(), Arc::clone(claim));
         self.notices.extend(subscribed().map(notice));
-        let is_own = |other: &&Subscription| Some(other.subscriber) == own && other.keys == *claim.keys();
-        let others: BTreeSet<_> = subscribed().filter(|other| !is_own(other)).map(|other| other.subscriber).collect();
+        let is_own =
+            |other: &&Subscription| Some(other.subscriber) == own && other.keys == *claim.keys();
+        let others: BTreeSet<_> = subscribed()
+            .filter(|other| !is_own(other))
+            .map(|other| other.subscriber)
+            .collect();
         others.len()
     }
 
     fn holds(&self, claim: &Claim) -> bool {
-        let held = |key| self.keys.get(key).is_some_and(|(value, _)| value == claim.value());
+        let held = |key| {
+            self.keys
+                .get(key)
+                .is_some_and(|(value, _)| value == claim.value())
+        };
         claim.keys().iter().all(held)
     }
 
     /// Sets the keys of `claim` that are not there.
     fn set(&mut self, claim: &Claim, lease: Lease) {
         for key in claim.keys().iter() {
-            self.keys.entry(key.clone()).or_insert_with(|| (claim.value().to_owned(), end(lease)));
+            self.keys
+                .entry(key.clone())
+                .or_insert_with(|| (claim.value().to_owned(), end(lease)));
         }
     }
 
@@ -331,9 +417,10 @@ impl Server {
     fn inspect(&self, key: &str, now: Duration) -> KeyState {
         match self.keys.get(key) {
             None => KeyState::Free,
-            Some((value, expires)) => {
-                KeyState::Held { value: value.clone().into_bytes(), remaining: Some(*expires - now) }
-            }
+            Some((value, expires)) => KeyState::Held {
+                value: value.clone().into_bytes(),
+                remaining: Some(*expires - now),
+            },
         }
     }
 }

@@ -65,7 +65,12 @@ struct Traffic {
 impl SimTransport {
     pub(super) fn new(server: &Arc<Mutex<Server>>, network: SimNetwork, seed: u64) -> Self {
         let network = Arc::new(Mutex::new(network));
-        Self { server: Arc::clone(server), network, rng: Arc::new(Rng::seeded(seed)), connection: Arc::default() }
+        Self {
+            server: Arc::clone(server),
+            network,
+            rng: Arc::new(Rng::seeded(seed)),
+            connection: Arc::default(),
+        }
     }
 
     /// Returns what the worker of a connection needs.
@@ -75,7 +80,12 @@ impl SimTransport {
             let transport = transport.clone();
             async move { transport.connect().await }.boxed()
         };
-        Transport { connect: Box::new(connect), clock: Clock::tokio(), rng, is_cluster: false }
+        Transport {
+            connect: Box::new(connect),
+            clock: Clock::tokio(),
+            rng,
+            is_cluster: false,
+        }
     }
 
     /// Breaks the present connection. The client notices it at once.
@@ -112,37 +122,70 @@ impl SimTransport {
             return Err(NodeError::unsent(Cause::Refused, "connection refused"));
         }
         let (now, (events, receiver)) = (Instant::now(), unbounded_channel());
-        let traffic =
-            Traffic { sent: VecDeque::new(), answers: BTreeMap::new(), last_id: 0, clear: (now, now), is_dead: false };
-        let connection =
-            SimConnection { transport: self.clone(), start: server.starts, traffic: Mutex::new(traffic), events };
+        let traffic = Traffic {
+            sent: VecDeque::new(),
+            answers: BTreeMap::new(),
+            last_id: 0,
+            clear: (now, now),
+            is_dead: false,
+        };
+        let connection = SimConnection {
+            transport: self.clone(),
+            start: server.starts,
+            traffic: Mutex::new(traffic),
+            events,
+        };
         let connection = Arc::new(connection);
-        server.connections.retain(|connection| connection.strong_count() > 0);
+        server
+            .connections
+            .retain(|connection| connection.strong_count() > 0);
         let weak: Weak<SimConnection> = Arc::downgrade(&connection);
         *self.connection.lock() = weak.clone();
         server.connections.push(weak);
-        Ok(SimSession { connection, events: receiver })
+        Ok(SimSession {
+            connection,
+            events: receiver,
+        })
     }
 }
 
 impl Session for SimSession {
     type Answer = Vec<Answered>;
 
-    async fn introduce(&mut self, max_ttl: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+    async fn introduce(
+        &mut self,
+        max_ttl: Option<Duration>,
+    ) -> Result<Option<NodeInfo>, NodeError> {
         Ok(Some(self.connection.transport.server.lock().info(max_ttl)))
     }
 
     fn call(&mut self, requests: &[Pending]) -> Call<Vec<Answered>> {
         let is_release = |pending: &&Pending| matches!(pending.request, Request::Release { .. });
-        let repeated = requests.iter().filter(is_release).filter(|pending| pending.is_repeated).count();
-        self.connection.transport.server.lock().counts.repeated_releases += repeated as u64;
-        let (id, arrives) = self.connection.depart(requests.iter().map(|pending| pending.request.clone()).collect());
+        let repeated = requests
+            .iter()
+            .filter(is_release)
+            .filter(|pending| pending.is_repeated)
+            .count();
+        self.connection
+            .transport
+            .server
+            .lock()
+            .counts
+            .repeated_releases += repeated as u64;
+        let (id, arrives) = self.connection.depart(
+            requests
+                .iter()
+                .map(|pending| pending.request.clone())
+                .collect(),
+        );
         let connection = Arc::clone(&self.connection);
         Box::pin(async move {
             sleep_until(arrives).await;
             connection.arrive(id);
             let answered = connection.traffic().answers.remove(&id);
-            let Some((returns, answer)) = answered else { return std::future::pending().await };
+            let Some((returns, answer)) = answered else {
+                return std::future::pending().await;
+            };
             sleep_until(returns).await;
             Ok(answer)
         })
@@ -161,10 +204,16 @@ impl Session for SimSession {
                 let events = self.connection.events.clone();
                 let released = move |key: &str, value: &str| {
                     // The connection may have ended.
-                    let _ = events.send(Ok(Notice { key: key.to_owned(), value: Some(value.as_bytes().to_vec()) }));
+                    let _ = events.send(Ok(Notice {
+                        key: key.to_owned(),
+                        value: Some(value.as_bytes().to_vec()),
+                    }));
                 };
                 server.subscribe(subscriber, Arc::from([key.clone()]), Arc::new(released));
-                let _ = self.connection.events.send(Ok(Notice { key: key.clone(), value: None }));
+                let _ = self.connection.events.send(Ok(Notice {
+                    key: key.clone(),
+                    value: None,
+                }));
             }
         }
         Box::pin(std::future::ready(Ok(Vec::new())))
@@ -176,13 +225,20 @@ impl Session for SimSession {
     }
 
     fn limits(&self) -> CallLimits {
-        CallLimits { calls: 128, keys: 256 }
+        CallLimits {
+            calls: 128,
+            keys: 256,
+        }
     }
 }
 
 impl Drop for SimSession {
     fn drop(&mut self) {
-        self.connection.transport.server.lock().disconnect(Arc::as_ptr(&self.connection).addr());
+        self.connection
+            .transport
+            .server
+            .lock()
+            .disconnect(Arc::as_ptr(&self.connection).addr());
     }
 }
 
@@ -213,10 +269,17 @@ impl SimConnection {
                 server.counts.losses += 1;
                 continue;
             }
-            let answers: Vec<_> = requests.iter().map(|request| server.answer(None, request)).collect();
-            let granted =
-                requests.iter().zip(&answers).filter(|(_, answer)| matches!(answer, Ok(Reply::Granted { .. })));
-            let late = granted.filter(|(request, _)| self.has_release_of(request)).count();
+            let answers: Vec<_> = requests
+                .iter()
+                .map(|request| server.answer(None, request))
+                .collect();
+            let granted = requests
+                .iter()
+                .zip(&answers)
+                .filter(|(_, answer)| matches!(answer, Ok(Reply::Granted { .. })));
+            let late = granted
+                .filter(|(request, _)| self.has_release_of(request))
+                .count();
             server.counts.late_grants += late as u64;
             drop(server);
             deliver_notices(&self.transport.server);
@@ -226,7 +289,11 @@ impl SimConnection {
 
     fn next_until(&self, id: u64) -> Option<(u64, Vec<Request>)> {
         let mut traffic = self.traffic();
-        if traffic.sent.front()?.0 > id { None } else { traffic.sent.pop_front() }
+        if traffic.sent.front()?.0 > id {
+            None
+        } else {
+            traffic.sent.pop_front()
+        }
     }
 
     /// The answers to call `id` leave the node.
@@ -253,14 +320,21 @@ impl SimConnection {
         let mut sent = traffic.sent.iter().flat_map(|(_, requests)| requests);
         sent.any(|other| {
             let is_release = matches!(other, Request::Release { .. });
-            is_release && other.claim().zip(request.claim()).is_some_and(|(one, other)| Arc::ptr_eq(one, other))
+            is_release
+                && other
+                    .claim()
+                    .zip(request.claim())
+                    .is_some_and(|(one, other)| Arc::ptr_eq(one, other))
         })
     }
 
     /// From now on the connection carries nothing. The client notices later.
     fn die(&self, traffic: &mut Traffic) {
         if !std::mem::replace(&mut traffic.is_dead, true) {
-            let notice = self.transport.rng.between(Duration::ZERO, self.transport.network().notice);
+            let notice = self
+                .transport
+                .rng
+                .between(Duration::ZERO, self.transport.network().notice);
             self.close_at(Instant::now() + notice);
         }
     }

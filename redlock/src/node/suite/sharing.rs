@@ -15,41 +15,74 @@ fn reader(keys: &Arc<[String]>) -> Arc<Claim> {
 }
 
 fn heal(claim: &Arc<Claim>) -> Request {
-    Request::Heal { claim: Arc::clone(claim), ttl: TTL, token: FencingToken::ZERO }
+    Request::Heal {
+        claim: Arc::clone(claim),
+        ttl: TTL,
+        token: FencingToken::ZERO,
+    }
 }
 
 impl Bench {
     pub(super) async fn shares_among_readers_only(&self) {
         let keys = keys(&["a", "b"]);
         let (one, other, writer) = (reader(&keys), reader(&keys), claim(&keys));
-        let token = self.granted(&one, TTL, "free keys are granted to a reader").await;
+        let token = self
+            .granted(&one, TTL, "free keys are granted to a reader")
+            .await;
         let next = self.granted(&other, TTL, "and to another").await;
         assert!(next > token, "readers raise the counters too");
-        assert_held(&self.ask(acquire(&writer, TTL)).await, "readers keep a writer out");
+        assert_held(
+            &self.ask(acquire(&writer, TTL)).await,
+            "readers keep a writer out",
+        );
         self.expect(release(&one), LEFT, "a reader leaves").await;
         self.expect(release(&one), Reply::NotHeld, "once").await;
-        self.expect(extend(&other, TTL), Reply::Done, "the other reader stays").await;
-        assert_held(&self.ask(acquire(&writer, TTL)).await, "and keeps a writer out");
-        self.expect(release(&other), LEFT, "the last reader leaves").await;
+        self.expect(extend(&other, TTL), Reply::Done, "the other reader stays")
+            .await;
+        assert_held(
+            &self.ask(acquire(&writer, TTL)).await,
+            "and keeps a writer out",
+        );
+        self.expect(release(&other), LEFT, "the last reader leaves")
+            .await;
         let larger = self.granted(&writer, TTL, "and frees the keys").await;
-        assert!(larger > next, "a writer gets a larger token than the readers before it");
-        assert_held(&self.ask(acquire(&one, TTL)).await, "a writer keeps readers out");
-        self.expect(heal(&one), Reply::NotHeld, "also those that had the lock before").await;
-        self.expect(release(&writer), LEFT, "the writer releases").await;
+        assert!(
+            larger > next,
+            "a writer gets a larger token than the readers before it"
+        );
+        assert_held(
+            &self.ask(acquire(&one, TTL)).await,
+            "a writer keeps readers out",
+        );
+        self.expect(
+            heal(&one),
+            Reply::NotHeld,
+            "also those that had the lock before",
+        )
+        .await;
+        self.expect(release(&writer), LEFT, "the writer releases")
+            .await;
     }
 
     pub(super) async fn ends_readers_one_by_one(&self) {
         let keys = keys(&["a"]);
         let (short, long) = (reader(&keys), reader(&keys));
-        self.granted(&long, TTL, "a free key is granted to a reader").await;
-        self.granted(&short, Duration::from_millis(40), "and to another").await;
+        self.granted(&long, TTL, "a free key is granted to a reader")
+            .await;
+        self.granted(&short, Duration::from_millis(40), "and to another")
+            .await;
         let start = Instant::now();
         while self.ask(extend(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
-            assert!(start.elapsed() < PATIENCE, "a reader ends with its ttl, also if others stay");
+            assert!(
+                start.elapsed() < PATIENCE,
+                "a reader ends with its ttl, also if others stay"
+            );
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        self.expect(extend(&long, TTL), Reply::Done, "the others stay").await;
-        self.expect(heal(&short), Reply::Done, "a reader gets its place back").await;
+        self.expect(extend(&long, TTL), Reply::Done, "the others stay")
+            .await;
+        self.expect(heal(&short), Reply::Done, "a reader gets its place back")
+            .await;
         self.expect(release(&short), LEFT, "and leaves").await;
         self.expect(release(&long), LEFT, "as the others do").await;
     }
@@ -57,14 +90,23 @@ impl Bench {
     pub(super) async fn lets_waiting_writers_go_first(&self) {
         let keys = keys(&["a"]);
         let (present, new, mark) = (reader(&keys), reader(&keys), claim(&marks(&keys)));
-        self.granted(&present, TTL, "a free key is granted to a reader").await;
-        self.expect(heal(&mark), Reply::Done, "a waiting writer leaves its mark").await;
-        assert_held(&self.ask(acquire(&new, TTL)).await, "new readers wait behind it");
-        self.expect(extend(&present, TTL), Reply::Done, "present readers stay").await;
-        self.expect(release(&present), LEFT, "until they are done").await;
+        self.granted(&present, TTL, "a free key is granted to a reader")
+            .await;
+        self.expect(heal(&mark), Reply::Done, "a waiting writer leaves its mark")
+            .await;
+        assert_held(
+            &self.ask(acquire(&new, TTL)).await,
+            "new readers wait behind it",
+        );
+        self.expect(extend(&present, TTL), Reply::Done, "present readers stay")
+            .await;
+        self.expect(release(&present), LEFT, "until they are done")
+            .await;
         assert_held(&self.ask(acquire(&new, TTL)).await, "the writer comes next");
-        self.expect(release(&mark), LEFT, "it takes its mark away").await;
-        self.granted(&new, TTL, "then new readers get the lock").await;
+        self.expect(release(&mark), LEFT, "it takes its mark away")
+            .await;
+        self.granted(&new, TTL, "then new readers get the lock")
+            .await;
         self.expect(release(&new), LEFT, "and leave").await;
     }
 }

@@ -90,12 +90,24 @@ impl Cache {
         let address = settings.redis()?.ok_or_else(missing)?;
         match self {
             Self::Clear(_) => {
-                let (generation, removed) = cache::clear(&address).await.with_context(|| address.to_string())?;
-                println!("{removed} records removed from the cache, generation {generation} begins");
+                let (generation, removed) = cache::clear(&address)
+                    .await
+                    .with_context(|| address.to_string())?;
+                println!(
+                    "{removed} records removed from the cache, generation {generation} begins"
+                );
             }
             Self::Warm(Warm { records, .. }) => {
-                let records = if records.is_empty() { &settings.cache_warm } else { records };
-                let Warmed { redis, database, missing } = warm(settings, &address, records).await?;
+                let records = if records.is_empty() {
+                    &settings.cache_warm
+                } else {
+                    records
+                };
+                let Warmed {
+                    redis,
+                    database,
+                    missing,
+                } = warm(settings, &address, records).await?;
                 println!(
                     "{database} records loaded into {address}, {redis} were already there, {missing} do not exist"
                 );
@@ -106,13 +118,23 @@ impl Cache {
 }
 
 /// Loads the records through a cache that exists only for this command.
-async fn warm(settings: &Settings, address: &RedisAddress, records: &[StockKey]) -> anyhow::Result<Warmed> {
+async fn warm(
+    settings: &Settings,
+    address: &RedisAddress,
+    records: &[StockKey],
+) -> anyhow::Result<Warmed> {
     let (url, store) = open_existing(settings).await?;
-    let near = cache::Settings { redis: Some(address.clone()), ..cache::Settings::default() };
+    let near = cache::Settings {
+        redis: Some(address.clone()),
+        ..cache::Settings::default()
+    };
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
     anyhow::ensure!(cache.connected(PATIENCE).await, "{address} does not answer");
     let warmed = cache.warm(records).await.with_context(|| url.to_string())?;
-    anyhow::ensure!(cache.flush(PATIENCE).await, "the records cannot be written to {address}");
+    anyhow::ensure!(
+        cache.flush(PATIENCE).await,
+        "the records cannot be written to {address}"
+    );
     store.close().await;
     Ok(warmed)
 }
@@ -124,7 +146,10 @@ impl Locks {
     }
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
-        let (is_file, nodes) = (matches!(settings.database()?, DatabaseUrl::Sqlite(_)), settings.nodes()?);
+        let (is_file, nodes) = (
+            matches!(settings.database()?, DatabaseUrl::Sqlite(_)),
+            settings.nodes()?,
+        );
         if !is_file && nodes.is_empty() {
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",
@@ -134,17 +159,25 @@ impl Locks {
         }
         if !nodes.is_empty() {
             // No instance could start with an invalid list.
-            Redlock::builder().nodes(&nodes).build().map_err(|error| SettingsError::of_nodes(&nodes, error))?;
+            Redlock::builder()
+                .nodes(&nodes)
+                .build()
+                .map_err(|error| SettingsError::of_nodes(&nodes, error))?;
         }
         let (url, store) = open_existing(settings).await?;
-        store.adopt_lock_nodes(&lock_nodes(&nodes)).await.with_context(|| url.to_string())?;
+        store
+            .adopt_lock_nodes(&lock_nodes(&nodes))
+            .await
+            .with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
             0 => println!("in-process lock nodes adopted for {url}"),
             1 => println!("1 lock node adopted for {url}"),
             nodes => println!("{nodes} lock nodes adopted for {url}"),
         }
-        println!("running instances keep their old lock nodes: stop them before you start new ones");
+        println!(
+            "running instances keep their old lock nodes: stop them before you start new ones"
+        );
         Ok(())
     }
 }
@@ -158,7 +191,10 @@ impl Logs {
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
         let Self::Prune(Prune { before, .. }) = self;
         let (url, store) = open_existing(settings).await?;
-        let (removed, holds) = store.prune(*before).await.with_context(|| url.to_string())?;
+        let (removed, holds) = store
+            .prune(*before)
+            .await
+            .with_context(|| url.to_string())?;
         store.close().await;
         println!("{removed} log entries and {holds} closed holds removed from {url}");
         Ok(())
@@ -179,23 +215,32 @@ async fn open_existing(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<
     if let DatabaseUrl::Sqlite(file) = settings.database()?
         && matches!(file.path.try_exists(), Ok(false))
     {
-        anyhow::bail!("{} does not exist; set DATABASE_URL, or run `stock migrate` to create it", file.path.display());
+        anyhow::bail!(
+            "{} does not exist; set DATABASE_URL, or run `stock migrate` to create it",
+            file.path.display()
+        );
     }
     open(settings).await
 }
 
 async fn open(settings: &Settings) -> anyhow::Result<(DatabaseUrl, Arc<Store>)> {
     let url = settings.database()?;
-    let store = store::open(&url).await.with_context(|| format!("{url} cannot be opened"))?;
+    let store = store::open(&url)
+        .await
+        .with_context(|| format!("{url} cannot be opened"))?;
     Ok((url, store))
 }
 
 /// Parses a moment in the past, or an age. With a moment in the future, even the newest request ids would be deleted.
 fn moment(text: &str) -> Result<SystemTime, String> {
     let midnight = format!("{text}T00:00:00Z");
-    let moment = humantime::parse_rfc3339_weak(text).or_else(|_| humantime::parse_rfc3339_weak(&midnight)).ok();
+    let moment = humantime::parse_rfc3339_weak(text)
+        .or_else(|_| humantime::parse_rfc3339_weak(&midnight))
+        .ok();
     let ago = || SystemTime::now().checked_sub(humantime::parse_duration(text).ok()?);
-    let moment = moment.or_else(ago).ok_or("expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")?;
+    let moment = moment
+        .or_else(ago)
+        .ok_or("expected 2026-01-31, 2026-01-31T12:00:00Z or an age like 90d")?;
     if moment > SystemTime::now() {
         return Err("this is in the future; expected a past date (UTC) or an age like 90d".into());
     }
@@ -208,8 +253,17 @@ mod tests {
 
     #[test]
     fn moments_are_dates_times_and_ages() {
-        let since = |text| moment(text).unwrap().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs();
-        assert_eq!((since("1970-01-02"), since("1970-01-01T00:00:01Z")), (86_400, 1));
+        let since = |text| {
+            moment(text)
+                .unwrap()
+                .duration_since(SystemTime::UNIX_EPOCH)
+                .unwrap()
+                .as_secs()
+        };
+        assert_eq!(
+            (since("1970-01-02"), since("1970-01-01T00:00:01Z")),
+            (86_400, 1)
+        );
         assert!(moment("1h").unwrap() > moment("2h").unwrap());
         for nonsense in ["", "yesterday", "2026-13-01", "-1d"] {
             assert!(moment(nonsense).is_err(), "{nonsense}");

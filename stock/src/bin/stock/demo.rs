@@ -87,19 +87,29 @@ impl Demo {
     /// or an earlier Ctrl-C.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
         let stop = stop()?;
-        let settings = Settings { repository: self.repository.unwrap_or(settings.repository), ..settings };
+        let settings = Settings {
+            repository: self.repository.unwrap_or(settings.repository),
+            ..settings
+        };
         let stage = tokio::select! {
             stage = Stage::open(&settings) => stage?,
             () = stop.cancelled() => anyhow::bail!("stopped before the sale began"),
         };
         let report = stage.play(self, &stop).await;
         if let Ok(report) = &report {
-            stage.service.show(json!({ "text": report.verdict(), "is_over": true, "sales": report.sales() })).await;
+            stage
+                .service
+                .show(json!({ "text": report.verdict(), "is_over": true, "sales": report.sales() }))
+                .await;
         }
         stage.close().await;
         let report = report?;
         println!("{report}");
-        Ok(if report.is_right() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if report.is_right() {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
     }
 }
 
@@ -129,7 +139,12 @@ impl Stage {
     async fn open(settings: &Settings) -> anyhow::Result<Self> {
         metrics::install();
         let (database_url, folder) = database(settings)?;
-        let mut settings = Settings { database_url, migrate: true, no_migrate: false, ..settings.clone() };
+        let mut settings = Settings {
+            database_url,
+            migrate: true,
+            no_migrate: false,
+            ..settings.clone()
+        };
         // The page listens on this machine only, so it needs no token.
         (settings.api_token, settings.bind) = (None, ([127, 0, 0, 1], 8080).into());
         let listener = match BoundListener::take(&settings).await {
@@ -141,7 +156,12 @@ impl Stage {
         };
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
         let service = listener.open(instance.clone(), Mode::Demo);
-        Ok(Self { instance, service, screen: Screen::new(), _folder: folder })
+        Ok(Self {
+            instance,
+            service,
+            screen: Screen::new(),
+            _folder: folder,
+        })
     }
 
     async fn play(&self, demo: &Demo, stop: &CancellationToken) -> anyhow::Result<Report> {
@@ -151,7 +171,9 @@ impl Stage {
             nodes.check().await?;
         }
         let stopped = || anyhow::anyhow!("stopped before the sale with locks began");
-        stop.run_until_cancelled(self.announce(demo.open)).await.ok_or_else(stopped)?;
+        stop.run_until_cancelled(self.announce(demo.open))
+            .await
+            .ok_or_else(stopped)?;
 
         let unguarded = Arc::new(Unguarded::new(self.instance.store().clone()));
         let first = Sale::open("Without a lock", unguarded, FIRST_UNITS * demo.buyers).await?;
@@ -168,18 +190,28 @@ impl Stage {
                 never = self.tell(text, &sales) => match never {},
             }
         };
-        first.hold(demo.buyers, None, self.service.requests(), end).await;
+        first
+            .hold(demo.buyers, None, self.service.requests(), end)
+            .await;
         let without = Outcome::of(&first, &self.instance).await;
         self.screen.say(&without.summary());
 
         if let Some(nodes) = &nodes {
-            stop.run_until_cancelled(nodes.ready()).await.ok_or_else(stopped)??;
+            stop.run_until_cancelled(nodes.ready())
+                .await
+                .ok_or_else(stopped)??;
         }
         anyhow::ensure!(!stop.is_cancelled(), stopped());
-        let second = Sale::open("With locks", self.instance.repository().clone(), demo.stock).await?;
-        let seconds = demo.seconds.or((!std::io::stdin().is_terminal()).then_some(UNATTENDED));
+        let second =
+            Sale::open("With locks", self.instance.repository().clone(), demo.stock).await?;
+        let seconds = demo
+            .seconds
+            .or((!std::io::stdin().is_terminal()).then_some(UNATTENDED));
         self.screen.say(&match seconds {
-            Some(seconds) => format!("The second sale has {}, and ends after {seconds} s.", self.guard()),
+            Some(seconds) => format!(
+                "The second sale has {}, and ends after {seconds} s.",
+                self.guard()
+            ),
             None => format!("The second sale has {}. Ctrl-C ends it.", self.guard()),
         });
         let (text, sales) = (format!("Now with {}.", self.guard()), [&first, &second]);
@@ -191,23 +223,32 @@ impl Stage {
                 never = fail(nodes.as_ref()) => match never {},
             }
         };
-        second.hold(demo.buyers, Some(demo.stock), self.service.requests(), end).await;
+        second
+            .hold(demo.buyers, Some(demo.stock), self.service.requests(), end)
+            .await;
         let node_failures = nodes.map(|nodes| nodes.failures());
-        Ok(Report { without, with: Outcome::of(&second, &self.instance).await, node_failures })
+        Ok(Report {
+            without,
+            with: Outcome::of(&second, &self.instance).await,
+            node_failures,
+        })
     }
 
     /// Gives visitors time to open the control room, if there is a terminal.
     async fn announce(&self, opens: bool) {
         let url = self.service.url();
         if opens && let Err(error) = browse(url) {
-            self.screen.say(&format!("No browser could be opened: {error}"));
+            self.screen
+                .say(&format!("No browser could be opened: {error}"));
         }
         if !self.screen.is_terminal() {
             return self.screen.say(&format!("Control room: {url}"));
         }
         let countdown = async {
             for left in (1..=OPENING).rev() {
-                self.screen.show(&format!("Open {url} now; the sale starts in {left} s (Enter: at once)"));
+                self.screen.show(&format!(
+                    "Open {url} now; the sale starts in {left} s (Enter: at once)"
+                ));
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         };
@@ -223,7 +264,9 @@ impl Stage {
         let mut units = None;
         loop {
             let told: Vec<_> = sales.iter().map(|sale| sale.figures()).collect();
-            self.service.show(json!({ "text": text, "is_over": false, "sales": told })).await;
+            self.service
+                .show(json!({ "text": text, "is_over": false, "sales": told }))
+                .await;
             if let Some(now) = told.last() {
                 if units.is_some_and(|units| units < now.units) {
                     self.screen.say("Sold out. More units have arrived.");
@@ -244,7 +287,10 @@ impl Stage {
             RepositoryKind::Redlock if locks.local.is_empty() => {
                 format!("locks on {} nodes", locks.redlock.node_status().len())
             }
-            RepositoryKind::Redlock => format!("locks on {} nodes, which fail now and then", locks.local.len()),
+            RepositoryKind::Redlock => format!(
+                "locks on {} nodes, which fail now and then",
+                locks.local.len()
+            ),
         }
     }
 
@@ -292,5 +338,11 @@ fn browse(url: &str) -> std::io::Result<()> {
         "xdg-open"
     };
     let mut command = Command::new(program);
-    command.arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(drop)
+    command
+        .arg(url)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .map(drop)
 }

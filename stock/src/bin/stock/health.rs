@@ -66,14 +66,23 @@ fn reachable(bind: SocketAddr) -> SocketAddr {
 }
 
 /// Whether the status was a success, and the body.
-async fn ask(address: SocketAddr, tls: Option<&TlsFiles>, path: &str) -> anyhow::Result<(bool, String)> {
+async fn ask(
+    address: SocketAddr,
+    tls: Option<&TlsFiles>,
+    path: &str,
+) -> anyhow::Result<(bool, String)> {
     ensure!(address.port() != 0, "STOCK_BIND names no port");
     let stream = TcpStream::connect(address).await?;
     match tls {
         None => speak(stream, address, path).await,
         Some(files) => {
             let name = ServerName::IpAddress(address.ip().into());
-            speak(own::connector(files)?.connect(name, stream).await?, address, path).await
+            speak(
+                own::connector(files)?.connect(name, stream).await?,
+                address,
+                path,
+            )
+            .await
         }
     }
 }
@@ -83,10 +92,13 @@ async fn speak(
     address: SocketAddr,
     path: &str,
 ) -> anyhow::Result<(bool, String)> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let connection = tokio::spawn(connection);
     // Every instance accepts its address as a host name.
-    let request = Request::get(path).header(header::HOST, address.to_string()).body(Body::empty())?;
+    let request = Request::get(path)
+        .header(header::HOST, address.to_string())
+        .body(Body::empty())?;
     let response = sender.send_request(request).await?;
     let is_well = response.status().is_success();
     let body = to_bytes(Body::new(response.into_body()), MOST_BYTES).await?;

@@ -7,7 +7,9 @@ pub(super) fn show_only_settings(prefixes: &'static [&'static str]) -> impl Fn(A
     move |arg| {
         // The command's own flags have no heading.
         let is_setting = arg.get_help_heading().is_some();
-        let is_used = arg.get_long().is_some_and(|flag| prefixes.iter().any(|prefix| flag.starts_with(prefix)));
+        let is_used = arg
+            .get_long()
+            .is_some_and(|flag| prefixes.iter().any(|prefix| flag.starts_with(prefix)));
         arg.hide(is_setting && !is_used)
     }
 }

@@ -100,7 +100,9 @@ impl Command {
 /// Runs the command that the arguments name.
 #[tokio::main]
 pub async fn main() -> ExitCode {
-    let matches = without_unusable_variables(Cli::command()).try_get_matches().unwrap_or_else(|error| misused(&error));
+    let matches = without_unusable_variables(Cli::command())
+        .try_get_matches()
+        .unwrap_or_else(|error| misused(&error));
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     match run(cli.command, &matches).await {
         Ok(status) => status,
@@ -117,17 +119,31 @@ pub async fn main() -> ExitCode {
 /// Formats an error and its causes. Skips a repeated cause, because errors of sqlx have their cause in their message.
 fn format_error_chain(error: &anyhow::Error) -> String {
     let causes = error.chain().skip(1).map(ToString::to_string);
-    causes.fold(error.to_string(), |text, cause| if text.ends_with(&cause) { text } else { format!("{text}: {cause}") })
+    causes.fold(error.to_string(), |text, cause| {
+        if text.ends_with(&cause) {
+            text
+        } else {
+            format!("{text}: {cause}")
+        }
+    })
 }
 
 /// Prints the error as clap does, and ends the process. Hides arguments with an `@`, because they may be URLs with a
 /// password.
 fn misused(error: &clap::Error) -> ! {
-    let (plain, words) = (error.to_string(), std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
-    let hidden = words.filter(|word| word.contains('@')).fold(plain.clone(), |text, word| {
-        let value = word.strip_prefix("--").and_then(|flag| flag.split_once('=')).map_or(&*word, |(_, value)| value);
-        text.replace(value, "***")
-    });
+    let (plain, words) = (
+        error.to_string(),
+        std::env::args_os().map(|word| word.to_string_lossy().into_owned()),
+    );
+    let hidden = words
+        .filter(|word| word.contains('@'))
+        .fold(plain.clone(), |text, word| {
+            let value = word
+                .strip_prefix("--")
+                .and_then(|flag| flag.split_once('='))
+                .map_or(&*word, |(_, value)| value);
+            text.replace(value, "***")
+        });
     if hidden == plain {
         error.exit();
     }
@@ -138,14 +154,24 @@ fn misused(error: &clap::Error) -> ! {
 async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
     let settings = command.settings();
     settings.check()?;
-    log_to_stderr(&settings, if matches!(command, Command::Serve(_)) { SERVICE_LOG } else { LOG })?;
+    log_to_stderr(
+        &settings,
+        if matches!(command, Command::Serve(_)) {
+            SERVICE_LOG
+        } else {
+            LOG
+        },
+    )?;
     match command {
         Command::Serve(_) => return serve::serve(&settings).await,
         Command::Demo(demo) => return demo.run(settings).await,
         Command::Health(health) => return health.run(&settings).await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
         Command::Residents(residents) => return residents.run(&settings).await,
-        Command::Config(show) => show::show(matches.subcommand_matches("config").unwrap_or(matches), show.json)?,
+        Command::Config(show) => show::show(
+            matches.subcommand_matches("config").unwrap_or(matches),
+            show.json,
+        )?,
         Command::Migrate(_) => admin::migrate(&settings).await?,
         Command::Cache(cache) => cache.run(&settings).await?,
         Command::Locks(locks) => locks.run(&settings).await?,
@@ -161,13 +187,17 @@ fn log_to_stderr(settings: &Settings, default: &str) -> Result<(), SettingsError
             "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
         SettingsError::new("RUST_LOG", filter, reason)
     })?;
-    let lines =
-        tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(std::io::stderr().is_terminal());
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal());
     let lines = match settings.log_format {
         LogFormat::Text => lines.boxed(),
         LogFormat::Json => lines.json().boxed(),
     };
-    tracing_subscriber::registry().with(lines).with(filter).init();
+    tracing_subscriber::registry()
+        .with(lines)
+        .with(filter)
+        .init();
     Ok(())
 }
 

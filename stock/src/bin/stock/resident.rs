@@ -16,7 +16,8 @@ use stock::store::PageSize;
 use super::help;
 
 /// The prefixes of the settings that these commands use.
-pub(super) const FLAG_PREFIXES: &[&str] = &["database", "migrate", "no-migrate", "redlock", "redis"];
+pub(super) const FLAG_PREFIXES: &[&str] =
+    &["database", "migrate", "no-migrate", "redlock", "redis"];
 
 /// Time limit for writing the remaining orders.
 const LAST_STEPS: Duration = Duration::from_secs(30);
@@ -70,7 +71,11 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     let instance = open(settings).await?;
     let outcome = compare(&instance).await;
     instance.close(LAST_STEPS).await;
-    let Outcome { agree, disagree, refused } = outcome?;
+    let Outcome {
+        agree,
+        disagree,
+        refused,
+    } = outcome?;
     println!("{agree} resident records agree, {disagree} do not");
     if refused > 0 {
         println!(
@@ -78,7 +83,11 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
              stream: redis-cli DEL product_stock:resident:refused"
         );
     }
-    Ok(if disagree == 0 && refused == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if disagree == 0 && refused == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 /// How many records agree, how many do not, and how many orders the database has refused.
@@ -95,10 +104,15 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
     resident.settle(LAST_STEPS).await?;
     let (mut outcome, mut after) = (Outcome::default(), None);
     loop {
-        let page = instance.store().residents(after, PageSize::default()).await?;
+        let page = instance
+            .store()
+            .residents(after, PageSize::default())
+            .await?;
         for row in &page.items {
             // The record may have been released meanwhile.
-            let Some(both) = resident.reconcile(row.record.key).await? else { continue };
+            let Some(both) = resident.reconcile(row.record.key).await? else {
+                continue;
+            };
             if both.agrees() {
                 outcome.agree += 1;
                 continue;
@@ -113,7 +127,10 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
     }
     let refused = resident.refused().await?;
     for order in &refused {
-        println!("refused: request {}, {}: {}", order.request_id, order.order, order.reason);
+        println!(
+            "refused: request {}, {}: {}",
+            order.request_id, order.order, order.reason
+        );
     }
     outcome.refused = refused.len();
     Ok(outcome)
@@ -122,7 +139,12 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
 /// What is wrong with a record.
 fn difference(both: &Reconciliation) -> String {
     let units = |levels: StockLevels| {
-        format!("{} available, {} locked and {} reserved", levels.available(), levels.locked(), levels.reserved())
+        format!(
+            "{} available, {} locked and {} reserved",
+            levels.available(),
+            levels.locked(),
+            levels.reserved()
+        )
     };
     match (both.redis, both.database) {
         (None, _) => "Redis does not have this record, or has an outdated copy. Check REDIS_HOST and REDIS_DB. The \
@@ -145,16 +167,26 @@ async fn release(instance: &Instance, records: &[StockKey]) -> anyhow::Result<u6
     }
     let mut released = 0;
     for key in records {
-        released += u64::from(resident.release(*key).await.with_context(|| key.to_string())?);
+        released += u64::from(
+            resident
+                .release(*key)
+                .await
+                .with_context(|| key.to_string())?,
+        );
     }
     Ok(released)
 }
 
 async fn open(settings: &Settings) -> anyhow::Result<Instance> {
-    let settings = Settings { repository: RepositoryKind::Resident, ..settings.clone() };
+    let settings = Settings {
+        repository: RepositoryKind::Resident,
+        ..settings.clone()
+    };
     Instance::open(&settings, Mode::Service).await
 }
 
 fn resident(instance: &Instance) -> anyhow::Result<&Resident> {
-    instance.resident().context("the instance has no resident records")
+    instance
+        .resident()
+        .context("the instance has no resident records")
 }

@@ -42,7 +42,9 @@ pub(crate) async fn serve(settings: &Settings) -> anyhow::Result<ExitCode> {
     let service = listener.open(instance.clone(), Mode::Service);
     let (url, database) = (service.url(), instance.store().url());
     // One write, because a script may close the pipe after the first line.
-    let lines = format!("listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}\n");
+    let lines = format!(
+        "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}\n"
+    );
     std::io::stdout().write_all(lines.as_bytes())?;
     std::io::stdout().flush()?;
     let is_terminated = signals.next().await;

@@ -14,11 +14,16 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
             let Shown { variable, flag, value, source } = shown;
             json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": place(shown) })
         });
-        println!("{}", serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
+        println!(
+            "{}",
+            serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?
+        );
         return Ok(());
     }
     let mut table = Table::new();
-    table.load_style(UTF8_FULL_CONDENSED).set_header(["setting", "value", "from"]);
+    table
+        .load_style(UTF8_FULL_CONDENSED)
+        .set_header(["setting", "value", "from"]);
     for shown in &settings {
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
         table.add_row([shown.variable.clone(), value, place(shown)]);

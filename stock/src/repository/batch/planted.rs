@@ -11,7 +11,10 @@ pub(super) fn compares_at_write_time_only() -> bool {
 }
 
 /// Changes the planned writes according to the planted bugs.
-pub(super) async fn spoil(transaction: &mut Transaction, writes: &mut Writes) -> Result<(), StoreError> {
+pub(super) async fn spoil(
+    transaction: &mut Transaction,
+    writes: &mut Writes,
+) -> Result<(), StoreError> {
     if writes.entries.len() > 1 && planted("redlocked-log-shortened") {
         writes.entries.pop();
     }
@@ -19,15 +22,27 @@ pub(super) async fn spoil(transaction: &mut Transaction, writes: &mut Writes) ->
         return Ok(());
     }
     // Overwrites any version whose token is not larger, like `UPDATE … WHERE fence <= ?`.
-    let keys: Vec<_> = writes.rows.iter().map(|write| write.row.record.key).collect();
-    for (stored, write) in transaction.lock_rows(&keys).await?.into_iter().zip(&mut writes.rows) {
+    let keys: Vec<_> = writes
+        .rows
+        .iter()
+        .map(|write| write.row.record.key)
+        .collect();
+    for (stored, write) in transaction
+        .lock_rows(&keys)
+        .await?
+        .into_iter()
+        .zip(&mut writes.rows)
+    {
         if stored.fence > write.row.fence && !planted("redlocked-fence-ignored") {
             return Err(StoreError::Conflict(None));
         }
         let missed = stored.record.version - write.version;
         (write.version, write.fence) = (stored.record.version, stored.fence);
         write.row.record.version += missed;
-        let of_row = writes.entries.iter_mut().filter(|entry| entry.stock_id == stored.record.id);
+        let of_row = writes
+            .entries
+            .iter_mut()
+            .filter(|entry| entry.stock_id == stored.record.id);
         of_row.for_each(|entry| entry.version += missed);
     }
     Ok(())

@@ -72,10 +72,22 @@ pub(super) struct QueuedRequest {
 }
 
 impl QueuedRequest {
-    pub(super) fn new(request: Request, wait: Duration) -> (Self, oneshot::Receiver<AnswerOrError>) {
+    pub(super) fn new(
+        request: Request,
+        wait: Duration,
+    ) -> (Self, oneshot::Receiver<AnswerOrError>) {
         let (batch, (caller, answer)) = (BatchRequest::new(request), oneshot::channel());
         let until = batch.arrived + wait;
-        (Self { until, batch, lost_leases: 0, met_locked_rows: false, caller: Some(caller) }, answer)
+        (
+            Self {
+                until,
+                batch,
+                lost_leases: 0,
+                met_locked_rows: false,
+                caller: Some(caller),
+            },
+            answer,
+        )
     }
 
     fn answer(&mut self, answer: AnswerOrError) {
@@ -153,7 +165,8 @@ impl CommitLoop {
             }
             for wanted in self.leases.take_wanted() {
                 let (store, redlock) = (self.store.clone(), self.redlock.clone());
-                self.lease_requests.spawn(async move { request_lease(wanted, store.as_ref(), &redlock).await });
+                self.lease_requests
+                    .spawn(async move { request_lease(wanted, store.as_ref(), &redlock).await });
             }
         }
         self.close().await;
@@ -179,7 +192,13 @@ impl CommitLoop {
     fn refuse_late(&mut self) {
         let now = Instant::now();
         self.queue.retain_mut(|request| {
-            let is_late = now >= request.until + if request.met_locked_rows { Duration::ZERO } else { MARGIN };
+            let is_late = now
+                >= request.until
+                    + if request.met_locked_rows {
+                        Duration::ZERO
+                    } else {
+                        MARGIN
+                    };
             if is_late {
                 request.answer(Err(StoreError::Conflict(None).into()));
             }
@@ -208,7 +227,8 @@ impl CommitLoop {
 
     /// Starts the next transaction, if there is anything to do.
     fn start_transaction(&mut self) {
-        let (now, mut requests, mut leases): (_, Vec<QueuedRequest>, _) = (Instant::now(), Vec::new(), HashMap::new());
+        let (now, mut requests, mut leases): (_, Vec<QueuedRequest>, _) =
+            (Instant::now(), Vec::new(), HashMap::new());
         if !self.locked_rows.is_empty() && now >= self.retry_locked_at {
             self.retry_locked_at = now + RETRY_LOCKED;
             self.lock_wait = LockWait::None;
@@ -218,10 +238,20 @@ impl CommitLoop {
             (requests, leases) = self.next_batch(now, false);
             let is_retry = requests.iter().any(|request| request.met_locked_rows);
             let has_time = requests.iter().all(|request| now < request.until);
-            self.lock_wait = if is_retry && has_time { LockWait::Medium } else { LockWait::Short };
+            self.lock_wait = if is_retry && has_time {
+                LockWait::Medium
+            } else {
+                LockWait::Short
+            };
             self.last_batch = requests.len();
-            let is_wanted = |key| self.queue.iter().any(|request| request.batch.leased_key() == Some(key));
-            drop(self.leases.take_unused(now, |key| self.locked_rows.contains_key(&key) && is_wanted(key)));
+            let is_wanted = |key| {
+                self.queue
+                    .iter()
+                    .any(|request| request.batch.leased_key() == Some(key))
+            };
+            drop(self.leases.take_unused(now, |key| {
+                self.locked_rows.contains_key(&key) && is_wanted(key)
+            }));
         }
         if requests.is_empty() {
             return;
@@ -229,23 +259,50 @@ impl CommitLoop {
         let (store, meters, lock_wait) = (self.store.clone(), self.meters.clone(), self.lock_wait);
         self.transaction.spawn(async move {
             failpoint::reached("redlocked-before-claim");
-            let batch = Batch { store: store.as_ref(), meters: &meters, lock_wait, leases };
-            batch.run(requests.iter_mut().map(|request| &mut request.batch).collect()).await;
+            let batch = Batch {
+                store: store.as_ref(),
+                meters: &meters,
+                lock_wait,
+                leases,
+            };
+            batch
+                .run(
+                    requests
+                        .iter_mut()
+                        .map(|request| &mut request.batch)
+                        .collect(),
+                )
+                .await;
             requests
         });
     }
 
     /// Takes the requests that can begin out of the queue, with their leases: those that need locked rows, or all others.
-    fn next_batch(&mut self, now: Instant, needs_locked_rows: bool) -> (Vec<QueuedRequest>, HashMap<StockKey, Lease>) {
+    fn next_batch(
+        &mut self,
+        now: Instant,
+        needs_locked_rows: bool,
+    ) -> (Vec<QueuedRequest>, HashMap<StockKey, Lease>) {
         let (mut batch, mut leases, mut changes) = (Vec::new(), HashMap::new(), 0);
         for request in std::mem::take(&mut self.queue) {
-            if request.caller.as_ref().is_none_or(oneshot::Sender::is_closed) {
+            if request
+                .caller
+                .as_ref()
+                .is_none_or(oneshot::Sender::is_closed)
+            {
                 continue;
             }
             let more = request.batch.request.changes.len();
             let is_full = changes > 0 && changes + more > MAX_CHANGES;
-            let is_locked = request.batch.keys.iter().any(|key| self.locked_rows.contains_key(key));
-            if is_full || is_locked != needs_locked_rows || !self.has_lease(&request, &mut leases, now) {
+            let is_locked = request
+                .batch
+                .keys
+                .iter()
+                .any(|key| self.locked_rows.contains_key(key));
+            if is_full
+                || is_locked != needs_locked_rows
+                || !self.has_lease(&request, &mut leases, now)
+            {
                 self.queue.push_back(request);
             } else {
                 changes += more;
@@ -256,26 +313,42 @@ impl CommitLoop {
     }
 
     /// Whether the request has the lease that it needs.
-    fn has_lease(&mut self, request: &QueuedRequest, leases: &mut HashMap<StockKey, Lease>, now: Instant) -> bool {
-        let Some(key) = request.batch.leased_key() else { return true };
+    fn has_lease(
+        &mut self,
+        request: &QueuedRequest,
+        leases: &mut HashMap<StockKey, Lease>,
+        now: Instant,
+    ) -> bool {
+        let Some(key) = request.batch.leased_key() else {
+            return true;
+        };
         if !leases.contains_key(&key) {
-            leases.extend(self.leases.use_lease(key, request.until, now).map(|lease| (key, lease)));
+            leases.extend(
+                self.leases
+                    .use_lease(key, request.until, now)
+                    .map(|lease| (key, lease)),
+            );
         }
         leases.contains_key(&key)
     }
 
     /// Answers the requests of a transaction. Those that could not begin go back to the front of the queue.
     fn finish(&mut self, finished: Vec<QueuedRequest>) {
-        let tried: HashSet<_> = finished.iter().flat_map(|request| &request.batch.keys).copied().collect();
+        let tried: HashSet<_> = finished
+            .iter()
+            .flat_map(|request| &request.batch.keys)
+            .copied()
+            .collect();
         let (mut again, mut locked_rows) = (VecDeque::new(), HashMap::new());
         for mut request in finished {
             match request.batch.outcome.take() {
                 Some(Outcome::Finished(answer)) => request.answer(answer),
-                Some(Outcome::NeedsLease { fence_floor, error }) => match self.replace_lease(&mut request, fence_floor)
-                {
-                    true => again.push_back(request),
-                    false => request.answer(Err(error)),
-                },
+                Some(Outcome::NeedsLease { fence_floor, error }) => {
+                    match self.replace_lease(&mut request, fence_floor) {
+                        true => again.push_back(request),
+                        false => request.answer(Err(error)),
+                    }
+                }
                 Some(Outcome::RowsLocked(rows)) => {
                     locked_rows.extend(rows);
                     request.met_locked_rows = true;
@@ -297,8 +370,12 @@ impl CommitLoop {
             // The pause begins now, so that slow attempts leave time for other requests.
             self.retry_locked_at = Instant::now() + RETRY_LOCKED;
             // If a row has changed since the last attempt, its writers are only busy.
-            self.locked_rows.retain(|key, version| !tried.contains(key) || locked_rows.get(key) == Some(version));
-            let unchanged = locked_rows.into_keys().filter(|key| self.locked_rows.contains_key(key));
+            self.locked_rows.retain(|key, version| {
+                !tried.contains(key) || locked_rows.get(key) == Some(version)
+            });
+            let unchanged = locked_rows
+                .into_keys()
+                .filter(|key| self.locked_rows.contains_key(key));
             let can_probe = self.probe.is_empty() && self.store.has_several_write_connections();
             if can_probe && let Some(key) = unchanged.choose(&mut rand::rng()) {
                 self.probe.spawn(probe(self.store.clone(), key));
@@ -312,7 +389,8 @@ impl CommitLoop {
         if request.lost_leases >= LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
             return false;
         }
-        self.leases.replace(request.batch.keys[0], fence_floor, request.until);
+        self.leases
+            .replace(request.batch.keys[0], fence_floor, request.until);
         true
     }
 
@@ -338,7 +416,12 @@ impl CommitLoop {
     /// Releases all leases and refuses what has arrived in the meantime. Callers of `close` wait for the end of the channel.
     async fn close(mut self) {
         self.lease_requests.shutdown().await;
-        let releases: JoinSet<_> = self.leases.take_all().into_iter().map(Guard::release).collect();
+        let releases: JoinSet<_> = self
+            .leases
+            .take_all()
+            .into_iter()
+            .map(Guard::release)
+            .collect();
         releases.join_all().await;
         self.commands.close();
         while let Ok(command) = self.commands.try_recv() {

@@ -21,14 +21,31 @@ pub(super) struct LeaseAnswer {
 }
 
 /// Requests a lease, after the release of the one before it.
-pub(super) async fn request_lease(wanted: WantedLease, store: &Store, redlock: &Redlock) -> LeaseAnswer {
+pub(super) async fn request_lease(
+    wanted: WantedLease,
+    store: &Store,
+    redlock: &Redlock,
+) -> LeaseAnswer {
     let (key, began) = (wanted.key, Instant::now());
     let lease = lock(wanted, store, redlock).await;
-    LeaseAnswer { key, lease, waited: began.elapsed() }
+    LeaseAnswer {
+        key,
+        lease,
+        waited: began.elapsed(),
+    }
 }
 
-async fn lock(wanted: WantedLease, store: &Store, redlock: &Redlock) -> Result<Guard, RepositoryError> {
-    let WantedLease { key, fence_floor, until, previous } = wanted;
+async fn lock(
+    wanted: WantedLease,
+    store: &Store,
+    redlock: &Redlock,
+) -> Result<Guard, RepositoryError> {
+    let WantedLease {
+        key,
+        fence_floor,
+        until,
+        previous,
+    } = wanted;
     if let Some(previous) = previous {
         // The answer to the release tells the lock manager which processes wait, so that it lets them go first.
         let _ = previous.release().await;
@@ -38,7 +55,11 @@ async fn lock(wanted: WantedLease, store: &Store, redlock: &Redlock) -> Result<G
     }
     let attempt = async || {
         let wait = until.saturating_duration_since(Instant::now()).min(ATTEMPT);
-        redlock.lock(key.lock_key()).wait(wait).fence_floor(fence_floor).await
+        redlock
+            .lock(key.lock_key())
+            .wait(wait)
+            .fence_floor(fence_floor)
+            .await
     };
     let lease = match attempt().await {
         Err(error) if !error.is_contended() => attempt().await,
@@ -50,7 +71,9 @@ async fn lock(wanted: WantedLease, store: &Store, redlock: &Redlock) -> Result<G
             error => error,
         })
         .map_err(|error| match error {
-            LockError::Contended { retry_after, .. } => RepositoryError::LockContended { key, retry_after },
+            LockError::Contended { retry_after, .. } => {
+                RepositoryError::LockContended { key, retry_after }
+            }
             source => RepositoryError::LocksUnavailable { source },
         })
 }

@@ -58,7 +58,11 @@ struct HeldLease {
 
 impl LeaseTable {
     pub(super) fn new(meters: Meters) -> Self {
-        Self { meters, records: HashMap::new(), wanted: Vec::new() }
+        Self {
+            meters,
+            records: HashMap::new(),
+            wanted: Vec::new(),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -79,7 +83,12 @@ impl LeaseTable {
 
     /// Returns the lease of a record for the next batch. If there is none, or its turn is over, another one is requested.
     /// No other batch may be under way: the lease may be released.
-    pub(super) fn use_lease(&mut self, key: StockKey, until: Instant, now: Instant) -> Option<Lease> {
+    pub(super) fn use_lease(
+        &mut self,
+        key: StockKey,
+        until: Instant,
+        now: Instant,
+    ) -> Option<Lease> {
         self.want(key, until);
         let held = self.records.get_mut(&key)?.as_mut()?;
         let is_valid = held.guard.is_valid();
@@ -115,14 +124,29 @@ impl LeaseTable {
     }
 
     fn request(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
-        let previous = self.records.insert(key, None).flatten().map(|held| held.guard);
-        self.wanted.push(WantedLease { key, fence_floor, until, previous });
+        let previous = self
+            .records
+            .insert(key, None)
+            .flatten()
+            .map(|held| held.guard);
+        self.wanted.push(WantedLease {
+            key,
+            fence_floor,
+            until,
+            previous,
+        });
     }
 
     /// A requested lease was granted after `waited`.
     pub(super) fn grant(&mut self, key: StockKey, guard: Guard, waited: Duration, now: Instant) {
         let (turn, linger) = if waited > IMMEDIATE { SHARED } else { ALONE };
-        let held = HeldLease { guard, turn_ends: now + turn, last_used: now, linger, was_used: false };
+        let held = HeldLease {
+            guard,
+            turn_ends: now + turn,
+            last_used: now,
+            linger,
+            was_used: false,
+        };
         self.records.insert(key, Some(held));
     }
 
@@ -133,15 +157,25 @@ impl LeaseTable {
 
     /// Removes the leases that no batch has used for a while. Keeps a new lease if a request needs it.
     /// No batch may be under way.
-    pub(super) fn take_unused(&mut self, now: Instant, is_needed: impl Fn(StockKey) -> bool) -> Vec<Guard> {
-        let is_idle = |held: &HeldLease| now.saturating_duration_since(held.last_used) >= held.linger;
+    pub(super) fn take_unused(
+        &mut self,
+        now: Instant,
+        is_needed: impl Fn(StockKey) -> bool,
+    ) -> Vec<Guard> {
+        let is_idle =
+            |held: &HeldLease| now.saturating_duration_since(held.last_used) >= held.linger;
         let is_unused = |key, held: &HeldLease| is_idle(held) && (held.was_used || !is_needed(key));
-        let unused = self.records.extract_if(|key, held| held.as_ref().is_some_and(|held| is_unused(*key, held)));
+        let unused = self
+            .records
+            .extract_if(|key, held| held.as_ref().is_some_and(|held| is_unused(*key, held)));
         unused.filter_map(|(_, held)| Some(held?.guard)).collect()
     }
 
     /// Removes all leases.
     pub(super) fn take_all(&mut self) -> Vec<Guard> {
-        self.records.extract_if(|_, held| held.is_some()).filter_map(|(_, held)| Some(held?.guard)).collect()
+        self.records
+            .extract_if(|_, held| held.is_some())
+            .filter_map(|(_, held)| Some(held?.guard))
+            .collect()
     }
 }

@@ -16,7 +16,10 @@ pub(super) struct Place {
 impl Place {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (milliseconds, number) = text.split_once('-')?;
-        Some(Self { milliseconds: milliseconds.parse().ok()?, number: number.parse().ok()? })
+        Some(Self {
+            milliseconds: milliseconds.parse().ok()?,
+            number: number.parse().ok()?,
+        })
     }
 }
 
@@ -40,10 +43,22 @@ type Wire = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
 /// The text from which [`PlacedOrder::parse`] makes the order again.
 pub(super) fn text(request: &Request) -> String {
     let change = |change: &Change| {
-        let StockKey { variant_id, warehouse_id } = change.key;
-        let order = change.order_id.as_ref().map(|order| order.as_str().to_owned());
+        let StockKey {
+            variant_id,
+            warehouse_id,
+        } = change.key;
+        let order = change
+            .order_id
+            .as_ref()
+            .map(|order| order.as_str().to_owned());
         let expires_in = change.expires_in.map(ExpiresIn::get);
-        (variant_id.get(), warehouse_id.get(), change.quantity.get(), order, expires_in)
+        (
+            variant_id.get(),
+            warehouse_id.get(),
+            change.quantity.get(),
+            order,
+            expires_in,
+        )
     };
     let wire: Wire = request.changes.iter().map(change).collect();
     serde_json::to_string(&wire).unwrap_or_default()
@@ -54,25 +69,46 @@ impl PlacedOrder {
     pub(super) fn parse(place: Place, fields: &HashMap<String, String>) -> Self {
         let read = || {
             let wire: Wire = serde_json::from_str(fields.get("order")?).ok()?;
-            let changes = wire.into_iter().map(|(variant, warehouse, quantity, order, expires_in)| {
-                let quantity = Quantity::new(quantity).ok()?;
-                let mut change = Change::new(StockKey::new(variant, warehouse).ok()?, Operation::Lock, quantity);
-                change.order_id = order.map(OrderId::stored);
-                change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
-                Some(change)
-            });
-            let (request_id, changes) = (fields.get("request")?.clone(), changes.collect::<Option<_>>()?);
+            let changes =
+                wire.into_iter()
+                    .map(|(variant, warehouse, quantity, order, expires_in)| {
+                        let quantity = Quantity::new(quantity).ok()?;
+                        let mut change = Change::new(
+                            StockKey::new(variant, warehouse).ok()?,
+                            Operation::Lock,
+                            quantity,
+                        );
+                        change.order_id = order.map(OrderId::stored);
+                        change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
+                        Some(change)
+                    });
+            let (request_id, changes) = (
+                fields.get("request")?.clone(),
+                changes.collect::<Option<_>>()?,
+            );
             // `take.lua` adds one field for each record, named `<Redis key> <epoch>`.
-            let epochs = fields.keys().filter_map(|name| name.split_once(' ')?.1.parse().ok());
+            let epochs = fields
+                .keys()
+                .filter_map(|name| name.split_once(' ')?.1.parse().ok());
             let resident_access = ResidentAccess::InEpochs(epochs.collect());
-            Some(Request { request_id: RequestId::stored(request_id), changes, resident_access })
+            Some(Request {
+                request_id: RequestId::stored(request_id),
+                changes,
+                resident_access,
+            })
         };
-        Self { place, request: read() }
+        Self {
+            place,
+            request: read(),
+        }
     }
 
     /// Whether it takes units of one of these records.
     pub(super) fn concerns(&self, keys: &[StockKey]) -> bool {
-        self.request.iter().flat_map(|request| &request.changes).any(|change| keys.contains(&change.key))
+        self.request
+            .iter()
+            .flat_map(|request| &request.changes)
+            .any(|change| keys.contains(&change.key))
     }
 }
 
@@ -86,16 +122,28 @@ mod tests {
     fn an_order_is_read_as_it_was_written() {
         let (first, second) = (StockKey::new(7, 0).unwrap(), StockKey::new(8, 1).unwrap());
         let lock = |key, units| Change::new(key, Operation::Lock, Quantity::new(units).unwrap());
-        let timed = lock(first, 2).order(OrderId::new("o\"1").unwrap()).expires_in(ExpiresIn::seconds(60).unwrap());
+        let timed = lock(first, 2)
+            .order(OrderId::new("o\"1").unwrap())
+            .expires_in(ExpiresIn::seconds(60).unwrap());
         let request = Request::batch(vec![timed, lock(second, 1), lock(first, 3)]);
 
         let id = request.request_id.to_string();
         let share = ("product_stock:resident:7:0 42".into(), "5".into());
-        let fields = HashMap::from([("request".into(), id), ("order".into(), text(&request)), share]);
+        let fields = HashMap::from([
+            ("request".into(), id),
+            ("order".into(), text(&request)),
+            share,
+        ]);
         let place = Place::parse("1700000000000-2").unwrap();
         let read = PlacedOrder::parse(place, &fields);
         assert!(read.concerns(&[second]) && !read.concerns(&[StockKey::new(7, 1).unwrap()]));
-        assert_eq!(read.request, Some(Request { resident_access: ResidentAccess::InEpochs(vec![42]), ..request }));
+        assert_eq!(
+            read.request,
+            Some(Request {
+                resident_access: ResidentAccess::InEpochs(vec![42]),
+                ..request
+            })
+        );
         assert_eq!(place.to_string(), "1700000000000-2");
         assert!(PlacedOrder::parse(place, &HashMap::new()).request.is_none());
     }

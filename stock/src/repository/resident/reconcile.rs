@@ -28,7 +28,9 @@ impl Reconciliation {
     /// Whether both sides agree.
     #[must_use]
     pub fn agrees(&self) -> bool {
-        self.database.is_some() && self.redis.map(|(_, levels)| levels) == self.database && self.pending == self.ordered
+        self.database.is_some()
+            && self.redis.map(|(_, levels)| levels) == self.database
+            && self.pending == self.ordered
     }
 }
 
@@ -38,11 +40,16 @@ impl Resident {
     /// # Errors
     ///
     /// [`RepositoryError`] if one of them does not answer.
-    pub async fn reconcile(&self, key: StockKey) -> Result<Option<Reconciliation>, RepositoryError> {
+    pub async fn reconcile(
+        &self,
+        key: StockKey,
+    ) -> Result<Option<Reconciliation>, RepositoryError> {
         // Redis is read first. So the row is at least as new, and the log has the levels of that version.
         let (seen, ordered) = self.redis.snapshot(key).await?;
         let row = self.row(key).await?;
-        let Some(epoch) = row.resident_epoch else { return Ok(None) };
+        let Some(epoch) = row.resident_epoch else {
+            return Ok(None);
+        };
         let record = seen.record.filter(|_| seen.epoch == Some(epoch));
         let database = match record {
             Some(record) => self.levels_at(row.record, record.version).await?,
@@ -58,15 +65,30 @@ impl Resident {
     }
 
     /// The levels of a record at a recent version, if the log also explains the present ones.
-    async fn levels_at(&self, present: StockRecord, version: u64) -> Result<Option<StockLevels>, RepositoryError> {
+    async fn levels_at(
+        &self,
+        present: StockRecord,
+        version: u64,
+    ) -> Result<Option<StockLevels>, RepositoryError> {
         if present.version == version {
             return Ok(Some(present.levels));
         }
-        let log = self.store().logs(present.key, None, PageSize::clamped(MAX_PAGE)).await?;
-        let entry = |version: u64| log.items.iter().map(|logged| &logged.entry).find(|entry| entry.version == version);
+        let log = self
+            .store()
+            .logs(present.key, None, PageSize::clamped(MAX_PAGE))
+            .await?;
+        let entry = |version: u64| {
+            log.items
+                .iter()
+                .map(|logged| &logged.entry)
+                .find(|entry| entry.version == version)
+        };
         // A record without changes has no entry for its version. The next entry begins with its levels.
-        let levels = entry(version).map(|entry| entry.after).or_else(|| Some(entry(version + 1)?.before));
-        let explains_present = entry(present.version).is_some_and(|entry| entry.after == present.levels);
+        let levels = entry(version)
+            .map(|entry| entry.after)
+            .or_else(|| Some(entry(version + 1)?.before));
+        let explains_present =
+            entry(present.version).is_some_and(|entry| entry.after == present.levels);
         Ok(levels.filter(|_| explains_present))
     }
 

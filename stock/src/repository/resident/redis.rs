@@ -63,7 +63,9 @@ pub(super) struct CachedRow {
 
 impl CachedRow {
     fn parse(key: StockKey, run_id: &str, fields: &[Value]) -> Self {
-        let [holder, epoch, pending, record @ ..] = fields else { return Self::default() };
+        let [holder, epoch, pending, record @ ..] = fields else {
+            return Self::default();
+        };
         let number = |value| redis::from_redis_value_ref(value).ok();
         let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
         Self {
@@ -81,7 +83,12 @@ impl CachedRow {
         let levels = record.levels;
         // Redis may have got the new row a moment before the stream loses its orders.
         let taken = self.pending.min(levels.available());
-        let levels = StockLevels::new(levels.available() - taken, levels.locked() + taken, levels.reserved()).ok()?;
+        let levels = StockLevels::new(
+            levels.available() - taken,
+            levels.locked() + taken,
+            levels.reserved(),
+        )
+        .ok()?;
         Some(StockRecord { levels, ..record })
     }
 }
@@ -149,7 +156,8 @@ impl ResidentRedis {
     }
 
     async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RepositoryError> {
-        self.run(async |commands, _| command.query_async(commands).await).await
+        self.run(async |commands, _| command.query_async(commands).await)
+            .await
     }
 
     /// Places an order, or does nothing.
@@ -158,27 +166,41 @@ impl ResidentRedis {
     ///
     /// [`RepositoryError::ResidentUnavailable`] if nothing was done, [`RepositoryError::ResidentUnknown`] if the answer
     /// was lost.
-    pub(super) async fn take(&self, request: &Request, shares: &[Share]) -> Result<Taken, RepositoryError> {
+    pub(super) async fn take(
+        &self,
+        request: &Request,
+        shares: &[Share],
+    ) -> Result<Taken, RepositoryError> {
         let mut connection = self.connector.get().await.map_err(unavailable)?;
         let mut call = self.take.key(ORDERS);
         call.key(REQUESTS);
         for share in shares {
             call.key(hash(share.key));
         }
-        call.arg(&*connection.run_id).arg(self.backlog).arg(request.request_id.as_str()).arg(order::text(request));
+        call.arg(&*connection.run_id)
+            .arg(self.backlog)
+            .arg(request.request_id.as_str())
+            .arg(order::text(request));
         for share in shares {
             call.arg(share.epoch).arg(share.units);
         }
-        let answer: RedisResult<(String, Vec<Vec<Value>>)> = call.invoke_async(&mut connection.link.commands).await;
+        let answer: RedisResult<(String, Vec<Vec<Value>>)> =
+            call.invoke_async(&mut connection.link.commands).await;
         let (word, rows) = answer.map_err(|error| {
             connection.report(&error);
             // The script writes only at its end, so a server that refuses it has done nothing.
             if error.code().is_some() {
                 return unavailable(error);
             }
-            RepositoryError::ResidentUnknown { request_id: request.request_id.clone(), source: error }
+            RepositoryError::ResidentUnknown {
+                request_id: request.request_id.clone(),
+                source: error,
+            }
         })?;
-        let rows = rows.iter().zip(shares).map(|(row, share)| CachedRow::parse(share.key, &connection.run_id, row));
+        let rows = rows
+            .iter()
+            .zip(shares)
+            .map(|(row, share)| CachedRow::parse(share.key, &connection.run_id, row));
         Ok(match word.as_str() {
             "placed" => Taken::Placed(rows.collect()),
             "short" => Taken::Short(rows.collect()),
@@ -193,38 +215,73 @@ impl ResidentRedis {
         let mut command = redis::cmd("HMGET");
         command.arg(hash(key)).arg(&EXTRA).arg(&FIELDS);
         self.run(async |commands, run_id| {
-            Ok(CachedRow::parse(key, run_id, &command.query_async::<Vec<_>>(commands).await?))
+            Ok(CachedRow::parse(
+                key,
+                run_id,
+                &command.query_async::<Vec<_>>(commands).await?,
+            ))
         })
         .await
     }
 
     /// Reads the state of a record and the units of its orders in the stream, at one moment.
-    pub(super) async fn snapshot(&self, key: StockKey) -> Result<(CachedRow, u64), RepositoryError> {
+    pub(super) async fn snapshot(
+        &self,
+        key: StockKey,
+    ) -> Result<(CachedRow, u64), RepositoryError> {
         let mut both = redis::pipe();
-        both.atomic().cmd("HMGET").arg(hash(key)).arg(&EXTRA).arg(&FIELDS);
+        both.atomic()
+            .cmd("HMGET")
+            .arg(hash(key))
+            .arg(&EXTRA)
+            .arg(&FIELDS);
         both.cmd("XRANGE").arg(ORDERS).arg("-").arg("+");
         self.run(async |commands, run_id| {
             let (fields, orders): (Vec<_>, Vec<Entry>) = both.query_async(commands).await?;
             let row = CachedRow::parse(key, run_id, &fields);
             let share = format!("{} {}", hash(key), row.epoch.unwrap_or_default());
-            let units = orders.iter().filter_map(|(_, fields)| fields.get(&share)?.parse::<u64>().ok()).sum();
+            let units = orders
+                .iter()
+                .filter_map(|(_, fields)| fields.get(&share)?.parse::<u64>().ok())
+                .sum();
             Ok((row, units))
         })
         .await
     }
 
     /// The place of the newest order in the stream, and those of these records that have orders there.
-    pub(super) async fn pending(&self, keys: &[StockKey]) -> Result<(Option<Place>, Vec<StockKey>), RepositoryError> {
+    pub(super) async fn pending(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<(Option<Place>, Vec<StockKey>), RepositoryError> {
         let mut all = redis::pipe();
-        all.atomic().cmd("XREVRANGE").arg(ORDERS).arg("+").arg("-").arg("COUNT").arg(1);
+        all.atomic()
+            .cmd("XREVRANGE")
+            .arg(ORDERS)
+            .arg("+")
+            .arg("-")
+            .arg("COUNT")
+            .arg(1);
         for key in keys {
             all.cmd("HGET").arg(hash(*key)).arg("pending");
         }
-        let answers: Vec<Value> = self.run(async |commands, _| all.query_async(commands).await).await?;
-        let newest = answers.first().and_then(|value| redis::from_redis_value_ref::<Vec<Entry>>(value).ok());
-        let has_orders = |value| redis::from_redis_value_ref::<u64>(value).is_ok_and(|units| units > 0);
-        let pending = keys.iter().zip(&answers[1..]).filter(|(_, units)| has_orders(units)).map(|(key, _)| *key);
-        Ok((newest.and_then(|entries| Place::parse(&entries.first()?.0)), pending.collect()))
+        let answers: Vec<Value> = self
+            .run(async |commands, _| all.query_async(commands).await)
+            .await?;
+        let newest = answers
+            .first()
+            .and_then(|value| redis::from_redis_value_ref::<Vec<Entry>>(value).ok());
+        let has_orders =
+            |value| redis::from_redis_value_ref::<u64>(value).is_ok_and(|units| units > 0);
+        let pending = keys
+            .iter()
+            .zip(&answers[1..])
+            .filter(|(_, units)| has_orders(units))
+            .map(|(key, _)| *key);
+        Ok((
+            newest.and_then(|entries| Place::parse(&entries.first()?.0)),
+            pending.collect(),
+        ))
     }
 
     /// How many orders the stream contains.
@@ -234,41 +291,72 @@ impl ResidentRedis {
 
     /// The oldest orders of the stream.
     pub(super) async fn orders(&self, most: usize) -> Result<Vec<PlacedOrder>, RepositoryError> {
-        let command = redis::cmd("XRANGE").arg(ORDERS).arg("-").arg("+").arg("COUNT").arg(most).to_owned();
+        let command = redis::cmd("XRANGE")
+            .arg(ORDERS)
+            .arg("-")
+            .arg("+")
+            .arg("COUNT")
+            .arg(most)
+            .to_owned();
         let entries: Vec<Entry> = self.ask(&command).await?;
-        let order = |(place, fields): &Entry| Some(PlacedOrder::parse(Place::parse(place)?, fields));
+        let order =
+            |(place, fields): &Entry| Some(PlacedOrder::parse(Place::parse(place)?, fields));
         Ok(entries.iter().filter_map(order).collect())
     }
 
     /// Whether the stream has an order at this place.
     pub(super) async fn has_order(&self, place: Place) -> Result<bool, RepositoryError> {
         let place = place.to_string();
-        Ok(!self.ask::<Vec<Entry>>(redis::cmd("XRANGE").arg(ORDERS).arg(&place).arg(&place)).await?.is_empty())
+        Ok(!self
+            .ask::<Vec<Entry>>(redis::cmd("XRANGE").arg(ORDERS).arg(&place).arg(&place))
+            .await?
+            .is_empty())
     }
 
     /// The orders that the database has refused.
     pub(super) async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        let entries: Vec<Entry> = self.ask(redis::cmd("XRANGE").arg(REFUSED).arg("-").arg("+")).await?;
+        let entries: Vec<Entry> = self
+            .ask(redis::cmd("XRANGE").arg(REFUSED).arg("-").arg("+"))
+            .await?;
         let read = |(_, mut fields): Entry| {
             let mut field = |name| fields.remove(name).unwrap_or_default();
-            RefusedOrder { request_id: field("request"), order: field("order"), reason: field("reason") }
+            RefusedOrder {
+                request_id: field("request"),
+                order: field("order"),
+                reason: field("reason"),
+            }
         };
         Ok(entries.into_iter().map(read).collect())
     }
 
     /// Replaces older rows in Redis, and removes orders from the stream. Tells instances that have copies of these
     /// records.
-    pub(super) async fn sync(&self, rows: &[StockRecord], orders: &[Settled]) -> Result<(), RepositoryError> {
+    pub(super) async fn sync(
+        &self,
+        rows: &[StockRecord],
+        orders: &[Settled],
+    ) -> Result<(), RepositoryError> {
         let mut rows = rows.to_vec();
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
         rows.dedup_by_key(|record| record.key);
-        let row = |record: &StockRecord| (hash(record.key), record.version, redis_record::fields(record));
-        let order = |(place, refused): &Settled| (place.to_string(), refused.clone().unwrap_or_default());
+        let row = |record: &StockRecord| {
+            (
+                hash(record.key),
+                record.version,
+                redis_record::fields(record),
+            )
+        };
+        let order =
+            |(place, refused): &Settled| (place.to_string(), refused.clone().unwrap_or_default());
         let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();
         let mut call = self.sync.key(ORDERS);
-        call.key(REFUSED).arg(json(&rows, row)).arg(json(orders, order));
-        call.arg(channel(self.connector.db())).arg(json(&rows, hint));
-        self.run(async |commands, _| call.invoke_async(commands).await).await
+        call.key(REFUSED)
+            .arg(json(&rows, row))
+            .arg(json(orders, order));
+        call.arg(channel(self.connector.db()))
+            .arg(json(&rows, hint));
+        self.run(async |commands, _| call.invoke_async(commands).await)
+            .await
     }
 
     /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more.
@@ -280,15 +368,27 @@ impl ResidentRedis {
     ) -> Result<bool, RepositoryError> {
         let mut call = self.load.key(hash(record.key));
         call.arg(seen.map(|epoch| epoch.to_string()).unwrap_or_default());
-        call.arg("epoch").arg(epoch).arg("pending").arg(0).arg(&redis_record::fields(record)[..]);
-        self.run(async |commands, run_id| call.arg("run_id").arg(run_id).invoke_async(commands).await).await
+        call.arg("epoch")
+            .arg(epoch)
+            .arg("pending")
+            .arg(0)
+            .arg(&redis_record::fields(record)[..]);
+        self.run(async |commands, run_id| {
+            call.arg("run_id").arg(run_id).invoke_async(commands).await
+        })
+        .await
     }
 
     /// Ends the sale of a record that is about to be released.
     pub(super) async fn close(&self, key: StockKey) -> Result<(), RepositoryError> {
         let mut both = redis::pipe();
-        both.atomic().hset(hash(key), "run_id", LEAVING).ignore().pexpire(hash(key), RELEASE_MS).ignore();
-        self.run(async |commands, _| both.query_async(commands).await).await
+        both.atomic()
+            .hset(hash(key), "run_id", LEAVING)
+            .ignore()
+            .pexpire(hash(key), RELEASE_MS)
+            .ignore();
+        self.run(async |commands, _| both.query_async(commands).await)
+            .await
     }
 
     /// Removes a record. Its orders stay in the stream.
@@ -298,7 +398,8 @@ impl ResidentRedis {
 
     /// Forgets a request id, so that the request can be carried out.
     pub(super) async fn forget(&self, id: &RequestId) -> Result<(), RepositoryError> {
-        self.ask(redis::cmd("ZREM").arg(REQUESTS).arg(id.as_str())).await
+        self.ask(redis::cmd("ZREM").arg(REQUESTS).arg(id.as_str()))
+            .await
     }
 }
 
@@ -307,7 +408,10 @@ type Entry = (String, HashMap<String, String>);
 
 /// The hash of a record.
 fn hash(key: StockKey) -> String {
-    format!("product_stock:resident:{}:{}", key.variant_id, key.warehouse_id)
+    format!(
+        "product_stock:resident:{}:{}",
+        key.variant_id, key.warehouse_id
+    )
 }
 
 fn json<T, U: serde::Serialize>(items: &[T], item: impl Fn(&T) -> U) -> String {

@@ -27,7 +27,12 @@ impl Resident {
         let mut lost = None;
         loop {
             let error = match self.attempt(&request).await {
-                Ok(answer) => return Ok(Answer { replayed: answer.replayed && lost.is_none(), ..answer }),
+                Ok(answer) => {
+                    return Ok(Answer {
+                        replayed: answer.replayed && lost.is_none(),
+                        ..answer
+                    });
+                }
                 Err(error) if is_decision(&error) => return Err(error),
                 Err(error) => error,
             };
@@ -38,7 +43,9 @@ impl Resident {
             // If an answer was lost, only a later decision shows the outcome of the order.
             match error {
                 error @ RepositoryError::ResidentUnknown { .. } => lost = Some(error),
-                error if lost.is_none() && (!passes || Instant::now() >= until) => return Err(error),
+                error if lost.is_none() && (!passes || Instant::now() >= until) => {
+                    return Err(error);
+                }
                 _ => {}
             }
             if Instant::now() >= until
@@ -51,9 +58,15 @@ impl Resident {
     }
 
     async fn attempt(&self, request: &Request) -> Result<Answer, RepositoryError> {
-        let with = |wanted: &[Operation]| request.changes.iter().any(|change| wanted.contains(&change.operation));
+        let with = |wanted: &[Operation]| {
+            request
+                .changes
+                .iter()
+                .any(|change| wanted.contains(&change.operation))
+        };
         // Redis does not know the version of a record that has pending orders.
-        let is_order = |change: &Change| change.operation == Operation::Lock && change.version.is_none();
+        let is_order =
+            |change: &Change| change.operation == Operation::Lock && change.version.is_none();
         if request.changes.iter().all(is_order) {
             self.order(request).await
         } else if with(&[Operation::Lock, Operation::Reset]) {
@@ -69,7 +82,11 @@ impl Resident {
         for key in request.keys() {
             let changes = request.changes.iter().filter(|change| change.key == key);
             let units = changes.map(|change| change.quantity.get()).sum();
-            shares.push(Share { key, epoch: self.epoch(key).await?, units });
+            shares.push(Share {
+                key,
+                epoch: self.epoch(key).await?,
+                units,
+            });
         }
         let mut taken = self.redis.take(request, &shares).await?;
         if let Taken::Short(rows) = &taken
@@ -81,14 +98,22 @@ impl Resident {
             Taken::Placed(rows) => {
                 self.sync.notify();
                 let records = records_after(request, &rows)?;
-                Ok(Answer { request_id: request.request_id.clone(), records, replayed: false })
+                Ok(Answer {
+                    request_id: request.request_id.clone(),
+                    records,
+                    replayed: false,
+                })
             }
             // The units may be missing because this very order has them.
-            Taken::Short(_) if self.is_logged(request).await? => self.writer.apply(request.clone()).await,
+            Taken::Short(_) if self.is_logged(request).await? => {
+                self.writer.apply(request.clone()).await
+            }
             Taken::Short(rows) => records_after(request, &rows).and(Err(again())),
             Taken::Known => self.first_answer(request).await,
             Taken::Unusable => {
-                shares.iter().for_each(|share| self.residences.epochs.invalidate(&share.key));
+                shares
+                    .iter()
+                    .for_each(|share| self.residences.epochs.invalidate(&share.key));
                 Err(again())
             }
             Taken::Full => Err(RepositoryError::Overloaded),
@@ -98,7 +123,8 @@ impl Resident {
     /// Makes sure that Redis knows all units of records that have too few. False if Redis has the newest rows already.
     async fn refresh(&self, shares: &[Share], rows: &[CachedRow]) -> Result<bool, RepositoryError> {
         let has_too_few = |(share, row): &(&Share, &CachedRow)| {
-            row.promised().is_none_or(|record| record.levels.available() < share.units)
+            row.promised()
+                .is_none_or(|record| record.levels.available() < share.units)
         };
         let short: Vec<_> = shares.iter().zip(rows).filter(has_too_few).collect();
         let mut keys: Vec<_> = short.iter().map(|(share, _)| share.key).collect();
@@ -111,12 +137,18 @@ impl Resident {
             return Ok(false);
         }
         let rows = self.store().read_many(&keys).await?;
-        self.redis.sync(&rows.iter().map(|row| row.record).collect::<Vec<_>>(), &[]).await?;
+        self.redis
+            .sync(&rows.iter().map(|row| row.record).collect::<Vec<_>>(), &[])
+            .await?;
         Ok(true)
     }
 
     async fn is_logged(&self, request: &Request) -> Result<bool, RepositoryError> {
-        Ok(!self.store().find_requests(std::slice::from_ref(&request.request_id)).await?.is_empty())
+        Ok(!self
+            .store()
+            .find_requests(std::slice::from_ref(&request.request_id))
+            .await?
+            .is_empty())
     }
 
     /// The answer to a request that Redis knows, from the log.
@@ -124,7 +156,10 @@ impl Resident {
         self.settle(self.patience).await?;
         // Without leave to change resident records: the log has the request, or it is refused.
         let answer = self.writer.apply(request.clone()).await;
-        if matches!(answer, Err(RepositoryError::Rejected(Rejection::Resident { .. }))) {
+        if matches!(
+            answer,
+            Err(RepositoryError::Rejected(Rejection::Resident { .. }))
+        ) {
             // The database has refused it, or its log was pruned.
             self.redis.forget(&request.request_id).await?;
         }
@@ -134,11 +169,19 @@ impl Resident {
     /// Changes records in the database, and tells Redis.
     async fn change(&self, request: &Request) -> Result<Answer, RepositoryError> {
         self.sync.written(&request.keys(), self.patience).await?;
-        let answer =
-            self.writer.apply(Request { resident_access: ResidentAccess::AnyEpoch, ..request.clone() }).await?;
+        let answer = self
+            .writer
+            .apply(Request {
+                resident_access: ResidentAccess::AnyEpoch,
+                ..request.clone()
+            })
+            .await?;
         if let Err(error) = self.redis.sync(&answer.records, &[]).await {
             // Redis reads the row again when it has too few units.
-            tracing::warn!(error = &error as &dyn std::error::Error, "Redis does not have the newest rows");
+            tracing::warn!(
+                error = &error as &dyn std::error::Error,
+                "Redis does not have the newest rows"
+            );
         }
         Ok(answer)
     }
@@ -164,9 +207,13 @@ impl Resident {
 }
 
 /// The records after each change of an order, from the records before it.
-fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, RepositoryError> {
+fn records_after(
+    request: &Request,
+    rows: &[CachedRow],
+) -> Result<Vec<StockRecord>, RepositoryError> {
     let records = rows.iter().filter_map(CachedRow::promised);
-    let mut records: HashMap<StockKey, StockRecord> = records.map(|record| (record.key, record)).collect();
+    let mut records: HashMap<StockKey, StockRecord> =
+        records.map(|record| (record.key, record)).collect();
     let changes = request.changes.iter().map(|change| {
         let record = records.get_mut(&change.key).ok_or_else(again)?;
         let levels = record.levels.apply(change.operation, change.quantity);

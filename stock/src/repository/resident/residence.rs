@@ -79,7 +79,10 @@ impl Resident {
     }
 
     pub(super) async fn row(&self, key: StockKey) -> Result<StockRow, RepositoryError> {
-        self.store().read(key).await?.ok_or(Rejection::NotFound { key }.into())
+        self.store()
+            .read(key)
+            .await?
+            .ok_or(Rejection::NotFound { key }.into())
     }
 
     /// The epoch that both the database and Redis have of a record. Makes it resident if it is not.
@@ -101,9 +104,15 @@ impl Resident {
                 tokio::time::sleep(Duration::from_millis(5)).await;
                 continue;
             }
-            let epoch = match row.resident_epoch.filter(|epoch| seen.is_open && seen.epoch == Some(*epoch)) {
+            let epoch = match row
+                .resident_epoch
+                .filter(|epoch| seen.is_open && seen.epoch == Some(*epoch))
+            {
                 Some(epoch) => epoch,
-                None => self.load(&row).await.inspect(|_| warn_if_lost(&row, &seen))?,
+                None => self
+                    .load(&row)
+                    .await
+                    .inspect(|_| warn_if_lost(&row, &seen))?,
             };
             self.residences.epochs.insert(key, epoch);
         }
@@ -189,7 +198,11 @@ impl Resident {
     }
 
     /// Changes the residence of a row, unless another instance has done so since the caller read it.
-    async fn change_row(&self, row: &StockRow, resident_epoch: Option<u64>) -> Result<(), RepositoryError> {
+    async fn change_row(
+        &self,
+        row: &StockRow,
+        resident_epoch: Option<u64>,
+    ) -> Result<(), RepositoryError> {
         let mut transaction = self.store().begin().await?;
         if let Err(error) = self.prepare(row, resident_epoch, &mut transaction).await {
             transaction.rollback().await;
@@ -209,11 +222,19 @@ impl Resident {
         transaction: &mut Transaction,
     ) -> Result<(), RepositoryError> {
         let key = before.record.key;
-        let row = transaction.lock_rows(&[key]).await?.pop().ok_or(Rejection::NotFound { key })?;
+        let row = transaction
+            .lock_rows(&[key])
+            .await?
+            .pop()
+            .ok_or(Rejection::NotFound { key })?;
         if row.resident_epoch != before.resident_epoch {
             return Err(StoreError::Conflict(None).into());
         }
-        let after = StockRow { fence: row.fence + 1, resident_epoch, ..row };
+        let after = StockRow {
+            fence: row.fence + 1,
+            resident_epoch,
+            ..row
+        };
         if let Some(epoch) = resident_epoch {
             // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its own epoch
             // takes no orders.

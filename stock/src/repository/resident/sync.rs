@@ -75,7 +75,11 @@ impl Unwritten {
     /// Whether the database has all orders of these records up to `newest`, which was in the stream at `since`. Without
     /// records, whether it has all orders.
     fn has_none(&self, keys: &[StockKey], newest: Place, since: Instant) -> bool {
-        let is_whole = self.orders.len() < ORDERS || self.orders.last().is_some_and(|order| order.place >= newest);
+        let is_whole = self.orders.len() < ORDERS
+            || self
+                .orders
+                .last()
+                .is_some_and(|order| order.place >= newest);
         let mut old = self.orders.iter().take_while(|order| order.place <= newest);
         let is_new = self.at.is_some_and(|at| at >= since);
         is_new && is_whole && !old.any(|order| keys.is_empty() || order.concerns(keys))
@@ -90,9 +94,23 @@ impl SyncTask {
         lag: Duration,
         backlog: u64,
     ) -> Self {
-        let (wake, unwritten, stop) = (Notify::new(), watch::Sender::default(), CancellationToken::new());
+        let (wake, unwritten, stop) = (
+            Notify::new(),
+            watch::Sender::default(),
+            CancellationToken::new(),
+        );
         let writer = writer.wait(WAIT);
-        Self { redis, writer, redlock, meters: Meters::new("resident"), lag, backlog, wake, unwritten, stop }
+        Self {
+            redis,
+            writer,
+            redlock,
+            meters: Meters::new("resident"),
+            lag,
+            backlog,
+            wake,
+            unwritten,
+            stop,
+        }
     }
 
     /// Tells the task that there is a new order.
@@ -113,14 +131,23 @@ impl SyncTask {
     /// # Errors
     ///
     /// [`RepositoryError::Overloaded`] if that takes longer than `within`.
-    pub(super) async fn written(&self, keys: &[StockKey], within: Duration) -> Result<(), RepositoryError> {
+    pub(super) async fn written(
+        &self,
+        keys: &[StockKey],
+        within: Duration,
+    ) -> Result<(), RepositoryError> {
         let (newest, pending) = self.redis.pending(keys).await?;
-        let Some(newest) = newest.filter(|_| keys.is_empty() || !pending.is_empty()) else { return Ok(()) };
+        let Some(newest) = newest.filter(|_| keys.is_empty() || !pending.is_empty()) else {
+            return Ok(());
+        };
         let since = Instant::now();
         let mut unwritten = self.unwritten.subscribe();
         self.wake.notify_one();
         let done = unwritten.wait_for(|unwritten| unwritten.has_none(&pending, newest, since));
-        tokio::time::timeout(within, done).await.map_err(|_| RepositoryError::Overloaded).map(drop)
+        tokio::time::timeout(within, done)
+            .await
+            .map_err(|_| RepositoryError::Overloaded)
+            .map(drop)
     }
 
     /// Writes orders until it is stopped.
@@ -173,7 +200,10 @@ impl SyncTask {
             return Ok(false);
         }
         let orders = self.redis.orders(ORDERS).await?;
-        self.unwritten.send_replace(Unwritten { at: Some(at), orders: orders.clone() });
+        self.unwritten.send_replace(Unwritten {
+            at: Some(at),
+            orders: orders.clone(),
+        });
         if orders.is_empty() || !is_writer || planted("resident-kept-out") {
             return Ok(false);
         }
@@ -188,7 +218,8 @@ impl SyncTask {
             *waiting_since = None;
         }
         let since = *waiting_since.get_or_insert_with(Instant::now);
-        self.is_asked() || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.backlog / 2))
+        self.is_asked()
+            || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.backlog / 2))
     }
 
     /// Writes orders to the database. Those that it has by now, or has refused, leave the stream.
@@ -213,7 +244,10 @@ impl SyncTask {
     }
 
     /// Writes an order. Returns its records after that, and the order as it leaves the stream.
-    async fn write_one(&self, order: PlacedOrder) -> Result<(Vec<StockRecord>, Settled), RepositoryError> {
+    async fn write_one(
+        &self,
+        order: PlacedOrder,
+    ) -> Result<(Vec<StockRecord>, Settled), RepositoryError> {
         let place = order.place;
         let reason = match order.request {
             _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (place, None))),
@@ -231,7 +265,11 @@ impl SyncTask {
 
     /// Applies an order, and returns its records. Drops the order if the stream no longer has it and one of its records
     /// has a new epoch, because Redis may have sold its units again.
-    async fn apply(&self, place: Place, request: Request) -> Result<Vec<StockRecord>, RepositoryError> {
+    async fn apply(
+        &self,
+        place: Place,
+        request: Request,
+    ) -> Result<Vec<StockRecord>, RepositoryError> {
         match self.writer.apply(request.clone()).await {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
             outcome => return Ok(outcome?.records),
@@ -240,8 +278,17 @@ impl SyncTask {
         // NOTE: the rows must be read before the stream, or an epoch that begins after another loss would be accepted.
         let rows = self.writer.store().read_many(&request.keys()).await?;
         if self.redis.has_order(place).await? {
-            let resident_access = ResidentAccess::InEpochs(rows.iter().filter_map(|row| row.resident_epoch).collect());
-            return Ok(self.writer.apply(Request { resident_access, ..request }).await?.records);
+            let resident_access = ResidentAccess::InEpochs(
+                rows.iter().filter_map(|row| row.resident_epoch).collect(),
+            );
+            return Ok(self
+                .writer
+                .apply(Request {
+                    resident_access,
+                    ..request
+                })
+                .await?
+                .records);
         }
         tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order; it is not written");
         Ok(Vec::new())

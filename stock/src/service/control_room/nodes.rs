@@ -50,16 +50,41 @@ impl Watch {
         let (redlock, probes) = (locks.redlock.clone(), locks.probes(PATIENCE));
         let seen = (1..).zip(redlock.node_status()).map(|(number, (name, _))| {
             let detail = Some("not checked yet".to_owned());
-            (Node { number, name, state: "down", seconds: 0.0, round_ms: None, detail }, Instant::now())
+            (
+                Node {
+                    number,
+                    name,
+                    state: "down",
+                    seconds: 0.0,
+                    round_ms: None,
+                    detail,
+                },
+                Instant::now(),
+            )
         });
-        Self { seen: seen.collect(), redlock, probes }
+        Self {
+            seen: seen.collect(),
+            redlock,
+            probes,
+        }
     }
 
     /// Checks all nodes at the same time. `local` has the in-process nodes, if there are any.
     pub(super) async fn look(&mut self, local: &[LocalNode]) {
         let runs = |index| local.get(index).is_some_and(LocalNode::is_up);
-        let looks = join_all(self.probes.iter().enumerate().map(|(index, probe)| look(probe, runs(index)))).await;
-        for (((node, since), look), (_, barred)) in self.seen.iter_mut().zip(looks).zip(self.redlock.node_status()) {
+        let looks = join_all(
+            self.probes
+                .iter()
+                .enumerate()
+                .map(|(index, probe)| look(probe, runs(index))),
+        )
+        .await;
+        for (((node, since), look), (_, barred)) in self
+            .seen
+            .iter_mut()
+            .zip(looks)
+            .zip(self.redlock.node_status())
+        {
             node.note(since, look, barred);
         }
     }
@@ -75,7 +100,9 @@ async fn look(probe: &Redlock, runs: bool) -> Result<Duration, (&'static str, St
     let asked = Instant::now();
     let hung = || Err(("hung", format!("no answer within {} ms", millis(PATIENCE))));
     // An inspection waits longer while a connection is opened. That would delay the results of all other nodes.
-    let Ok(inspection) = tokio::time::timeout(PATIENCE, probe.inspect(PROBE)).await else { return hung() };
+    let Ok(inspection) = tokio::time::timeout(PATIENCE, probe.inspect(PROBE)).await else {
+        return hung();
+    };
     match inspection.nodes.first().map(|node| &node.state) {
         Some(NodeState::Error(failure)) if runs || failure.cause == Cause::Timeout => hung(),
         Some(NodeState::Error(failure)) => Err(("down", failure.to_string())),
@@ -84,7 +111,12 @@ async fn look(probe: &Redlock, runs: bool) -> Result<Duration, (&'static str, St
 }
 
 impl Node {
-    fn note(&mut self, since: &mut Instant, look: Result<Duration, (&'static str, String)>, barred: Option<Cause>) {
+    fn note(
+        &mut self,
+        since: &mut Instant,
+        look: Result<Duration, (&'static str, String)>,
+        barred: Option<Cause>,
+    ) {
         let took = look.as_ref().ok().map(Duration::as_secs_f64);
         let (state, detail) = match (look, barred) {
             (Err((state, detail)), _) => (state, Some(detail)),

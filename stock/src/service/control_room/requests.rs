@@ -27,7 +27,8 @@ pub struct Requests {
 
 impl Requests {
     pub(super) fn new() -> Self {
-        let outcome = |outcome: &'static str| counter!("stock_requests_total", "outcome" => outcome);
+        let outcome =
+            |outcome: &'static str| counter!("stock_requests_total", "outcome" => outcome);
         Self {
             done: outcome("done"),
             refused: outcome("refused"),
@@ -42,14 +43,17 @@ impl Requests {
         self.seconds.record(took.as_secs_f64());
         let outcome = match answer {
             Ok(_) => &self.done,
-            Err(RepositoryError::Rejected(Rejection::Refused { .. } | Rejection::NotFound { .. })) => &self.refused,
+            Err(RepositoryError::Rejected(
+                Rejection::Refused { .. } | Rejection::NotFound { .. },
+            )) => &self.refused,
             Err(RepositoryError::Invalid(_)) => &self.refused,
             Err(_) => &self.failed,
         };
         outcome.increment(1);
         // The records of a repeated answer may be old.
         let new = answer.iter().filter(|answer| !answer.replayed);
-        new.flat_map(|answer| &answer.records).for_each(|record| self.saw(record));
+        new.flat_map(|answer| &answer.records)
+            .for_each(|record| self.saw(record));
     }
 
     /// Counts a read or a change of a record.
@@ -76,7 +80,11 @@ impl Requests {
         });
         drop(records);
         busiest.sort_unstable_by_key(|(record, count)| (std::cmp::Reverse(*count), record.key));
-        busiest.into_iter().take(most).map(|(record, _)| record).collect()
+        busiest
+            .into_iter()
+            .take(most)
+            .map(|(record, _)| record)
+            .collect()
     }
 
     fn records(&self) -> MutexGuard<'_, HashMap<StockKey, (StockRecord, u64)>> {
@@ -93,19 +101,34 @@ mod tests {
     fn record(variant: u64, version: u64) -> StockRecord {
         let levels = StockLevels::new(1, 0, 0).unwrap();
         let key = StockKey::new(variant, 0).unwrap();
-        StockRecord { id: variant, product_id: Id::new(1).unwrap(), key, levels, version }
+        StockRecord {
+            id: variant,
+            product_id: Id::new(1).unwrap(),
+            key,
+            levels,
+            version,
+        }
     }
 
     #[test]
     fn memory_is_bounded_and_the_busiest_come_first() {
         let requests = Requests::new();
         (0..5_000).for_each(|variant| requests.saw(&record(variant, 1)));
-        [3, 2].iter().for_each(|version| requests.saw(&record(7, *version)));
+        [3, 2]
+            .iter()
+            .for_each(|version| requests.saw(&record(7, *version)));
         assert_eq!(requests.records().len(), RECORDS);
         let busiest = requests.busiest(3);
         assert_eq!((busiest.len(), busiest[0].key.variant_id.get()), (3, 7));
-        assert_eq!(busiest[0].version, 3, "an older one takes no newer one's place");
-        assert_eq!(requests.records().len(), 1, "the others were seen once, and room is short");
+        assert_eq!(
+            busiest[0].version, 3,
+            "an older one takes no newer one's place"
+        );
+        assert_eq!(
+            requests.records().len(),
+            1,
+            "the others were seen once, and room is short"
+        );
         (0..5).for_each(|_| drop(requests.busiest(1)));
         assert_eq!(requests.busiest(1).len(), 1, "there is room for it");
     }

@@ -16,8 +16,14 @@ use crate::service::App;
 use crate::service::problem::{Code, Problem};
 
 pub(in crate::service) fn router(is_open: bool) -> OpenApiRouter<App> {
-    let router = OpenApiRouter::new().routes(routes!(look)).routes(routes!(watch));
-    if is_open { router.routes(routes!(hurt)) } else { router }
+    let router = OpenApiRouter::new()
+        .routes(routes!(look))
+        .routes(routes!(watch));
+    if is_open {
+        router.routes(routes!(hurt))
+    } else {
+        router
+    }
 }
 
 /// Get what the control room shows
@@ -32,7 +38,9 @@ async fn look(State(app): State<App>) -> Json<Arc<Snapshot>> {
 /// Server-sent events with the name `room`. The data of each is an answer of `/v1/room`.
 #[utoipa::path(get, path = "/v1/room/stream", tag = "room",
     responses((status = 200, description = "An endless stream of events", body = String, content_type = "text/event-stream")))]
-async fn watch(State(app): State<App>) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
+async fn watch(
+    State(app): State<App>,
+) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
     let permit = app.watch()?;
     let (seen, closing) = (app.room.seen.clone(), app.closing.clone());
     let events = stream::unfold((seen, true), move |(mut seen, is_first)| {
@@ -64,9 +72,15 @@ async fn watch(State(app): State<App>) -> Result<Sse<impl Stream<Item = Result<E
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(freeze|unfreeze|kill|restart)$", example = "freeze")),
     responses((status = 204, description = "Done")))]
-async fn hurt(State(app): State<App>, Path((number, action)): Path<(String, String)>) -> Result<StatusCode, Problem> {
+async fn hurt(
+    State(app): State<App>,
+    Path((number, action)): Path<(String, String)>,
+) -> Result<StatusCode, Problem> {
     let local = &app.instance.locks().local;
-    let index = number.parse::<usize>().ok().and_then(|number| number.checked_sub(1));
+    let index = number
+        .parse::<usize>()
+        .ok()
+        .and_then(|number| number.checked_sub(1));
     let node = index.and_then(|index| local.get(index));
     let node = node.ok_or_else(|| Problem::new(Code::NotFound, "no such lock node"))?;
     match action.as_str() {
@@ -74,7 +88,11 @@ async fn hurt(State(app): State<App>, Path((number, action)): Path<(String, Stri
         "unfreeze" => node.resume(),
         "kill" => node.kill(),
         "restart" => node.restart(false),
-        _ => return Err(Problem::invalid("unknown action; use freeze, unfreeze, kill or restart")),
+        _ => {
+            return Err(Problem::invalid(
+                "unknown action; use freeze, unfreeze, kill or restart",
+            ));
+        }
     }
     app.room.demo.send_modify(|_| ());
     Ok(StatusCode::NO_CONTENT)

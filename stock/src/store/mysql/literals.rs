@@ -83,15 +83,20 @@ mod tests {
             fence: Some(9_007_199_254_740_991),
             version: 10,
         };
-        let row =
-            "(1,2,3,_utf8mb4 X'275c61',4,NULL,NULL,_utf8mb4 X'6c6f636b',5,21,6,7,8,21,1,12,8,9007199254740991,10)";
-        assert_eq!(append(&[entry.clone(), entry]), format!("{}{row},{row}", APPEND_ENTRIES.mysql));
+        let row = "(1,2,3,_utf8mb4 X'275c61',4,NULL,NULL,_utf8mb4 X'6c6f636b',5,21,6,7,8,21,1,12,8,9007199254740991,10)";
+        assert_eq!(
+            append(&[entry.clone(), entry]),
+            format!("{}{row},{row}", APPEND_ENTRIES.mysql)
+        );
     }
 
     #[test]
     fn values_stand_where_question_marks_stood() {
         const SQL: Sql = Sql::same("a = ?, b = ? WHERE c = ? AND d IS NOT NULL");
         let statement = Statement::new(&SQL, [7.into(), None::<u64>.into(), "'?".into()]);
-        assert_eq!(filled(&statement), "a = 7, b = NULL WHERE c = _utf8mb4 X'273f' AND d IS NOT NULL");
+        assert_eq!(
+            filled(&statement),
+            "a = 7, b = NULL WHERE c = _utf8mb4 X'273f' AND d IS NOT NULL"
+        );
     }
 }

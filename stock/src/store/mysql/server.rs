@@ -19,12 +19,24 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     // Some MariaDB servers put 5.5.5 in front, for old replicas.
     let numbers = found.strip_prefix("5.5.5-").unwrap_or(found);
     let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
-    let mut next = || numbers.next().and_then(|number| number.parse().ok()).unwrap_or(0);
-    let needed = if found.contains("MariaDB") { MARIADB } else { MYSQL };
+    let mut next = || {
+        numbers
+            .next()
+            .and_then(|number| number.parse().ok())
+            .unwrap_or(0)
+    };
+    let needed = if found.contains("MariaDB") {
+        MARIADB
+    } else {
+        MYSQL
+    };
     if (next(), next(), next()) >= needed {
         return Ok(());
     }
-    Err(StoreError::TooOld { found: found.chars().take(60).collect(), needed: NEEDED })
+    Err(StoreError::TooOld {
+        found: found.chars().take(60).collect(),
+        needed: NEEDED,
+    })
 }
 
 /// Explains an error with which the server would refuse every write.
@@ -37,20 +49,30 @@ pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
 }
 
 /// The settings under which the server may lose commits in a crash.
-pub(in crate::store) async fn durability_warnings(pool: &MySqlPool) -> Result<Vec<String>, StoreError> {
+pub(in crate::store) async fn durability_warnings(
+    pool: &MySqlPool,
+) -> Result<Vec<String>, StoreError> {
     let row = sqlx::query(DURABILITY).fetch_one(pool).await?;
-    Ok(judge(row.try_get(0)?, row.try_get::<i64, _>(1)? != 0, row.try_get(2)?))
+    Ok(judge(
+        row.try_get(0)?,
+        row.try_get::<i64, _>(1)? != 0,
+        row.try_get(2)?,
+    ))
 }
 
 fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
     let mut warnings = Vec::new();
     // MariaDB's 3 syncs once more than 1 does.
     if !matches!(flush_log, 1 | 3) {
-        warnings.push(format!("innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"));
+        warnings.push(format!(
+            "innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"
+        ));
     }
     // After a crash, transactions that are missing in the binary log are rolled back.
     if log_bin && sync_binlog != 1 {
-        warnings.push(format!("sync_binlog is {sync_binlog}, but durable commits need 1"));
+        warnings.push(format!(
+            "sync_binlog is {sync_binlog}, but durable commits need 1"
+        ));
     }
     warnings
 }
@@ -61,12 +83,23 @@ mod tests {
 
     #[test]
     fn servers_are_told_apart_and_old_ones_refused() {
-        for good in
-            ["8.0.13", "8.4.0-commercial", "9.7.4-2", "10.6.0-MariaDB", "5.5.5-10.11.6-MariaDB-log", "11.8.2-MariaDB"]
-        {
+        for good in [
+            "8.0.13",
+            "8.4.0-commercial",
+            "9.7.4-2",
+            "10.6.0-MariaDB",
+            "5.5.5-10.11.6-MariaDB-log",
+            "11.8.2-MariaDB",
+        ] {
             assert!(check_version(good).is_ok(), "{good}");
         }
-        for old in ["5.7.44", "8.0.12", "10.5.28-MariaDB", "5.5.5-10.3.39-MariaDB-1", ""] {
+        for old in [
+            "5.7.44",
+            "8.0.12",
+            "10.5.28-MariaDB",
+            "5.5.5-10.3.39-MariaDB-1",
+            "",
+        ] {
             let error = check_version(old).unwrap_err();
             assert_eq!(error.code(), "store_too_old");
             assert!(error.to_string().contains("MariaDB 10.6"), "{error}");
@@ -76,8 +109,14 @@ mod tests {
     #[test]
     fn what_is_flushed_later_can_be_lost() {
         assert!(judge(1, true, 1).is_empty());
-        assert!(judge(3, false, 0).is_empty(), "without a binary log its setting does not matter");
-        assert_eq!(judge(2, false, 0), ["innodb_flush_log_at_trx_commit is 2, but durable commits need 1"]);
+        assert!(
+            judge(3, false, 0).is_empty(),
+            "without a binary log its setting does not matter"
+        );
+        assert_eq!(
+            judge(2, false, 0),
+            ["innodb_flush_log_at_trx_commit is 2, but durable commits need 1"]
+        );
         assert_eq!(judge(0, true, 100).len(), 2);
     }
 }

@@ -25,7 +25,11 @@ macro_rules! mysql_holds {
 /// In so many seconds by SQLite's clock. NULL remains NULL.
 macro_rules! in_seconds {
     ($seconds:literal) => {
-        concat!("strftime('%Y-%m-%d %H:%M:%f', 'now', ", $seconds, " || ' seconds')")
+        concat!(
+            "strftime('%Y-%m-%d %H:%M:%f', 'now', ",
+            $seconds,
+            " || ' seconds')"
+        )
     };
 }
 
@@ -42,12 +46,17 @@ macro_rules! closed_before {
 /// Holds that fulfil a condition.
 macro_rules! holds_where {
     ($condition:literal) => {
-        with_times!(hold_columns!(), "expires_at", concat!(" FROM stock_holds WHERE ", $condition))
+        with_times!(
+            hold_columns!(),
+            "expires_at",
+            concat!(" FROM stock_holds WHERE ", $condition)
+        )
     };
 }
 
 /// The holds of an order, newest first.
-pub(in crate::store) const HOLDS: Sql = holds_where!("order_id = ? AND id < ? ORDER BY id DESC LIMIT ?");
+pub(in crate::store) const HOLDS: Sql =
+    holds_where!("order_id = ? AND id < ? ORDER BY id DESC LIMIT ?");
 
 /// The holds whose time is over, by number.
 pub(in crate::store) const EXPIRED_HOLDS: Sql = Sql {
@@ -123,8 +132,16 @@ pub(in crate::store) const SUM_HOLDS: Sql = Sql::same(
 
 /// The numbers of holds that have been closed since before a time, above a number.
 pub(in crate::store) const CLOSED_HOLDS: Sql = Sql {
-    mysql: concat!("SELECT id FROM stock_holds WHERE ", closed_before!(mysql), " AND id > ? ORDER BY id LIMIT ?"),
-    sqlite: concat!("SELECT id FROM stock_holds WHERE ", closed_before!(sqlite), " AND id > ? ORDER BY id LIMIT ?"),
+    mysql: concat!(
+        "SELECT id FROM stock_holds WHERE ",
+        closed_before!(mysql),
+        " AND id > ? ORDER BY id LIMIT ?"
+    ),
+    sqlite: concat!(
+        "SELECT id FROM stock_holds WHERE ",
+        closed_before!(sqlite),
+        " AND id > ? ORDER BY id LIMIT ?"
+    ),
 };
 
 /// Removes such holds by number.
@@ -142,7 +159,8 @@ pub(in crate::store) const DELETE_CLOSED_HOLDS: Sql = Sql {
 };
 
 /// The lock nodes that the instances have agreed on.
-pub(in crate::store) const LOCK_NODES: Sql = Sql::same("SELECT nodes, max_ttl_ms FROM stock_lock_nodes WHERE id = 1");
+pub(in crate::store) const LOCK_NODES: Sql =
+    Sql::same("SELECT nodes, max_ttl_ms FROM stock_lock_nodes WHERE id = 1");
 
 /// Adds lock nodes if there are none.
 pub(in crate::store) const AGREE: Sql = Sql {
@@ -155,7 +173,8 @@ pub(in crate::store) const ADOPT: Sql =
     Sql::same("REPLACE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)");
 
 /// Changes nothing. A server that refuses writes refuses this one too.
-pub(in crate::store) const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
+pub(in crate::store) const TRY_TO_WRITE: Sql =
+    Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// The migrations that were begun.
 pub(in crate::store) const MIGRATIONS: Sql =

@@ -16,34 +16,70 @@ use Operation::{Add, Lock, Reserve, Unlock};
 /// # Panics
 ///
 /// If it is not so.
-pub(crate) async fn a_batch_is_done_whole_or_not_at_all(repository: &dyn StockRepository, store: &Store) {
+pub(crate) async fn a_batch_is_done_whole_or_not_at_all(
+    repository: &dyn StockRepository,
+    store: &Store,
+) {
     let (first, second) = (make(repository, 5).await, make(repository, 5).await);
     let order = fresh_order();
     let lock = |key, units| Change::new(key, Lock, quantity(units)).order(order.clone());
     let pay = Change::new(second, Reserve, quantity(2)).order(order.clone());
     let changes = vec![lock(second, 1), lock(first, 5), lock(second, 1), pay];
-    let answer = repository.apply(Request::batch(changes).id(RequestId::make())).await.expect("applied");
-    let told: Vec<_> = answer.records.iter().map(|record| (record.key, record.version)).collect();
+    let answer = repository
+        .apply(Request::batch(changes).id(RequestId::make()))
+        .await
+        .expect("applied");
+    let told: Vec<_> = answer
+        .records
+        .iter()
+        .map(|record| (record.key, record.version))
+        .collect();
     assert_eq!(told, [(second, 1), (first, 1), (second, 2), (second, 3)]);
     assert_eq!(answer.records[3].levels.reserved(), 2);
 
     for (last, code) in [
         (lock(first, 1), "insufficient_stock"),
         (Change::new(fresh_key(), Add, quantity(1)), "not_found"),
-        (Change::new(second, Unlock, quantity(1)).order(fresh_order()), "hold_not_found"),
+        (
+            Change::new(second, Unlock, quantity(1)).order(fresh_order()),
+            "hold_not_found",
+        ),
     ] {
-        let changes = vec![Change::new(first, Add, quantity(9)), lock(second, 1), lock(second, 1), last];
+        let changes = vec![
+            Change::new(first, Add, quantity(9)),
+            lock(second, 1),
+            lock(second, 1),
+            last,
+        ];
         // The third change would succeed without the first two.
-        let changes = if code == "insufficient_stock" { changes[1..].to_vec() } else { changes };
-        let error = repository.apply(Request::batch(changes)).await.expect_err("the last one is not possible");
+        let changes = if code == "insufficient_stock" {
+            changes[1..].to_vec()
+        } else {
+            changes
+        };
+        let error = repository
+            .apply(Request::batch(changes))
+            .await
+            .expect_err("the last one is not possible");
         assert_eq!(error.code(), code, "{error:?}");
     }
     assert_eq!(explained(store, first).await.record, answer.records[1]);
     assert_eq!(explained(store, second).await.record, answer.records[3]);
-    let holds = repository.store().holds(&order, None, PageSize::default()).await.expect("listed");
-    let units: Vec<_> = holds.items.iter().map(|hold| (hold.key, hold.held.locked, hold.held.reserved)).collect();
+    let holds = repository
+        .store()
+        .holds(&order, None, PageSize::default())
+        .await
+        .expect("listed");
+    let units: Vec<_> = holds
+        .items
+        .iter()
+        .map(|hold| (hold.key, hold.held.locked, hold.held.reserved))
+        .collect();
     assert_eq!(units.len(), 2);
-    assert!(units.contains(&(first, 5, 0)) && units.contains(&(second, 0, 2)), "{units:?}");
+    assert!(
+        units.contains(&(first, 5, 0)) && units.contains(&(second, 0, 2)),
+        "{units:?}"
+    );
 }
 
 /// Batches with the same records in opposite orders must not deadlock.
@@ -68,7 +104,9 @@ pub(crate) async fn opposite_batches_do_not_lock_each_other_out(
         }
         tasks.spawn(lock_in_this_order(repository.clone(), keys));
     }
-    tokio::time::timeout(super::PATIENCE, tasks.join_all()).await.expect("in time");
+    tokio::time::timeout(super::PATIENCE, tasks.join_all())
+        .await
+        .expect("in time");
     for key in keys {
         assert_eq!(explained(store, key).await.record.levels.locked(), 80);
     }
@@ -78,7 +116,10 @@ async fn lock_in_this_order(repository: Arc<dyn StockRepository>, keys: Vec<Stoc
     let order = fresh_order();
     for _ in 0..10 {
         let lock = |&key| Change::new(key, Lock, quantity(1)).order(order.clone());
-        repository.apply(Request::batch(keys.iter().map(lock).collect())).await.expect("applied");
+        repository
+            .apply(Request::batch(keys.iter().map(lock).collect()))
+            .await
+            .expect("applied");
     }
 }
 
@@ -87,13 +128,22 @@ async fn lock_in_this_order(repository: Arc<dyn StockRepository>, keys: Vec<Stoc
 /// # Panics
 ///
 /// If the first is refused or the second is not.
-pub(crate) async fn a_request_has_a_bounded_number_of_changes(repository: &dyn StockRepository, store: &Store) {
+pub(crate) async fn a_request_has_a_bounded_number_of_changes(
+    repository: &dyn StockRepository,
+    store: &Store,
+) {
     let key = make(repository, 1).await;
     let add = Change::new(key, Add, quantity(1));
-    let answer = repository.apply(Request::batch(vec![add.clone(); MAX_CHANGES])).await.expect("applied");
+    let answer = repository
+        .apply(Request::batch(vec![add.clone(); MAX_CHANGES]))
+        .await
+        .expect("applied");
     assert_eq!(answer.records.len(), MAX_CHANGES);
     for count in [0, MAX_CHANGES + 1] {
-        let error = repository.apply(Request::batch(vec![add.clone(); count])).await.expect_err("refused");
+        let error = repository
+            .apply(Request::batch(vec![add.clone(); count]))
+            .await
+            .expect_err("refused");
         assert!(matches!(error, RepositoryError::Invalid(_)), "{error:?}");
         assert_eq!(error.code(), "invalid_request");
     }

@@ -13,7 +13,12 @@ use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 
 /// An operation with units and an order, and the expected result: the order's locked and reserved units, or an error
 /// code.
-type Step<'a> = (Operation, u64, Option<&'a OrderId>, Result<(u64, u64), &'static str>);
+type Step<'a> = (
+    Operation,
+    u64,
+    Option<&'a OrderId>,
+    Result<(u64, u64), &'static str>,
+);
 
 /// An order moves only the units that it holds, and other operations cannot take them.
 ///
@@ -24,8 +29,14 @@ pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepositor
     let key = make(repository, 20).await;
     let (mine, other) = (fresh_order(), fresh_order());
     // Five units without an order, of which two are paid.
-    repository.change(Change::new(key, Lock, quantity(5))).await.expect("locked");
-    repository.change(Change::new(key, Reserve, quantity(2))).await.expect("reserved");
+    repository
+        .change(Change::new(key, Lock, quantity(5)))
+        .await
+        .expect("locked");
+    repository
+        .change(Change::new(key, Reserve, quantity(2)))
+        .await
+        .expect("reserved");
     let (me, them) = (Some(&mine), Some(&other));
     let steps: [Step<'_>; 22] = [
         (Unlock, 1, me, Err("hold_not_found")),
@@ -58,18 +69,42 @@ pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepositor
         match (done, expected) {
             (Ok(_), Ok((locked, reserved))) => {
                 let hold = hold_of(repository, order.expect("an order")).await;
-                assert_eq!(hold.held, Held { locked, reserved }, "after {operation} of {units}");
-                assert_eq!(hold.state == HoldState::Open, locked + reserved > 0, "{hold:?}");
+                assert_eq!(
+                    hold.held,
+                    Held { locked, reserved },
+                    "after {operation} of {units}"
+                );
+                assert_eq!(
+                    hold.state == HoldState::Open,
+                    locked + reserved > 0,
+                    "{hold:?}"
+                );
             }
-            (Err(error), Err(code)) => assert_eq!(error.code(), code, "{operation} of {units}: {error:?}"),
-            (done, expected) => panic!("{operation} of {units} for {order:?}: {done:?}, not {expected:?}"),
+            (Err(error), Err(code)) => {
+                assert_eq!(error.code(), code, "{operation} of {units}: {error:?}")
+            }
+            (done, expected) => {
+                panic!("{operation} of {units} for {order:?}: {done:?}, not {expected:?}")
+            }
         }
         explained(store, key).await;
     }
     // Units without an order can be moved by any request.
-    repository.change(Change::new(key, Unlock, quantity(3))).await.expect("no order holds them");
-    repository.change(Change::new(key, Deduct, quantity(2))).await.expect("no order holds them");
-    assert_eq!(explained(store, key).await.holds, Held { locked: 4, reserved: 0 });
+    repository
+        .change(Change::new(key, Unlock, quantity(3)))
+        .await
+        .expect("no order holds them");
+    repository
+        .change(Change::new(key, Deduct, quantity(2)))
+        .await
+        .expect("no order holds them");
+    assert_eq!(
+        explained(store, key).await.holds,
+        Held {
+            locked: 4,
+            reserved: 0
+        }
+    );
 }
 
 /// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one is refused.
@@ -78,19 +113,38 @@ pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepositor
 /// # Panics
 ///
 /// If it is not so.
-pub(crate) async fn a_hold_lives_until_it_is_ended(repository: &dyn StockRepository, store: &Store) {
+pub(crate) async fn a_hold_lives_until_it_is_ended(
+    repository: &dyn StockRepository,
+    store: &Store,
+) {
     let key = make(repository, 10).await;
     let (paid, late, prolonged) = (fresh_order(), fresh_order(), fresh_order());
-    let lock = |order: &OrderId, expiry| Change::new(key, Lock, quantity(2)).order(order.clone()).expires_in(expiry);
+    let lock = |order: &OrderId, expiry| {
+        Change::new(key, Lock, quantity(2))
+            .order(order.clone())
+            .expires_in(expiry)
+    };
     let began = std::time::Instant::now();
     for order in [&paid, &late, &prolonged] {
-        repository.change(lock(order, seconds(1))).await.expect("locked");
+        repository
+            .change(lock(order, seconds(1)))
+            .await
+            .expect("locked");
     }
     let unpaid = Change::new(key, Lock, quantity(1)).order(fresh_order());
-    repository.change(unpaid).await.expect("locked, for as long as it takes");
+    repository
+        .change(unpaid)
+        .await
+        .expect("locked, for as long as it takes");
     let is_over = !expired(store, &[&paid]).await.is_empty();
-    assert!(!is_over || began.elapsed() >= Duration::from_secs(1), "a second is not over");
-    let (ended, until) = (tokio::time::Duration::from_millis(20), std::time::Instant::now() + Duration::from_secs(10));
+    assert!(
+        !is_over || began.elapsed() >= Duration::from_secs(1),
+        "a second is not over"
+    );
+    let (ended, until) = (
+        tokio::time::Duration::from_millis(20),
+        std::time::Instant::now() + Duration::from_secs(10),
+    );
     let listed = loop {
         let listed = expired(store, &[&paid, &late, &prolonged]).await;
         if listed.len() == 3 {
@@ -99,8 +153,14 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(repository: &dyn StockReposit
         assert!(std::time::Instant::now() < until, "{listed:?}");
         tokio::time::sleep(ended).await;
     };
-    repository.change(Change::new(key, Reserve, quantity(2)).order(paid.clone())).await.expect("not ended yet");
-    repository.change(lock(&prolonged, seconds(600))).await.expect("locked");
+    repository
+        .change(Change::new(key, Reserve, quantity(2)).order(paid.clone()))
+        .await
+        .expect("not ended yet");
+    repository
+        .change(lock(&prolonged, seconds(600)))
+        .await
+        .expect("locked");
 
     let mut outcomes = Vec::new();
     for hold in listed.iter().chain(&listed) {
@@ -113,11 +173,20 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(repository: &dyn StockReposit
     assert_eq!(outcomes, [(&late, false), (&late, true)]);
     assert!(expired(store, &[&paid, &late, &prolonged]).await.is_empty());
     assert_eq!(hold_of(repository, &late).await.state, HoldState::Expired);
-    let error = repository.change(Change::new(key, Reserve, quantity(2)).order(late.clone())).await.expect_err("ended");
+    let error = repository
+        .change(Change::new(key, Reserve, quantity(2)).order(late.clone()))
+        .await
+        .expect_err("ended");
     assert_eq!(error.code(), "hold_expired");
     let levels = repository.get(key).await.expect("read").levels;
-    assert_eq!((levels.available(), levels.locked(), levels.reserved()), (3, 5, 2));
-    repository.change(lock(&late, seconds(600))).await.expect("it may begin anew");
+    assert_eq!(
+        (levels.available(), levels.locked(), levels.reserved()),
+        (3, 5, 2)
+    );
+    repository
+        .change(lock(&late, seconds(600)))
+        .await
+        .expect("it may begin anew");
     explained(store, key).await;
 }
 
@@ -132,8 +201,12 @@ pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(
     store: &Store,
 ) {
     let (key, order) = (make(repository, 10).await, fresh_order());
-    let change = |operation, units| Change::new(key, operation, quantity(units)).order(order.clone());
-    repository.change(change(Lock, 5).expires_in(seconds(1))).await.expect("locked");
+    let change =
+        |operation, units| Change::new(key, operation, quantity(units)).order(order.clone());
+    repository
+        .change(change(Lock, 5).expires_in(seconds(1)))
+        .await
+        .expect("locked");
     repository.change(change(Reserve, 2)).await.expect("paid");
     let until = std::time::Instant::now() + Duration::from_secs(10);
     let hold = loop {
@@ -143,24 +216,68 @@ pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(
         assert!(std::time::Instant::now() < until, "it does not end");
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
-    let refused =
-        async |operation, units| repository.change(change(operation, units)).await.expect_err("too much").code();
-    assert_eq!(refused(Reserve, 4).await, "hold_exceeded", "the hold has not been unlocked");
-    repository.apply(hold.expire().expect("it ends")).await.expect("ended");
+    let refused = async |operation, units| {
+        repository
+            .change(change(operation, units))
+            .await
+            .expect_err("too much")
+            .code()
+    };
+    assert_eq!(
+        refused(Reserve, 4).await,
+        "hold_exceeded",
+        "the hold has not been unlocked"
+    );
+    repository
+        .apply(hold.expire().expect("it ends"))
+        .await
+        .expect("ended");
     for operation in [Reserve, Unlock] {
         assert_eq!(refused(operation, 3).await, "hold_expired");
     }
-    assert_eq!(refused(Release, 3).await, "hold_exceeded", "what was paid for does not expire");
-    repository.change(change(Release, 1)).await.expect("paid for");
-    assert_eq!(refused(Reserve, 1).await, "hold_expired", "it is still what has happened");
-    repository.change(change(Deduct, 1)).await.expect("paid for");
-    assert_eq!(refused(Reserve, 1).await, "hold_expired", "also when nothing is left");
+    assert_eq!(
+        refused(Release, 3).await,
+        "hold_exceeded",
+        "what was paid for does not expire"
+    );
+    repository
+        .change(change(Release, 1))
+        .await
+        .expect("paid for");
+    assert_eq!(
+        refused(Reserve, 1).await,
+        "hold_expired",
+        "it is still what has happened"
+    );
+    repository
+        .change(change(Deduct, 1))
+        .await
+        .expect("paid for");
+    assert_eq!(
+        refused(Reserve, 1).await,
+        "hold_expired",
+        "also when nothing is left"
+    );
     assert_eq!(refused(Deduct, 1).await, "hold_exceeded");
     repository.change(change(Lock, 1)).await.expect("anew");
-    assert_eq!(refused(Reserve, 2).await, "hold_exceeded", "of what is locked now nothing has expired");
+    assert_eq!(
+        refused(Reserve, 2).await,
+        "hold_exceeded",
+        "of what is locked now nothing has expired"
+    );
     repository.change(change(Reserve, 1)).await.expect("paid");
     let hold = hold_of(repository, &order).await;
-    assert_eq!((hold.held, hold.state, hold.lapsed), (Held { locked: 0, reserved: 1 }, HoldState::Open, false));
+    assert_eq!(
+        (hold.held, hold.state, hold.lapsed),
+        (
+            Held {
+                locked: 0,
+                reserved: 1
+            },
+            HoldState::Open,
+            false
+        )
+    );
     explained(store, key).await;
 }
 
@@ -174,17 +291,37 @@ pub(crate) async fn the_holds_of_an_order_are_listed(repository: &dyn StockRepos
     let mut keys = Vec::new();
     for _ in 0..3 {
         let key = make(repository, 1).await;
-        repository.change(Change::new(key, Lock, quantity(1)).order(order.clone())).await.expect("locked");
+        repository
+            .change(Change::new(key, Lock, quantity(1)).order(order.clone()))
+            .await
+            .expect("locked");
         keys.insert(0, key);
     }
-    let first = repository.store().holds(&order, None, size).await.expect("listed");
-    let second = repository.store().holds(&order, first.next, size).await.expect("listed");
-    let found: Vec<_> = first.items.iter().chain(&second.items).map(|hold| hold.key).collect();
+    let first = repository
+        .store()
+        .holds(&order, None, size)
+        .await
+        .expect("listed");
+    let second = repository
+        .store()
+        .holds(&order, first.next, size)
+        .await
+        .expect("listed");
+    let found: Vec<_> = first
+        .items
+        .iter()
+        .chain(&second.items)
+        .map(|hold| hold.key)
+        .collect();
     assert_eq!((found, second.next), (keys, None));
 }
 
 async fn hold_of(repository: &dyn StockRepository, order: &OrderId) -> Hold {
-    let holds = repository.store().holds(order, None, PageSize::default()).await.expect("listed");
+    let holds = repository
+        .store()
+        .holds(order, None, PageSize::default())
+        .await
+        .expect("listed");
     holds.items.into_iter().next().expect("a hold")
 }
 
@@ -192,8 +329,15 @@ async fn hold_of(repository: &dyn StockRepository, order: &OrderId) -> Hold {
 async fn expired(store: &Store, orders: &[&OrderId]) -> Vec<Hold> {
     let (mut found, mut after) = (Vec::new(), None);
     loop {
-        let page = store.expired_holds(after, PageSize::clamped(2)).await.expect("listed");
-        found.extend(page.items.into_iter().filter(|hold| orders.contains(&&hold.order_id)));
+        let page = store
+            .expired_holds(after, PageSize::clamped(2))
+            .await
+            .expect("listed");
+        found.extend(
+            page.items
+                .into_iter()
+                .filter(|hold| orders.contains(&&hold.order_id)),
+        );
         if page.next.is_none() {
             return found;
         }

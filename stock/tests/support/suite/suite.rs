@@ -36,12 +36,14 @@ pub(crate) async fn check(repository: Arc<dyn StockRepository>, store: Arc<Store
     records_that_are_not_there_are_not_found(repository.as_ref()).await;
     orders_live_through_their_operations(repository.as_ref(), store.as_ref()).await;
     refusals_change_nothing(repository.as_ref(), store.as_ref()).await;
-    requests::a_request_that_comes_again_gets_its_first_answer(repository.as_ref(), store.as_ref()).await;
+    requests::a_request_that_comes_again_gets_its_first_answer(repository.as_ref(), store.as_ref())
+        .await;
     requests::a_refused_request_is_decided_anew(repository.as_ref()).await;
     requests::the_log_tells_what_was_asked_for(repository.as_ref()).await;
     holds::an_order_moves_what_it_holds(repository.as_ref(), store.as_ref()).await;
     holds::a_hold_lives_until_it_is_ended(repository.as_ref(), store.as_ref()).await;
-    holds::what_is_not_paid_in_time_has_expired_beside_what_is(repository.as_ref(), store.as_ref()).await;
+    holds::what_is_not_paid_in_time_has_expired_beside_what_is(repository.as_ref(), store.as_ref())
+        .await;
     holds::the_holds_of_an_order_are_listed(repository.as_ref()).await;
     batches::a_batch_is_done_whole_or_not_at_all(repository.as_ref(), store.as_ref()).await;
     batches::a_request_has_a_bounded_number_of_changes(repository.as_ref(), store.as_ref()).await;
@@ -66,12 +68,23 @@ pub(crate) async fn together(repositories: &[Arc<dyn StockRepository>], store: A
 /// If it does not.
 pub(crate) async fn records_are_made_once(repository: &dyn StockRepository) {
     let (key, product) = (fresh_key(), Id::new(7).expect("small"));
-    let made = repository.create(product, key, quantity(10)).await.expect("created");
-    let Creation::Created(record) = made else { panic!("{made:?} is not new") };
-    assert_eq!((record.key, record.product_id, record.version), (key, product, 0));
+    let made = repository
+        .create(product, key, quantity(10))
+        .await
+        .expect("created");
+    let Creation::Created(record) = made else {
+        panic!("{made:?} is not new")
+    };
+    assert_eq!(
+        (record.key, record.product_id, record.version),
+        (key, product, 0)
+    );
     assert_eq!((record.levels.stock(), record.levels.available()), (10, 10));
 
-    let again = repository.create(product, key, quantity(99)).await.expect("found");
+    let again = repository
+        .create(product, key, quantity(99))
+        .await
+        .expect("found");
     assert_eq!(again, Creation::Existing(record), "it must be as it was");
     assert_eq!(repository.get(key).await.expect("read"), record);
 }
@@ -85,8 +98,14 @@ pub(crate) async fn records_that_are_not_there_are_not_found(repository: &dyn St
     let missing = fresh_key();
     let read = repository.get(missing).await.expect_err("nothing there");
     assert_eq!(read.code(), "not_found");
-    let changed = repository.change(Change::new(missing, Lock, quantity(1))).await.expect_err("nothing there");
-    assert!(matches!(changed, RepositoryError::Rejected(Rejection::NotFound { key }) if key == missing), "{changed:?}");
+    let changed = repository
+        .change(Change::new(missing, Lock, quantity(1)))
+        .await
+        .expect_err("nothing there");
+    assert!(
+        matches!(changed, RepositoryError::Rejected(Rejection::NotFound { key }) if key == missing),
+        "{changed:?}"
+    );
 }
 
 /// Runs all seven operations, and checks the levels after each.
@@ -94,7 +113,10 @@ pub(crate) async fn records_that_are_not_there_are_not_found(repository: &dyn St
 /// # Panics
 ///
 /// If a level, the version or the log is wrong.
-pub(crate) async fn orders_live_through_their_operations(repository: &dyn StockRepository, store: &Store) {
+pub(crate) async fn orders_live_through_their_operations(
+    repository: &dyn StockRepository,
+    store: &Store,
+) {
     let key = make(repository, 10).await;
     // Each operation, with the available, locked and reserved units after it.
     let steps = [
@@ -109,7 +131,10 @@ pub(crate) async fn orders_live_through_their_operations(repository: &dyn StockR
         (Reset, 0, (0, 0, 0)),
     ];
     for (version, (operation, units, expected)) in (1..).zip(steps) {
-        let after = repository.change(Change::new(key, operation, quantity(units))).await.expect("applied");
+        let after = repository
+            .change(Change::new(key, operation, quantity(units)))
+            .await
+            .expect("applied");
         let levels = after.levels;
         let found = (levels.available(), levels.locked(), levels.reserved());
         assert_eq!(found, expected, "after {operation} of {units}");
@@ -127,8 +152,14 @@ pub(crate) async fn orders_live_through_their_operations(repository: &dyn StockR
 /// If something is not refused, or changes all the same.
 pub(crate) async fn refusals_change_nothing(repository: &dyn StockRepository, store: &Store) {
     let key = make(repository, 10).await;
-    repository.change(Change::new(key, Lock, quantity(4))).await.expect("locked");
-    let before = repository.change(Change::new(key, Reserve, quantity(2))).await.expect("reserved");
+    repository
+        .change(Change::new(key, Lock, quantity(4)))
+        .await
+        .expect("locked");
+    let before = repository
+        .change(Change::new(key, Reserve, quantity(2)))
+        .await
+        .expect("reserved");
     let refusals = [
         (Lock, 7, "insufficient_stock"),
         (Unlock, 3, "insufficient_locked"),
@@ -140,8 +171,14 @@ pub(crate) async fn refusals_change_nothing(repository: &dyn StockRepository, st
         (Lock, 0, "invalid_quantity"),
     ];
     for (operation, units, code) in refusals {
-        let refused = repository.change(Change::new(key, operation, quantity(units))).await;
-        assert_eq!(refused.expect_err("too much").code(), code, "{operation} of {units}");
+        let refused = repository
+            .change(Change::new(key, operation, quantity(units)))
+            .await;
+        assert_eq!(
+            refused.expect_err("too much").code(),
+            code,
+            "{operation} of {units}"
+        );
     }
     assert_eq!(repository.get(key).await.expect("read"), before);
     assert_eq!(explained(store, key).await.log.entries, 2);
@@ -153,21 +190,35 @@ pub(crate) async fn refusals_change_nothing(repository: &dyn StockRepository, st
 /// # Panics
 ///
 /// If it is not so.
-pub(crate) async fn a_rush_sells_what_there_is(repositories: &[Arc<dyn StockRepository>], store: &Store) {
+pub(crate) async fn a_rush_sells_what_there_is(
+    repositories: &[Arc<dyn StockRepository>],
+    store: &Store,
+) {
     let stock = 100;
     let key = make(repositories[0].as_ref(), stock).await;
     let mut buyers = tokio::task::JoinSet::new();
     for (repository, number) in repositories.iter().cycle().zip(0..TASKS) {
         buyers.spawn(buy_out(repository.clone(), key, number));
     }
-    let told = tokio::time::timeout(PATIENCE, buyers.join_all()).await.expect("in time");
+    let told = tokio::time::timeout(PATIENCE, buyers.join_all())
+        .await
+        .expect("in time");
 
-    let (sold, changes) = told.iter().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
+    let (sold, changes) = told
+        .iter()
+        .fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
     assert_eq!(sold, stock, "sold what there was");
     let Audit { record, log, .. } = explained(store, key).await;
     assert_eq!(record.levels.stock(), 0, "all of it has left");
-    assert_eq!(record.version, changes, "every answered change raised the version once");
-    assert_eq!((log.entries, log.deducted), (changes, sold), "and was logged once");
+    assert_eq!(
+        record.version, changes,
+        "every answered change raised the version once"
+    );
+    assert_eq!(
+        (log.entries, log.deducted),
+        (changes, sold),
+        "and was logged once"
+    );
 }
 
 /// Buys until nothing is left. Returns the number of units and of changes.
@@ -175,7 +226,10 @@ async fn buy_out(repository: Arc<dyn StockRepository>, key: StockKey, number: u6
     let (mut sold, mut changes) = (0, 0);
     let mut basket = 1 + number % 3;
     loop {
-        match repository.change(Change::new(key, Lock, quantity(basket))).await {
+        match repository
+            .change(Change::new(key, Lock, quantity(basket)))
+            .await
+        {
             Ok(_) => changes += 1,
             Err(RepositoryError::Rejected(Rejection::Refused { .. })) => {
                 // Other tasks may still put units back.
@@ -190,9 +244,16 @@ async fn buy_out(repository: Arc<dyn StockRepository>, key: StockKey, number: u6
             Err(error) => panic!("{error}: {error:?}"),
         }
         let puts_back = changes % 5 == 1;
-        let rest: &[Operation] = if puts_back { &[Unlock] } else { &[Reserve, Deduct] };
+        let rest: &[Operation] = if puts_back {
+            &[Unlock]
+        } else {
+            &[Reserve, Deduct]
+        };
         for operation in rest {
-            repository.change(Change::new(key, *operation, quantity(basket))).await.expect("it is ours");
+            repository
+                .change(Change::new(key, *operation, quantity(basket)))
+                .await
+                .expect("it is ours");
             changes += 1;
         }
         sold += if puts_back { 0 } else { basket };
@@ -205,7 +266,10 @@ async fn buy_out(repository: Arc<dyn StockRepository>, key: StockKey, number: u6
 ///
 /// If they do not, or there is no such record.
 pub(crate) async fn explained(store: &Store, key: StockKey) -> Audit {
-    let audit = store::audit(store, key).await.expect("read").expect("there");
+    let audit = store::audit(store, key)
+        .await
+        .expect("read")
+        .expect("there");
     if let Err(discrepancy) = audit.reconcile() {
         panic!("{discrepancy}");
     }
@@ -220,7 +284,10 @@ pub(crate) async fn explained(store: &Store, key: StockKey) -> Audit {
 pub(crate) async fn make(repository: &dyn StockRepository, stock: u64) -> StockKey {
     let key = fresh_key();
     let product = Id::new(1).expect("small");
-    repository.create(product, key, quantity(stock)).await.expect("created");
+    repository
+        .create(product, key, quantity(stock))
+        .await
+        .expect("created");
     key
 }
 

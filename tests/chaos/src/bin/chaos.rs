@@ -10,7 +10,10 @@ use clap::builder::PossibleValuesParser;
 use clap::{Parser, Subcommand};
 
 #[derive(Parser)]
-#[command(name = "chaos", about = "Faults on real processes, and the invariants that must hold under them")]
+#[command(
+    name = "chaos",
+    about = "Faults on real processes, and the invariants that must hold under them"
+)]
 struct Arguments {
     #[command(subcommand)]
     verb: Verb,
@@ -62,7 +65,9 @@ async fn carry_out() -> anyhow::Result<ExitCode> {
     match Arguments::parse().verb {
         Verb::Run(run) => return rounds(&run).await,
         Verb::List => {
-            chaos::scenarios().iter().for_each(|scenario| println!("{:<18} {}", scenario.name, scenario.about));
+            chaos::scenarios()
+                .iter()
+                .for_each(|scenario| println!("{:<18} {}", scenario.name, scenario.about));
         }
         Verb::Client => client::serve().await?,
         Verb::ClientRslock => client::serve_rslock().await?,
@@ -94,16 +99,28 @@ async fn rounds(run: &Run) -> anyhow::Result<ExitCode> {
             break;
         }
         number += 1;
-        let mut settings = Settings::new(run.seed + round, std::env::current_exe()?, run.reports.clone());
+        let mut settings = Settings::new(
+            run.seed + round,
+            std::env::current_exe()?,
+            run.reports.clone(),
+        );
         settings.bug = (!run.bug.is_empty()).then(|| run.bug.join(","));
-        settings.length = until.map(|until| scenario.round(until.saturating_duration_since(Instant::now())));
+        settings.length =
+            until.map(|until| scenario.round(until.saturating_duration_since(Instant::now())));
         failed += u32::from(!passes(scenario, &settings).await?);
     }
-    println!("{number} rounds in {:.0} s, {failed} failed", began.elapsed().as_secs_f64());
+    println!(
+        "{number} rounds in {:.0} s, {failed} failed",
+        began.elapsed().as_secs_f64()
+    );
     if number == 0 {
         println!("FAILED: nothing was run, so nothing was shown");
     }
-    Ok(if number > 0 && failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if number > 0 && failed == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 fn end(began: Instant, minutes: f64) -> anyhow::Result<Instant> {
@@ -127,7 +144,15 @@ fn chosen(name: &str) -> anyhow::Result<Vec<&'static Scenario>> {
     if name == "all" {
         return Ok(chaos::scenarios().iter().collect());
     }
-    let known = || chaos::scenarios().iter().map(|scenario| scenario.name).collect::<Vec<_>>().join(", ");
+    let known = || {
+        chaos::scenarios()
+            .iter()
+            .map(|scenario| scenario.name)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     let found = chaos::find(name);
-    Ok(vec![found.ok_or_else(|| anyhow::anyhow!("no scenario `{name}`; there are: all, {}", known()))?])
+    Ok(vec![found.ok_or_else(|| {
+        anyhow::anyhow!("no scenario `{name}`; there are: all, {}", known())
+    })?])
 }

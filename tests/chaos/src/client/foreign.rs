@@ -78,12 +78,25 @@ async fn work(orders: &Orders, ledger: &Ledger, manager: &LockManager) {
     let mut rng = StdRng::seed_from_u64(orders.seed);
     for section in 0.. {
         let key = orders.keys[rng.random_range(0..orders.keys.len())].clone();
-        tell(&Event::Asked { at: now(), section, keys: vec![key.clone()], reads: false });
+        tell(&Event::Asked {
+            at: now(),
+            section,
+            keys: vec![key.clone()],
+            reads: false,
+        });
         match manager.lock(key.as_bytes(), orders.ttl()).await {
             Ok(lock) => {
                 let at = now();
-                let until = at + nanos(Duration::from_millis(u64::try_from(lock.validity_time).unwrap_or(0)));
-                tell(&Event::Entered { at, section, token: None, until });
+                let until = at
+                    + nanos(Duration::from_millis(
+                        u64::try_from(lock.validity_time).unwrap_or(0),
+                    ));
+                tell(&Event::Entered {
+                    at,
+                    section,
+                    token: None,
+                    until,
+                });
                 let read = ledger.read(&key).await;
                 sleep(Duration::from_millis(rng.random_range(0..8))).await;
                 let writer = format!("{}/{section}", orders.name);
@@ -95,12 +108,20 @@ async fn work(orders: &Orders, ledger: &Ledger, manager: &LockManager) {
                 } else if let Ok(read) = read
                     && let Ok(accepted) = ledger.write(&key, None, read, &writer).await
                 {
-                    tell(&Event::Wrote { at: now(), section, accepted });
+                    tell(&Event::Wrote {
+                        at: now(),
+                        section,
+                        accepted,
+                    });
                 }
                 tell(&Event::Left { at: now(), section });
                 manager.unlock(&lock).await;
             }
-            Err(error) => tell(&Event::Refused { at: now(), section, why: error.to_string() }),
+            Err(error) => tell(&Event::Refused {
+                at: now(),
+                section,
+                why: error.to_string(),
+            }),
         }
         sleep(Duration::from_millis(rng.random_range(1..=orders.pause_ms))).await;
     }

@@ -54,15 +54,37 @@ pub(crate) struct Habits {
 #[serde(tag = "what", rename_all = "snake_case")]
 pub(crate) enum Event {
     /// The client requests these keys, as a reader or a writer.
-    Asked { at: Nanos, section: u64, keys: Vec<String>, reads: bool },
+    Asked {
+        at: Nanos,
+        section: u64,
+        keys: Vec<String>,
+        reads: bool,
+    },
     /// The client has the keys. Its lease is valid until then.
-    Entered { at: Nanos, section: u64, token: Option<u64>, until: Nanos },
+    Entered {
+        at: Nanos,
+        section: u64,
+        token: Option<u64>,
+        until: Nanos,
+    },
     /// The client has checked its lease again.
-    Still { at: Nanos, section: u64, until: Nanos },
+    Still {
+        at: Nanos,
+        section: u64,
+        until: Nanos,
+    },
     /// A write was accepted or refused.
-    Wrote { at: Nanos, section: u64, accepted: bool },
+    Wrote {
+        at: Nanos,
+        section: u64,
+        accepted: bool,
+    },
     /// The section is over. The release comes after this.
     Left { at: Nanos, section: u64 },
     /// The lock was not granted, for this reason.
-    Refused { at: Nanos, section: u64, why: String },
+    Refused {
+        at: Nanos,
+        section: u64,
+        why: String,
+    },
 }

@@ -67,25 +67,48 @@ impl<'a> Section<'a> {
             Habit::Dropped => rng.random_range(0..20),
         };
         let (time, drops_guard) = (Duration::from_millis(time), rng.random_bool(0.3));
-        Self { work, number, habit, keys, time, drops_guard, reads }
+        Self {
+            work,
+            number,
+            habit,
+            keys,
+            time,
+            drops_guard,
+            reads,
+        }
     }
 
     pub(super) async fn run(self) {
         let (section, keys, reads) = (self.number, self.keys.clone(), self.reads);
-        self.tell(Event::Asked { at: now(), section, keys, reads });
+        self.tell(Event::Asked {
+            at: now(),
+            section,
+            keys,
+            reads,
+        });
         match self.acquire().await {
             Ok(guard) => self.inside(guard).await,
-            Err(why) => self.tell(Event::Refused { at: now(), section: self.number, why }),
+            Err(why) => self.tell(Event::Refused {
+                at: now(),
+                section: self.number,
+                why,
+            }),
         }
     }
 
     async fn acquire(&self) -> Result<Guard, String> {
         let (redlock, keys) = (&self.work.redlock, self.keys.clone());
-        let request = if self.reads { redlock.lock_shared(keys) } else { redlock.lock(keys) };
+        let request = if self.reads {
+            redlock.lock_shared(keys)
+        } else {
+            redlock.lock(keys)
+        };
         let request = request.wait(WAIT).renew(self.habit != Habit::ToTheEnd);
         if self.habit == Habit::Dropped {
             let outcome = timeout(self.time, request.into_future()).await;
-            return outcome.map_err(|_| DROPPED.to_owned())?.map_err(|error| code(&error));
+            return outcome
+                .map_err(|_| DROPPED.to_owned())?
+                .map_err(|error| code(&error));
         }
         tokio::select! {
             outcome = request.into_future() => outcome.map_err(|error| code(&error)),
@@ -96,7 +119,12 @@ impl<'a> Section<'a> {
     async fn inside(&self, guard: Guard) {
         let (at, until) = standing_until(|| guard.validity());
         let token = guard.fence().get();
-        self.tell(Event::Entered { at, section: self.number, token: Some(token), until });
+        self.tell(Event::Entered {
+            at,
+            section: self.number,
+            token: Some(token),
+            until,
+        });
         let mut read = Vec::new();
         // A reader stores neither a value nor its token.
         for key in self.keys.iter().filter(|_| !self.reads) {
@@ -108,7 +136,10 @@ impl<'a> Section<'a> {
                 self.write(key, token, value).await;
             }
         }
-        self.tell(Event::Left { at: now(), section: self.number });
+        self.tell(Event::Left {
+            at: now(),
+            section: self.number,
+        });
         if self.drops_guard {
             drop(guard);
         } else {
@@ -122,7 +153,11 @@ impl<'a> Section<'a> {
             sleep(LOOK.min(until - Instant::now())).await;
             let (at, standing) = standing_until(|| guard.validity());
             if self.time > LOOK && standing > at {
-                self.tell(Event::Still { at, section: self.number, until: standing });
+                self.tell(Event::Still {
+                    at,
+                    section: self.number,
+                    until: standing,
+                });
             }
         }
     }
@@ -130,8 +165,17 @@ impl<'a> Section<'a> {
     /// Writes even if the lease is lost, because the token must decide.
     async fn write(&self, key: &str, token: u64, read: u64) {
         let writer = format!("{}/{}", self.work.orders.name, self.number);
-        if let Ok(accepted) = self.work.ledger.write(key, Some(token), read, &writer).await {
-            self.tell(Event::Wrote { at: now(), section: self.number, accepted });
+        if let Ok(accepted) = self
+            .work
+            .ledger
+            .write(key, Some(token), read, &writer)
+            .await
+        {
+            self.tell(Event::Wrote {
+                at: now(),
+                section: self.number,
+                accepted,
+            });
         }
     }
 

@@ -31,8 +31,14 @@ impl fmt::Debug for Member {
 impl Member {
     /// Starts the first process.
     pub(crate) async fn start(name: String, start: Start) -> anyhow::Result<Arc<Self>> {
-        let child = start(0).await.with_context(|| format!("{name} does not start"))?;
-        Ok(Arc::new(Self { name, start, child: Mutex::new((0, Some(child))) }))
+        let child = start(0)
+            .await
+            .with_context(|| format!("{name} does not start"))?;
+        Ok(Arc::new(Self {
+            name,
+            start,
+            child: Mutex::new((0, Some(child))),
+        }))
     }
 
     /// The process, unless it is dead.
@@ -82,7 +88,10 @@ pub(crate) struct MemberFault {
 
 impl MemberFault {
     async fn living(&self) -> anyhow::Result<Arc<Child>> {
-        self.member.child().await.with_context(|| format!("{} is dead", self.member.name))
+        self.member
+            .child()
+            .await
+            .with_context(|| format!("{} is dead", self.member.name))
     }
 }
 
@@ -102,7 +111,13 @@ impl Fault for MemberFault {
             match &self.how {
                 How::Pause => self.living().await?.pause().await,
                 How::PauseAt(moment) => {
-                    tell(&*self.living().await?, Question::StopAt { moment: (*moment).to_owned() }).await
+                    tell(
+                        &*self.living().await?,
+                        Question::StopAt {
+                            moment: (*moment).to_owned(),
+                        },
+                    )
+                    .await
                 }
                 How::Kill => {
                     self.member.kill().await;
@@ -117,7 +132,11 @@ impl Fault for MemberFault {
         Box::pin(async {
             match &self.how {
                 // The process may never reach this point.
-                How::PauseAt(_) => self.member.child().await.is_some_and(|child| child.is_stopped()),
+                How::PauseAt(_) => self
+                    .member
+                    .child()
+                    .await
+                    .is_some_and(|child| child.is_stopped()),
                 How::Pause | How::Kill | How::DropFutures => true,
             }
         })
@@ -130,7 +149,13 @@ impl Fault for MemberFault {
                 How::PauseAt(moment) => {
                     let child = self.living().await?;
                     child.resume().await?;
-                    tell(&child, Question::GoOn { moment: (*moment).to_owned() }).await?;
+                    tell(
+                        &child,
+                        Question::GoOn {
+                            moment: (*moment).to_owned(),
+                        },
+                    )
+                    .await?;
                     // The process may reach the point again before it gets the command.
                     for _ in 0..LOOKS {
                         tokio::time::sleep(HEARD / LOOKS).await;
@@ -147,5 +172,10 @@ impl Fault for MemberFault {
 
 /// Sends a command to an instance, without waiting for an answer.
 async fn tell(child: &Child, question: Question) -> anyhow::Result<()> {
-    child.say(&serde_json::to_string(&Ask { number: NO_ANSWER, question })?).await
+    child
+        .say(&serde_json::to_string(&Ask {
+            number: NO_ANSWER,
+            question,
+        })?)
+        .await
 }

@@ -29,7 +29,11 @@ impl NodeClock {
     /// A clock with the right time.
     pub(crate) fn new(number: usize) -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
-        let clock = Self { number, file: folder.path().join("clock"), _folder: folder };
+        let clock = Self {
+            number,
+            file: folder.path().join("clock"),
+            _folder: folder,
+        };
         clock.set(RIGHT)?;
         Ok(clock)
     }
@@ -85,7 +89,11 @@ pub(crate) struct ClockFault {
 impl ClockFault {
     /// Changes these clocks, each with its node.
     pub(crate) fn new(clocks: Vec<(Arc<NodeClock>, Arc<Node>)>, push: Push) -> Self {
-        Self { clocks, push, said: Mutex::default() }
+        Self {
+            clocks,
+            push,
+            said: Mutex::default(),
+        }
     }
 
     /// Reads the time of all nodes.
@@ -101,23 +109,38 @@ impl ClockFault {
     async fn is_seen(&self) -> anyhow::Result<bool> {
         let is = self.look().await?;
         let right = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs_f64();
-        let was = self.said.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        ensure!(is.len() == was.len(), "the clocks were not read when they were set");
+        let was = self
+            .said
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        ensure!(
+            is.len() == was.len(),
+            "the clocks were not read when they were set"
+        );
         let seen = |((was, then), (is, now)): (&Said, &Said)| {
-            self.push.is_seen(is - right, (is - was) / seconds(*then, *now).max(0.001))
+            self.push
+                .is_seen(is - right, (is - was) / seconds(*then, *now).max(0.001))
         };
         Ok(was.iter().zip(&is).all(seen))
     }
 
     fn set(&self, says: &str) -> BoxFuture<'_, anyhow::Result<()>> {
-        let done = self.clocks.iter().try_for_each(|(clock, _)| clock.set(says));
+        let done = self
+            .clocks
+            .iter()
+            .try_for_each(|(clock, _)| clock.set(says));
         Box::pin(std::future::ready(done))
     }
 }
 
 impl Fault for ClockFault {
     fn name(&self) -> String {
-        let numbers: Vec<_> = self.clocks.iter().map(|(clock, _)| clock.number.to_string()).collect();
+        let numbers: Vec<_> = self
+            .clocks
+            .iter()
+            .map(|(clock, _)| clock.number.to_string())
+            .collect();
         let what = match self.push {
             Push::Forward => "an hour ahead",
             Push::Back => "an hour behind",
@@ -159,9 +182,15 @@ impl Fault for ClockFault {
 /// The time of a node, in seconds.
 async fn says(server: &RedisServer) -> anyhow::Result<f64> {
     let reply = server.command(&["TIME"]).await?;
-    let Reply::List(parts) = &reply else { anyhow::bail!("TIME is {reply:?}") };
+    let Reply::List(parts) = &reply else {
+        anyhow::bail!("TIME is {reply:?}")
+    };
     let part = |at: usize| -> anyhow::Result<f64> {
-        Ok(parts.get(at).and_then(Reply::text).context("a time that is too short")?.parse()?)
+        Ok(parts
+            .get(at)
+            .and_then(Reply::text)
+            .context("a time that is too short")?
+            .parse()?)
     };
     Ok(part(0)? + part(1)? / 1e6)
 }
@@ -184,8 +213,15 @@ mod tests {
         available().unwrap();
         let clock = Arc::new(NodeClock::new(1).unwrap());
         let builder = RedisServer::builder();
-        let builder = if goes_by_it { clock.wind(builder).unwrap() } else { builder };
-        let node = Arc::new(Node { name: "node 1".to_owned(), server: builder.start().await.unwrap() });
+        let builder = if goes_by_it {
+            clock.wind(builder).unwrap()
+        } else {
+            builder
+        };
+        let node = Arc::new(Node {
+            name: "node 1".to_owned(),
+            server: builder.start().await.unwrap(),
+        });
         let mut seen = Vec::new();
         for push in ALL {
             let fault = ClockFault::new(vec![(clock.clone(), node.clone())], push);
@@ -194,8 +230,14 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(1_500)).await;
             seen.push(fault.bites().await);
             fault.undo().await.unwrap();
-            let right = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs_f64();
-            assert!((says(&node.server).await.unwrap() - right).abs() < 1.0, "{push:?} is not undone");
+            let right = SystemTime::now()
+                .duration_since(UNIX_EPOCH)
+                .unwrap()
+                .as_secs_f64();
+            assert!(
+                (says(&node.server).await.unwrap() - right).abs() < 1.0,
+                "{push:?} is not undone"
+            );
         }
         seen
     }

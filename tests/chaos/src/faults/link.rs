@@ -50,7 +50,9 @@ impl LinkFault {
     }
 
     fn reset(&self) {
-        self.links.iter().for_each(|link| link.proxy.reset_connections());
+        self.links
+            .iter()
+            .for_each(|link| link.proxy.reset_connections());
     }
 }
 

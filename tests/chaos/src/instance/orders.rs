@@ -61,7 +61,13 @@ pub(crate) struct Part {
 impl Part {
     /// A change without an order.
     pub(crate) fn new(variant: u64, operation: &str, quantity: u64) -> Self {
-        Self { variant, operation: operation.to_owned(), quantity, order: None, expires_in: None }
+        Self {
+            variant,
+            operation: operation.to_owned(),
+            quantity,
+            order: None,
+            expires_in: None,
+        }
     }
 }
 

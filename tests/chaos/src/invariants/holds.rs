@@ -21,11 +21,17 @@ pub(super) fn check(history: &History) -> Vec<String> {
     for entry in &history.logged {
         let Some(order) = &entry.order else { continue };
         let holding = holdings.entry((order, entry.variant)).or_default();
-        broken.extend(follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.variant)));
+        broken.extend(
+            follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.variant)),
+        );
     }
     broken.extend(other_than_held(history, &holdings));
     broken.extend(other_than_levels(history, &holdings));
-    if !history.logged.iter().any(|entry| entry.request_id.starts_with(EXPIRY)) {
+    if !history
+        .logged
+        .iter()
+        .any(|entry| entry.request_id.starts_with(EXPIRY))
+    {
         broken.push("no hold ended by itself, so nothing was shown".to_owned());
     }
     broken
@@ -33,7 +39,13 @@ pub(super) fn check(history: &History) -> Vec<String> {
 
 /// Applies an entry. Returns the error in it, if there is one.
 fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
-    let Logged { action, quantity: n, version, at, .. } = entry;
+    let Logged {
+        action,
+        quantity: n,
+        version,
+        at,
+        ..
+    } = entry;
     let ends_by_itself = entry.request_id.starts_with(EXPIRY);
     let (locked, reserved) = match action.as_str() {
         "lock" => (*n, 0),
@@ -46,7 +58,10 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
     holding.locked += locked;
     holding.reserved += reserved;
     if action == "lock" {
-        holding.ends = entry.expires_in.map(|seconds| at + seconds * 1_000_000).or(holding.ends);
+        holding.ends = entry
+            .expires_in
+            .map(|seconds| at + seconds * 1_000_000)
+            .or(holding.ends);
     }
     if holding.locked < 0 || holding.reserved < 0 {
         return Some(format!(
@@ -60,22 +75,36 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
 /// Compares the holds in the database with those from the log.
 fn other_than_held(history: &History, holdings: &BTreeMap<(&str, u64), Holding>) -> Vec<String> {
     let is = |holding: &Holding| (holding.locked, holding.reserved);
-    let mut held: BTreeMap<(&str, u64), (i64, i64)> =
-        history.held.iter().map(|held| ((&*held.order, held.variant), (held.locked, held.reserved))).collect();
+    let mut held: BTreeMap<(&str, u64), (i64, i64)> = history
+        .held
+        .iter()
+        .map(|held| ((&*held.order, held.variant), (held.locked, held.reserved)))
+        .collect();
     let mut broken = Vec::new();
     for ((order, variant), holding) in holdings {
         let has = held.remove(&(*order, *variant)).unwrap_or_default();
         if has != is(holding) {
-            broken.push(format!("{order} of {variant} holds {has:?}, and by the log {:?}", is(holding)));
+            broken.push(format!(
+                "{order} of {variant} holds {has:?}, and by the log {:?}",
+                is(holding)
+            ));
         }
     }
-    broken.extend(held.into_keys().map(|(order, variant)| format!("{order} holds of {variant}, and has no log")));
+    broken.extend(
+        held.into_keys()
+            .map(|(order, variant)| format!("{order} holds of {variant}, and has no log")),
+    );
     broken
 }
 
 /// Compares the sums of the holds with the levels. Every operation in these scenarios has an order.
 fn other_than_levels(history: &History, holdings: &BTreeMap<(&str, u64), Holding>) -> Vec<String> {
-    let of = |variant: u64| holdings.iter().filter(move |((_, of), _)| *of == variant).map(|(_, holding)| holding);
+    let of = |variant: u64| {
+        holdings
+            .iter()
+            .filter(move |((_, of), _)| *of == variant)
+            .map(|(_, holding)| holding)
+    };
     let wrong = history.stored.iter().filter_map(|stored| {
         let (locked, reserved) =
             (of(stored.variant).map(|it| it.locked).sum(), of(stored.variant).map(|it| it.reserved).sum());

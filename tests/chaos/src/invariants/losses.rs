@@ -12,13 +12,19 @@ use crate::record::History;
 const BEHIND: Duration = Duration::from_secs(2);
 
 pub(super) fn check(history: &History) -> Vec<String> {
-    let forgotten: Vec<_> = history.faults.iter().filter(|fault| fault.name.ends_with(FORGOTTEN)).collect();
+    let forgotten: Vec<_> = history
+        .faults
+        .iter()
+        .filter(|fault| fault.name.ends_with(FORGOTTEN))
+        .collect();
     if forgotten.is_empty() {
         return vec!["nothing was forgotten, so nothing was shown".to_owned()];
     }
     // An order may have been accepted at any moment between its request and its answer.
     once::check_unless(history, Answers::Promised, |asked, told| {
-        forgotten.iter().any(|fault| asked <= fault.to && told >= fault.from.saturating_sub(nanos(BEHIND)))
+        forgotten
+            .iter()
+            .any(|fault| asked <= fault.to && told >= fault.from.saturating_sub(nanos(BEHIND)))
     })
 }
 
@@ -37,10 +43,28 @@ mod tests {
     fn lost(asked_for: i64, answered: i64) -> usize {
         let (record, from) = (Record::new(), now());
         let after = |millis: i64| from.saturating_add_signed(millis * 1_000_000);
-        let told = Some(Told { at: after(answered), verdict: Verdict::Done { records: Vec::new() } });
-        let asked = Asked::Change { id: "a".to_owned(), parts: vec![Part::new(1, "lock", 1)] };
-        record.takes(Op { buyer: 0, asked, at: after(asked_for), attempts: 1, told });
-        record.fault(Span { name: format!("Redis {FORGOTTEN}"), from, to: after(AWAY) });
+        let told = Some(Told {
+            at: after(answered),
+            verdict: Verdict::Done {
+                records: Vec::new(),
+            },
+        });
+        let asked = Asked::Change {
+            id: "a".to_owned(),
+            parts: vec![Part::new(1, "lock", 1)],
+        };
+        record.takes(Op {
+            buyer: 0,
+            asked,
+            at: after(asked_for),
+            attempts: 1,
+            told,
+        });
+        record.fault(Span {
+            name: format!("Redis {FORGOTTEN}"),
+            from,
+            to: after(AWAY),
+        });
         check(&record.finish()).len()
     }
 
@@ -52,6 +76,10 @@ mod tests {
     #[test]
     fn an_answer_may_be_read_when_redis_is_back() {
         assert_eq!(lost(-10, AWAY + 10), 0);
-        assert_eq!(lost(AWAY + 10, AWAY + 20), 1, "it was asked for when all was forgotten already");
+        assert_eq!(
+            lost(AWAY + 10, AWAY + 20),
+            1,
+            "it was asked for when all was forgotten already"
+        );
     }
 }

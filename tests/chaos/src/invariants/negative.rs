@@ -12,7 +12,11 @@ pub(super) fn check(history: &History) -> Vec<String> {
         of_record.entry(entry.variant).or_default().push(entry);
     }
     let entries = |stored: &Stored| of_record.get(&stored.variant).cloned().unwrap_or_default();
-    history.stored.iter().flat_map(|stored| check_record(stored, &entries(stored))).collect()
+    history
+        .stored
+        .iter()
+        .flat_map(|stored| check_record(stored, &entries(stored)))
+        .collect()
 }
 
 fn check_record(stored: &Stored, entries: &[&Logged]) -> Option<String> {
@@ -21,8 +25,16 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Option<String> {
     for entry in entries {
         levels = apply(levels, entry);
         if below(levels) || below(entry.after) {
-            let Logged { variant, version, action, quantity, .. } = entry;
-            return Some(format!("version {version} of {variant}, {action} {quantity}, leaves {levels:?}"));
+            let Logged {
+                variant,
+                version,
+                action,
+                quantity,
+                ..
+            } = entry;
+            return Some(format!(
+                "version {version} of {variant}, {action} {quantity}, leaves {levels:?}"
+            ));
         }
     }
     below(stored.levels).then(|| format!("{} is left with {:?}", stored.variant, stored.levels))

@@ -41,10 +41,17 @@ pub(super) fn check_unless(
     }
     let mut broken = Vec::new();
     for op in &history.ops {
-        let Asked::Change { id, parts } = &op.asked else { continue };
+        let Asked::Change { id, parts } = &op.asked else {
+            continue;
+        };
         let mut entries = log.remove(id.as_str()).unwrap_or_default();
         entries.sort_by_key(|entry| entry.position);
-        if entries.is_empty() && op.told.as_ref().is_some_and(|told| may_be_lost(op.at, told.at)) {
+        if entries.is_empty()
+            && op
+                .told
+                .as_ref()
+                .is_some_and(|told| may_be_lost(op.at, told.at))
+        {
             continue;
         }
         broken.extend(wrong(op, parts, &entries, answers).map(|what| format!("{id}: {what}")));
@@ -59,18 +66,25 @@ fn wrong(op: &Op, parts: &[Part], entries: &[&Logged], answers: Answers) -> Opti
     let is_exact = answers == Answers::Exact || parts.iter().any(|part| part.operation != "lock");
     let whole = entries.len() == parts.len() && entries.iter().zip(parts).enumerate().all(is_part);
     match op.told.as_ref().map(|told| &told.verdict) {
-        Some(Verdict::Done { .. }) if !whole => {
-            Some(format!("answered, and {} of {} parts are in the log", entries.len(), parts.len()))
-        }
+        Some(Verdict::Done { .. }) if !whole => Some(format!(
+            "answered, and {} of {} parts are in the log",
+            entries.len(),
+            parts.len()
+        )),
         Some(Verdict::Done { records })
-            if records.len() != entries.len() || (is_exact && !entries.iter().zip(records).all(is_as_told)) =>
+            if records.len() != entries.len()
+                || (is_exact && !entries.iter().zip(records).all(is_as_told)) =>
         {
             Some("answered with other levels than the log has".to_owned())
         }
-        Some(Verdict::Refused { code }) if !entries.is_empty() => Some(format!("refused ({code}), and in the log")),
-        _ if !entries.is_empty() && !whole => {
-            Some(format!("unknown, and {} of {} parts are in the log", entries.len(), parts.len()))
+        Some(Verdict::Refused { code }) if !entries.is_empty() => {
+            Some(format!("refused ({code}), and in the log"))
         }
+        _ if !entries.is_empty() && !whole => Some(format!(
+            "unknown, and {} of {} parts are in the log",
+            entries.len(),
+            parts.len()
+        )),
         _ => None,
     }
 }
@@ -84,7 +98,12 @@ fn is_part((position, (entry, part)): (usize, (&&Logged, &Part))) -> bool {
 
 fn is_as_told((entry, told): (&&Logged, &Levels)) -> bool {
     let levels = [told.available, told.locked, told.reserved];
-    entry.version == told.version && entry.after.iter().zip(levels).all(|(had, told)| u64::try_from(*had) == Ok(told))
+    entry.version == told.version
+        && entry
+            .after
+            .iter()
+            .zip(levels)
+            .all(|(had, told)| u64::try_from(*had) == Ok(told))
 }
 
 #[cfg(test)]
@@ -109,14 +128,37 @@ mod tests {
             expires_in: None,
             at: 0,
         };
-        let told = Some(Told { at: 1, verdict: Verdict::Done { records } });
-        let asked = Asked::Change { id: "a".to_owned(), parts: parts.clone() };
-        wrong(&Op { buyer: 0, asked, at: 0, attempts: 1, told }, &parts, &[&entry], answers)
+        let told = Some(Told {
+            at: 1,
+            verdict: Verdict::Done { records },
+        });
+        let asked = Asked::Change {
+            id: "a".to_owned(),
+            parts: parts.clone(),
+        };
+        wrong(
+            &Op {
+                buyer: 0,
+                asked,
+                at: 0,
+                attempts: 1,
+                told,
+            },
+            &parts,
+            &[&entry],
+            answers,
+        )
     }
 
     #[test]
     fn an_answer_has_a_record_for_each_part() {
-        let record = Levels { variant: 1, version: 1, available: 49, locked: 1, reserved: 0 };
+        let record = Levels {
+            variant: 1,
+            version: 1,
+            available: 49,
+            locked: 1,
+            reserved: 0,
+        };
         for answers in [Answers::Exact, Answers::Promised] {
             assert_eq!(wrong_with(vec![record], answers), None);
             assert!(wrong_with(Vec::new(), answers).is_some());
@@ -126,7 +168,13 @@ mod tests {
 
     #[test]
     fn only_promises_may_have_an_older_version() {
-        let record = Levels { variant: 1, version: 0, available: 49, locked: 1, reserved: 0 };
+        let record = Levels {
+            variant: 1,
+            version: 0,
+            available: 49,
+            locked: 1,
+            reserved: 0,
+        };
         assert!(wrong_with(vec![record], Answers::Exact).is_some());
         assert_eq!(wrong_with(vec![record], Answers::Promised), None);
     }

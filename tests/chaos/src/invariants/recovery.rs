@@ -27,12 +27,24 @@ pub(super) fn check(history: &History) -> Vec<String> {
     if history.total() == 0 {
         return vec!["nothing was done at all".to_owned()];
     }
-    let last = history.faults.iter().map(|fault| fault.to).max().unwrap_or(history.started);
+    let last = history
+        .faults
+        .iter()
+        .map(|fault| fault.to)
+        .max()
+        .unwrap_or(history.started);
     let soon = last..=last + nanos(SOON);
-    if history.done.iter().any(|(at, done)| *done > 0 && soon.contains(at)) {
+    if history
+        .done
+        .iter()
+        .any(|(at, done)| *done > 0 && soon.contains(at))
+    {
         return Vec::new();
     }
-    vec![format!("nothing was done in the {SOON:?} after the last fault, at {:.1} s", seconds(history.started, last))]
+    vec![format!(
+        "nothing was done in the {SOON:?} after the last fault, at {:.1} s",
+        seconds(history.started, last)
+    )]
 }
 
 #[cfg(test)]
@@ -45,19 +57,31 @@ mod tests {
         let record = Record::new();
         let to = now();
         record.counts(to - 1, 1);
-        record.fault(Span { name: "a fault".to_owned(), from: to - 1, to });
-        again.into_iter().for_each(|after| record.counts(to + nanos(after), 1));
+        record.fault(Span {
+            name: "a fault".to_owned(),
+            from: to - 1,
+            to,
+        });
+        again
+            .into_iter()
+            .for_each(|after| record.counts(to + nanos(after), 1));
         record
     }
 
     #[test]
     fn work_that_is_back_in_time_goes_on() {
-        assert_eq!(check(&record(Some(Duration::from_secs(4))).finish()), [""; 0]);
+        assert_eq!(
+            check(&record(Some(Duration::from_secs(4))).finish()),
+            [""; 0]
+        );
     }
 
     #[test]
     fn a_short_run_in_which_nothing_comes_back_is_broken() {
         assert_eq!(check(&record(None).finish()).len(), 1);
-        assert_eq!(check(&record(Some(Duration::from_secs(6))).finish()).len(), 1);
+        assert_eq!(
+            check(&record(Some(Duration::from_secs(6))).finish()).len(),
+            1
+        );
     }
 }

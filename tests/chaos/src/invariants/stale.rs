@@ -15,7 +15,9 @@ pub(super) fn check(history: &History) -> Vec<String> {
         let largest = largest.entry(entry.variant).or_default();
         if fence < *largest {
             let (variant, version) = (entry.variant, entry.version);
-            broken.push(format!("version {version} of {variant} was written with {fence}, after {largest}"));
+            broken.push(format!(
+                "version {version} of {variant} was written with {fence}, after {largest}"
+            ));
         }
         *largest = fence.max(*largest);
     }
@@ -25,11 +27,19 @@ pub(super) fn check(history: &History) -> Vec<String> {
 fn of_ledger(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
     let mut last: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    for Accepted { key, writer, token, value } in &history.writes {
+    for Accepted {
+        key,
+        writer,
+        token,
+        value,
+    } in &history.writes
+    {
         let (largest, before) = last.get(key.as_str()).copied().unwrap_or_default();
         let token = token.unwrap_or(largest);
         if token < largest {
-            broken.push(format!("{writer} wrote {key} with {token}, after {largest}"));
+            broken.push(format!(
+                "{writer} wrote {key} with {token}, after {largest}"
+            ));
         }
         if *value != before + 1 {
             broken.push(format!("{writer} wrote {value} to {key}, after {before}"));
@@ -49,5 +59,12 @@ fn unlisted(history: &History) -> Vec<String> {
         section.accepted > listed.get(section.name().as_str()).copied().unwrap_or(0)
     };
     let sections = history.locks.sections.iter().filter(missing);
-    sections.map(|section| format!("a write of {} was accepted and is not in the ledger", section.name())).collect()
+    sections
+        .map(|section| {
+            format!(
+                "a write of {} was accepted and is not in the ledger",
+                section.name()
+            )
+        })
+        .collect()
 }

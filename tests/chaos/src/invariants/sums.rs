@@ -14,8 +14,16 @@ pub(super) fn check(history: &History) -> Vec<String> {
     }
     let entries = |stored: &Stored| of_record.remove(&stored.variant).unwrap_or_default();
     let mut entries = entries;
-    let mut broken: Vec<_> = history.stored.iter().flat_map(|stored| check_record(stored, &entries(stored))).collect();
-    broken.extend(of_record.into_keys().map(|variant| format!("{variant} has a log and no record")));
+    let mut broken: Vec<_> = history
+        .stored
+        .iter()
+        .flat_map(|stored| check_record(stored, &entries(stored)))
+        .collect();
+    broken.extend(
+        of_record
+            .into_keys()
+            .map(|variant| format!("{variant} has a log and no record")),
+    );
     broken
 }
 
@@ -25,45 +33,78 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
     let (mut next, mut levels) = (0, [0; 3]);
     for entry in entries {
         if entry.version != next {
-            broken.push(format!("the log of {variant} has version {} in the place of {next}", entry.version));
+            broken.push(format!(
+                "the log of {variant} has version {} in the place of {next}",
+                entry.version
+            ));
         }
         if entry.before != levels {
-            let Logged { version, before, .. } = entry;
+            let Logged {
+                version, before, ..
+            } = entry;
             broken
                 .push(format!("version {version} of {variant} began with {before:?}, the one before left {levels:?}"));
         }
         if entry.after != apply(entry.before, entry) {
-            let Logged { version, action, quantity, before, after, .. } = entry;
-            broken.push(format!("version {version} of {variant}, {action} {quantity}, makes {after:?} of {before:?}"));
+            let Logged {
+                version,
+                action,
+                quantity,
+                before,
+                after,
+                ..
+            } = entry;
+            broken.push(format!(
+                "version {version} of {variant}, {action} {quantity}, makes {after:?} of {before:?}"
+            ));
         }
         (next, levels) = (entry.version + 1, entry.after);
     }
     if (stored.version + 1, stored.levels) != (next, levels) {
-        let Stored { version: at, levels: has, .. } = stored;
-        broken.push(format!("{variant} is at version {at} with {has:?}, its log ends before {next} with {levels:?}"));
+        let Stored {
+            version: at,
+            levels: has,
+            ..
+        } = stored;
+        broken.push(format!(
+            "{variant} is at version {at} with {has:?}, its log ends before {next} with {levels:?}"
+        ));
     }
-    let (has, due) = (stored.levels.iter().sum::<i64>(), on_hand(stored.opening, entries.get(1..).unwrap_or_default()));
+    let (has, due) = (
+        stored.levels.iter().sum::<i64>(),
+        on_hand(stored.opening, entries.get(1..).unwrap_or_default()),
+    );
     if has != due {
-        broken.push(format!("{variant} has {has} units on hand, and by its log {due} are due"));
+        broken.push(format!(
+            "{variant} has {has} units on hand, and by its log {due} are due"
+        ));
     }
     broken
 }
 
 /// The stock, calculated only from the quantities of these changes.
 fn on_hand(opening: i64, changes: &[&Logged]) -> i64 {
-    changes.iter().fold(opening, |stock, entry| match entry.action.as_str() {
-        "add" => stock + entry.quantity,
-        "deduct" => stock - entry.quantity,
-        "reset" => entry.quantity,
-        _ => stock,
-    })
+    changes
+        .iter()
+        .fold(opening, |stock, entry| match entry.action.as_str() {
+            "add" => stock + entry.quantity,
+            "deduct" => stock - entry.quantity,
+            "reset" => entry.quantity,
+            _ => stock,
+        })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn entry(version: u64, action: &str, quantity: i64, before: [i64; 3], after: [i64; 3]) -> Logged {
+    fn entry(
+        version: u64,
+        action: &str,
+        quantity: i64,
+        before: [i64; 3],
+        after: [i64; 3],
+    ) -> Logged {
         let (action, request_id) = (action.to_owned(), String::new());
         Logged {
             variant: 1,
@@ -85,12 +126,23 @@ mod tests {
         let made = entry(0, "reset", 50, [0; 3], [50, 0, 0]);
         let entries: Vec<_> = std::iter::once(&made).chain(entries).collect();
         let last = entries[entries.len() - 1];
-        check_record(&Stored { variant: 1, version: last.version, opening: 50, levels: last.after }, &entries)
+        check_record(
+            &Stored {
+                variant: 1,
+                version: last.version,
+                opening: 50,
+                levels: last.after,
+            },
+            &entries,
+        )
     }
 
     #[test]
     fn entries_that_do_what_they_say_hold() {
-        let entries = [entry(1, "lock", 2, [50, 0, 0], [48, 2, 0]), entry(2, "add", 3, [48, 2, 0], [51, 2, 0])];
+        let entries = [
+            entry(1, "lock", 2, [50, 0, 0], [48, 2, 0]),
+            entry(2, "add", 3, [48, 2, 0], [51, 2, 0]),
+        ];
         assert_eq!(broken(&entries), [""; 0]);
     }
 
@@ -105,6 +157,9 @@ mod tests {
     #[test]
     fn units_without_a_source_are_broken() {
         let told = broken(&[entry(1, "add", 1, [50, 0, 0], [53, 0, 0])]);
-        assert!(told.contains(&"1 has 53 units on hand, and by its log 51 are due".to_owned()), "{told:?}");
+        assert!(
+            told.contains(&"1 has 53 units on hand, and by its log 51 are due".to_owned()),
+            "{told:?}"
+        );
     }
 }

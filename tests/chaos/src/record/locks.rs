@@ -72,13 +72,30 @@ impl Locks {
         let mut passed_over = Vec::new();
         let mut inside: BTreeMap<(String, u64), Section> = BTreeMap::new();
         let mut reasons: BTreeMap<String, u64> = BTreeMap::new();
-        for Heard { client, ours, event } in heard {
+        for Heard {
+            client,
+            ours,
+            event,
+        } in heard
+        {
             match event {
-                Event::Asked { at, section, keys, reads } => {
+                Event::Asked {
+                    at,
+                    section,
+                    keys,
+                    reads,
+                } => {
                     open.insert((client, section), (at, keys, reads));
                 }
-                Event::Entered { at, section: number, token, until } => {
-                    let Some((asked, keys, reads)) = open.remove(&(client.clone(), number)) else { continue };
+                Event::Entered {
+                    at,
+                    section: number,
+                    token,
+                    until,
+                } => {
+                    let Some((asked, keys, reads)) = open.remove(&(client.clone(), number)) else {
+                        continue;
+                    };
                     let name = (client.clone(), number);
                     let (accepted, refused) = (0, 0);
                     let (entered, overstayed) = (at, false);
@@ -99,9 +116,13 @@ impl Locks {
                     inside.insert(name, section);
                 }
                 Event::Still { section, until, .. } => {
-                    inside.entry((client, section)).and_modify(|section| section.until = section.until.max(until));
+                    inside
+                        .entry((client, section))
+                        .and_modify(|section| section.until = section.until.max(until));
                 }
-                Event::Wrote { section, accepted, .. } => {
+                Event::Wrote {
+                    section, accepted, ..
+                } => {
                     inside.entry((client, section)).and_modify(|section| {
                         section.accepted += u64::from(accepted);
                         section.refused += u64::from(!accepted);
@@ -115,7 +136,9 @@ impl Locks {
                 }
                 Event::Refused { section, why, .. } => {
                     let name = format!("{client}/{section}");
-                    let writes = open.remove(&(client, section)).is_some_and(|(.., reads)| !reads);
+                    let writes = open
+                        .remove(&(client, section))
+                        .is_some_and(|(.., reads)| !reads);
                     passed_over.extend(Some(name).filter(|_| writes && why == PASSED_OVER));
                     *reasons.entry(why).or_default() += 1;
                 }
@@ -123,6 +146,10 @@ impl Locks {
         }
         let mut sections: Vec<_> = inside.into_values().collect();
         sections.sort_by_key(|section| section.entered);
-        Self { sections, reasons, passed_over }
+        Self {
+            sections,
+            reasons,
+            passed_over,
+        }
     }
 }

@@ -98,11 +98,22 @@ const LOG: &str = "SELECT variant_id, request_id, position, action, quantity, be
                    FROM product_stock_logs ORDER BY variant_id, version, position, id";
 
 /// Reads the records. Each began with `opening` units.
-pub(crate) async fn stored(server: &SqlServer, database: &str, opening: u64) -> anyhow::Result<Vec<Stored>> {
+pub(crate) async fn stored(
+    server: &SqlServer,
+    database: &str,
+    opening: u64,
+) -> anyhow::Result<Vec<Stored>> {
     let rows = server.query(database, RECORDS).await?;
     let opening = i64::try_from(opening)?;
     rows.iter()
-        .map(|row| Ok(Stored { variant: number(row, 0)?, version: number(row, 1)?, opening, levels: levels(row, 2)? }))
+        .map(|row| {
+            Ok(Stored {
+                variant: number(row, 0)?,
+                version: number(row, 1)?,
+                opening,
+                levels: levels(row, 2)?,
+            })
+        })
         .collect()
 }
 
@@ -117,7 +128,12 @@ pub(crate) async fn held(server: &SqlServer, database: &str) -> anyhow::Result<V
     let rows = server.query(database, HOLDS).await?;
     let hold = |row: &Row| {
         let order = text(row, 0)?.to_owned();
-        Ok(Held { order, variant: number(row, 1)?, locked: number(row, 2)?, reserved: number(row, 3)? })
+        Ok(Held {
+            order,
+            variant: number(row, 1)?,
+            locked: number(row, 2)?,
+            reserved: number(row, 3)?,
+        })
     };
     rows.iter().map(hold).collect()
 }
@@ -131,22 +147,39 @@ fn entry(row: &Row) -> anyhow::Result<Logged> {
         quantity: number(row, 4)?,
         before: levels(row, 5)?,
         after: levels(row, 8)?,
-        fence: row.get(11).and_then(Option::as_ref).map(|fence| fence.parse()).transpose()?,
+        fence: row
+            .get(11)
+            .and_then(Option::as_ref)
+            .map(|fence| fence.parse())
+            .transpose()?,
         version: number(row, 12)?,
         order: row.get(13).cloned().flatten(),
-        expires_in: row.get(14).and_then(Option::as_ref).map(|seconds| seconds.parse()).transpose()?,
+        expires_in: row
+            .get(14)
+            .and_then(Option::as_ref)
+            .map(|seconds| seconds.parse())
+            .transpose()?,
         at: number(row, 15)?,
     })
 }
 
 fn levels(row: &Row, first: usize) -> anyhow::Result<[i64; 3]> {
-    Ok([number(row, first)?, number(row, first + 1)?, number(row, first + 2)?])
+    Ok([
+        number(row, first)?,
+        number(row, first + 1)?,
+        number(row, first + 2)?,
+    ])
 }
 
 fn text(row: &Row, at: usize) -> anyhow::Result<&str> {
-    row.get(at).and_then(Option::as_deref).context("a column without a value")
+    row.get(at)
+        .and_then(Option::as_deref)
+        .context("a column without a value")
 }
 
-fn number<N: std::str::FromStr<Err = std::num::ParseIntError>>(row: &Row, at: usize) -> anyhow::Result<N> {
+fn number<N: std::str::FromStr<Err = std::num::ParseIntError>>(
+    row: &Row,
+    at: usize,
+) -> anyhow::Result<N> {
     Ok(text(row, at)?.parse()?)
 }

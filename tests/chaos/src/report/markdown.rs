@@ -12,13 +12,29 @@ pub(super) fn write(report: &Report) -> String {
 }
 
 fn fill(page: &mut String, report: &Report) -> std::fmt::Result {
-    let Report { scenario, about, seed, seconds, done, per_second, .. } = report;
-    writeln!(page, "# {scenario}, seed {seed}: {}\n", if report.passed() { "passed" } else { "FAILED" })?;
+    let Report {
+        scenario,
+        about,
+        seed,
+        seconds,
+        done,
+        per_second,
+        ..
+    } = report;
+    writeln!(
+        page,
+        "# {scenario}, seed {seed}: {}\n",
+        if report.passed() { "passed" } else { "FAILED" }
+    )?;
     writeln!(page, "{about}.\n")?;
     if let Some(bug) = &report.bug {
         writeln!(page, "Planted bug: `{bug}`.\n")?;
     }
-    writeln!(page, "{done} done in {seconds:.1} s ({per_second:.0}/s). Again: `{}`\n", report.replay)?;
+    writeln!(
+        page,
+        "{done} done in {seconds:.1} s ({per_second:.0}/s). Again: `{}`\n",
+        report.replay
+    )?;
     writeln!(page, "![faults and throughput](timeline.svg)\n")?;
     writeln!(page, "| invariant | |\n|---|---|")?;
     for invariant in &report.invariants {
@@ -38,7 +54,11 @@ fn fill(page: &mut String, report: &Report) -> std::fmt::Result {
     }
     writeln!(page, "\n| fault | from | to |\n|---|---:|---:|")?;
     for fault in &report.faults {
-        writeln!(page, "| {} | {:.2} s | {:.2} s |", fault.name, fault.from, fault.to)?;
+        writeln!(
+            page,
+            "| {} | {:.2} s | {:.2} s |",
+            fault.name, fault.from, fault.to
+        )?;
     }
     Ok(())
 }

@@ -30,7 +30,10 @@ fn fill(picture: &mut String, report: &Report, history: &History) -> std::fmt::R
         picture,
         r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" font-family="sans-serif" font-size="11">"#
     )?;
-    writeln!(picture, r##"<rect width="{WIDTH}" height="{height}" fill="#fff"/>"##)?;
+    writeln!(
+        picture,
+        r##"<rect width="{WIDTH}" height="{height}" fill="#fff"/>"##
+    )?;
     let verdict = if report.passed() { "passed" } else { "FAILED" };
     writeln!(
         picture,
@@ -40,7 +43,10 @@ fn fill(picture: &mut String, report: &Report, history: &History) -> std::fmt::R
     for fault in &report.faults {
         let width = (x(fault.to) - x(fault.from)).max(1.0);
         let from = x(fault.from);
-        writeln!(picture, r##"<rect x="{from:.1}" y="{TOP}" width="{width:.1}" height="{BARS}" fill="#fde8e8"/>"##)?;
+        writeln!(
+            picture,
+            r##"<rect x="{from:.1}" y="{TOP}" width="{width:.1}" height="{BARS}" fill="#fde8e8"/>"##
+        )?;
     }
     bars(picture, report, history, x)?;
     let mut y = floor + 24.0;
@@ -53,14 +59,27 @@ fn fill(picture: &mut String, report: &Report, history: &History) -> std::fmt::R
             BAND - 4.0
         )?;
         // The text is to the right of its band, or to the left if there is no space.
-        let (at, anchor) = if from + width > WIDTH * 0.7 { (from - 4.0, "end") } else { (from + width + 4.0, "start") };
-        writeln!(picture, r#"<text x="{at:.1}" y="{middle:.1}" text-anchor="{anchor}">{}</text>"#, fault.name)?;
+        let (at, anchor) = if from + width > WIDTH * 0.7 {
+            (from - 4.0, "end")
+        } else {
+            (from + width + 4.0, "start")
+        };
+        writeln!(
+            picture,
+            r#"<text x="{at:.1}" y="{middle:.1}" text-anchor="{anchor}">{}</text>"#,
+            fault.name
+        )?;
         y += BAND;
     }
     writeln!(picture, "</svg>")
 }
 
-fn bars(picture: &mut String, report: &Report, history: &History, x: impl Fn(f64) -> f64) -> std::fmt::Result {
+fn bars(
+    picture: &mut String,
+    report: &Report,
+    history: &History,
+    x: impl Fn(f64) -> f64,
+) -> std::fmt::Result {
     let mut quarters: Vec<u64> = Vec::new();
     for (at, done) in &history.done {
         let mut quarter = 0;
@@ -74,7 +93,9 @@ fn bars(picture: &mut String, report: &Report, history: &History, x: impl Fn(f64
         quarters[quarter] += done;
     }
     let most = quarters.iter().copied().max().unwrap_or(0).max(1);
-    let share = |done: u64| u32::try_from(done).map_or(1.0, f64::from) / u32::try_from(most).map_or(1.0, f64::from);
+    let share = |done: u64| {
+        u32::try_from(done).map_or(1.0, f64::from) / u32::try_from(most).map_or(1.0, f64::from)
+    };
     let floor = TOP + BARS;
     let mut from = 0.0;
     for done in quarters {
@@ -86,9 +107,25 @@ fn bars(picture: &mut String, report: &Report, history: &History, x: impl Fn(f64
         )?;
         from += QUARTER;
     }
-    writeln!(picture, r#"<text x="4" y="{:.1}">{}/s</text>"#, TOP + 14.0, most * 4)?;
+    writeln!(
+        picture,
+        r#"<text x="4" y="{:.1}">{}/s</text>"#,
+        TOP + 14.0,
+        most * 4
+    )?;
     let (end, label) = (x(report.seconds), format!("{:.0} s", report.seconds));
-    writeln!(picture, r##"<line x1="{LEFT}" y1="{floor}" x2="{end:.1}" y2="{floor}" stroke="#333"/>"##)?;
-    writeln!(picture, r#"<text x="{LEFT}" y="{:.1}">0 s</text>"#, floor + 14.0)?;
-    writeln!(picture, r#"<text x="{end:.1}" y="{:.1}" text-anchor="end">{label}</text>"#, floor + 14.0)
+    writeln!(
+        picture,
+        r##"<line x1="{LEFT}" y1="{floor}" x2="{end:.1}" y2="{floor}" stroke="#333"/>"##
+    )?;
+    writeln!(
+        picture,
+        r#"<text x="{LEFT}" y="{:.1}">0 s</text>"#,
+        floor + 14.0
+    )?;
+    writeln!(
+        picture,
+        r#"<text x="{end:.1}" y="{:.1}" text-anchor="end">{label}</text>"#,
+        floor + 14.0
+    )
 }

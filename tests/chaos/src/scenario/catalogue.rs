@@ -20,12 +20,18 @@ fn anywhere() -> Result<(), String> {
 }
 
 fn containers() -> Result<(), String> {
-    if testkit::containers_available() { Ok(()) } else { Err("no container engine answers, or it lacks images".into()) }
+    if testkit::containers_available() {
+        Ok(())
+    } else {
+        Err("no container engine answers, or it lacks images".into())
+    }
 }
 
 fn python() -> Result<(), String> {
     match std::env::var_os("TESTKIT_PYTHON") {
         Some(_) => Ok(()),
-        None => Err("TESTKIT_PYTHON names no Python with pottery and redlock-py; see `cargo xtask`".into()),
+        None => Err(
+            "TESTKIT_PYTHON names no Python with pottery and redlock-py; see `cargo xtask`".into(),
+        ),
     }
 }

@@ -44,11 +44,20 @@ pub(super) async fn run(
     let orders = |name: &str, number: u64| orders(name, number, nodes.urls(), &ledger, settings);
     for number in 1..=stage.ours {
         let orders = orders(&format!("ours {number}"), number as u64);
-        starting.push(tokio::spawn(locks::ours(settings.program.clone(), orders, record.clone())));
+        starting.push(tokio::spawn(locks::ours(
+            settings.program.clone(),
+            orders,
+            record.clone(),
+        )));
     }
     for (number, foreign) in (100..).zip(Foreign::ALL) {
         let orders = orders(foreign.name(), number);
-        starting.push(tokio::spawn(theirs(foreign, settings.program.clone(), orders, record.clone())));
+        starting.push(tokio::spawn(theirs(
+            foreign,
+            settings.program.clone(),
+            orders,
+            record.clone(),
+        )));
     }
     let mut clients = Vec::new();
     for client in starting {
@@ -56,7 +65,11 @@ pub(super) async fn run(
     }
     record.begin();
     let until = Instant::now() + length;
-    plan::carry_out(plan::random(settings.seed, length, 1, &(stage.menu)(&nodes.nodes)), record).await?;
+    plan::carry_out(
+        plan::random(settings.seed, length, 1, &(stage.menu)(&nodes.nodes)),
+        record,
+    )
+    .await?;
     work_until(until, record).await;
     finish(&clients, record).await;
     let mut history = history(record, &ledger, &[KEY.to_owned()]).await?;
@@ -64,7 +77,13 @@ pub(super) async fn run(
     Ok(history)
 }
 
-fn orders(name: &str, number: u64, nodes: Vec<String>, ledger: &RedisServer, settings: &Settings) -> Orders {
+fn orders(
+    name: &str,
+    number: u64,
+    nodes: Vec<String>,
+    ledger: &RedisServer,
+    settings: &Settings,
+) -> Orders {
     Orders {
         name: name.to_owned(),
         nodes,
@@ -78,7 +97,13 @@ fn orders(name: &str, number: u64, nodes: Vec<String>, ledger: &RedisServer, set
         pause_ms: 20,
         // The other libraries have no quarantine, and every node must vote for all clients alike.
         quarantine: false,
-        habits: Habits { long: 5, to_the_end: 5, dropped: 20, several: 0, reads: 0 },
+        habits: Habits {
+            long: 5,
+            to_the_end: 5,
+            dropped: 20,
+            several: 0,
+            reads: 0,
+        },
         bug: settings.bug.clone(),
     }
 }
@@ -94,7 +119,14 @@ async fn theirs(
         Box::pin(async move {
             let heard = listener(orders.name.clone(), false, record.clone());
             let command = command.context("TESTKIT_PYTHON names no Python")?;
-            Child::start(command, &orders.name, &serde_json::to_string(&orders)?, record, heard).await
+            Child::start(
+                command,
+                &orders.name,
+                &serde_json::to_string(&orders)?,
+                record,
+                heard,
+            )
+            .await
         }) as _
     };
     Member::start(foreign.name().to_owned(), Box::new(start)).await
@@ -110,10 +142,16 @@ fn note(history: &mut History) {
     }
     let mut notes: Vec<_> = came_in
         .iter()
-        .map(|(client, (times, written))| format!("{client} came in {times} times and wrote {written}"))
+        .map(|(client, (times, written))| {
+            format!("{client} came in {times} times and wrote {written}")
+        })
         .collect();
     let stale = stale(history);
-    notes.extend(stale.iter().map(|(what, times)| format!("{what}, {times} times")));
+    notes.extend(
+        stale
+            .iter()
+            .map(|(what, times)| format!("{what}, {times} times")),
+    );
     if stale.is_empty() {
         notes.push("no guard was stale".to_owned());
     }
@@ -125,13 +163,26 @@ fn stale(history: &History) -> BTreeMap<String, u64> {
     let mut stale = BTreeMap::new();
     for (earlier, later) in overlaps(history, |_: &Section| true) {
         if !(earlier.ours && later.ours) {
-            let what = format!("{}'s guard was stale when {} came in", earlier.client, later.client);
+            let what = format!(
+                "{}'s guard was stale when {} came in",
+                earlier.client, later.client
+            );
             *stale.entry(what).or_default() += 1;
         }
     }
     // Without a token, nothing stops these clients after the end of their lease.
-    for section in history.locks.sections.iter().filter(|section| section.overstayed && !section.ours) {
-        *stale.entry(format!("{}'s guard was stale when it wrote", section.client)).or_default() += 1;
+    for section in history
+        .locks
+        .sections
+        .iter()
+        .filter(|section| section.overstayed && !section.ours)
+    {
+        *stale
+            .entry(format!(
+                "{}'s guard was stale when it wrote",
+                section.client
+            ))
+            .or_default() += 1;
     }
     stale
 }

@@ -43,7 +43,9 @@ pub(super) async fn run(
     record: &Arc<Record>,
 ) -> anyhow::Result<History> {
     let (mut world, counters) = build(&stage.stock, settings, record).await?;
-    let Some(Counter::Http(way)) = counters.first().cloned() else { bail!("no service") };
+    let Some(Counter::Http(way)) = counters.first().cloned() else {
+        bail!("no service")
+    };
     let process = world.instances[0].child().await.context("no service")?.id();
     let rest = Usage::of(process, &way).await?;
     record.begin();
@@ -52,7 +54,13 @@ pub(super) async fn run(
     let tell = teller(&samples, record);
     // A separate client, whose connections end with it.
     let rushing = Counter::Http(Arc::new(way.like()?));
-    let rushing = tokio::spawn(rush::rush(rushing, settings.seed, stage.buyers, until, tell));
+    let rushing = tokio::spawn(rush::rush(
+        rushing,
+        settings.seed,
+        stage.buyers,
+        until,
+        tell,
+    ));
     let watching = tokio::spawn(usage::watch(process, way.clone(), until));
     plan::carry_out((stage.stock.plan)(&world, settings.seed, length), record).await?;
     sleep_until(until).await;
@@ -65,28 +73,51 @@ pub(super) async fn run(
     let mut history = record.finish();
     counted(&world, &samples, &mut history).await?;
     let buyers = u64::try_from(stage.buyers)?;
-    let seen = Seen { rest, after, usages, samples, connections: CONNECTIONS, queue: QUEUE, buyers };
+    let seen = Seen {
+        rest,
+        after,
+        usages,
+        samples,
+        connections: CONNECTIONS,
+        queue: QUEUE,
+        buyers,
+    };
     checks::check(&seen, &mut history);
     Ok(history)
 }
 
-fn teller(samples: &Arc<Mutex<Vec<Sample>>>, record: &Arc<Record>) -> impl Fn(Sample) + Send + 'static {
+fn teller(
+    samples: &Arc<Mutex<Vec<Sample>>>,
+    record: &Arc<Record>,
+) -> impl Fn(Sample) + Send + 'static {
     let (samples, record) = (samples.clone(), record.clone());
     move |sample| {
         record.counts(sample.at, sample.done);
-        samples.lock().unwrap_or_else(PoisonError::into_inner).push(sample);
+        samples
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(sample);
     }
 }
 
 /// Compares the log with the answers. Further entries must belong to requests with unknown outcomes.
-async fn counted(world: &StockWorld, samples: &[Sample], history: &mut History) -> anyhow::Result<()> {
+async fn counted(
+    world: &StockWorld,
+    samples: &[Sample],
+    history: &mut History,
+) -> anyhow::Result<()> {
     let sum = |of: fn(&Sample) -> u64| samples.iter().map(of).sum::<u64>();
     let (done, unknown) = (sum(|sample| sample.done), sum(|sample| sample.unknown));
-    let (refused, overloaded) = (sum(|sample| sample.refused), sum(|sample| sample.overloaded));
+    let (refused, overloaded) = (
+        sum(|sample| sample.refused),
+        sum(|sample| sample.overloaded),
+    );
     let sql = "SELECT COUNT(*), COUNT(DISTINCT request_id), (SELECT SUM(locked_stock) FROM product_stocks) \
                FROM product_stock_logs WHERE version > 0";
     let rows = world.database.query(DATABASE, sql).await?;
-    let number = |at: usize| -> anyhow::Result<u64> { Ok(rows[0][at].as_deref().context("no number")?.parse()?) };
+    let number = |at: usize| -> anyhow::Result<u64> {
+        Ok(rows[0][at].as_deref().context("no number")?.parse()?)
+    };
     let (entries, ids, locked) = (number(0)?, number(1)?, number(2)?);
     if entries != ids || entries != locked || !(done..=done + unknown).contains(&entries) {
         history.broken.push(format!(
@@ -96,6 +127,8 @@ async fn counted(world: &StockWorld, samples: &[Sample], history: &mut History) 
     history.notes.push(format!(
         "{done} answered, {unknown} unknown, {overloaded} refused as too many, {refused} for other reasons"
     ));
-    history.notes.push(format!("{entries} log entries, {locked} units locked"));
+    history
+        .notes
+        .push(format!("{entries} log entries, {locked} units locked"));
     Ok(())
 }

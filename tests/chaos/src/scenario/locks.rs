@@ -63,7 +63,11 @@ pub(super) async fn run(
 ) -> anyhow::Result<History> {
     let ledger = RedisServer::start().await?;
     let nodes = Nodes::start(stage.nodes, stage.servers).await?;
-    let mut world = LockWorld { nodes, links: Vec::new(), clients: Vec::new() };
+    let mut world = LockWorld {
+        nodes,
+        links: Vec::new(),
+        clients: Vec::new(),
+    };
     let mut starting = Vec::new();
     for number in 1..=stage.clients {
         let name = format!("client {number}");
@@ -76,7 +80,11 @@ pub(super) async fn run(
             world.nodes.urls()
         };
         let orders = stage.orders(name, urls, &ledger, settings, number);
-        starting.push(tokio::spawn(ours(settings.program.clone(), orders, record.clone())));
+        starting.push(tokio::spawn(ours(
+            settings.program.clone(),
+            orders,
+            record.clone(),
+        )));
     }
     for member in starting {
         world.clients.push(member.await??);
@@ -113,7 +121,10 @@ impl LockStage {
             quarantine: self.quarantine,
             // Some clients only read, because the readers of a process always wait for its writers.
             habits: if number.is_multiple_of(2) && self.habits.reads > 0 {
-                Habits { reads: 1_000, ..self.habits }
+                Habits {
+                    reads: 1_000,
+                    ..self.habits
+                }
             } else {
                 self.habits
             },
@@ -137,17 +148,36 @@ pub(super) async fn ours(
     Member::start(name, Box::new(start)).await
 }
 
-async fn one_life(program: &Path, orders: Orders, record: Arc<Record>) -> anyhow::Result<Arc<Child>> {
+async fn one_life(
+    program: &Path,
+    orders: Orders,
+    record: Arc<Record>,
+) -> anyhow::Result<Arc<Child>> {
     let name = orders.name.clone();
     let heard = listener(name, true, record.clone());
     let said = serde_json::to_string(&orders)?;
-    Child::start(again(program, client::ROLE), &orders.name, &said, record, heard).await
+    Child::start(
+        again(program, client::ROLE),
+        &orders.name,
+        &said,
+        record,
+        heard,
+    )
+    .await
 }
 
 /// Adds the events of a client to the record.
-pub(super) fn listener(client: String, ours: bool, record: Arc<Record>) -> impl Fn(String) + Send + 'static {
+pub(super) fn listener(
+    client: String,
+    ours: bool,
+    record: Arc<Record>,
+) -> impl Fn(String) + Send + 'static {
     move |line| match serde_json::from_str::<Event>(&line) {
-        Ok(event) => record.hears(Heard { client: client.clone(), ours, event }),
+        Ok(event) => record.hears(Heard {
+            client: client.clone(),
+            ours,
+            event,
+        }),
         Err(_) => record.broke(format!("{client} said `{line}`")),
     }
 }
@@ -166,16 +196,29 @@ pub(super) async fn finish(members: &[Arc<Member>], record: &Record) {
 }
 
 /// The record, with the contents of the ledger.
-pub(super) async fn history(record: &Record, ledger: &RedisServer, keys: &[String]) -> anyhow::Result<History> {
+pub(super) async fn history(
+    record: &Record,
+    ledger: &RedisServer,
+    keys: &[String],
+) -> anyhow::Result<History> {
     let mut history = record.finish();
     for key in keys {
         history.writes.extend(ledger::history(ledger, key).await?);
     }
     let (sections, writes) = (history.locks.sections.len(), history.writes.len());
-    let refused: u64 = history.locks.sections.iter().map(|section| section.refused).sum();
-    history.notes.push(format!("{sections} leases, {writes} writes accepted, {refused} stale writes refused"));
+    let refused: u64 = history
+        .locks
+        .sections
+        .iter()
+        .map(|section| section.refused)
+        .sum();
+    history.notes.push(format!(
+        "{sections} leases, {writes} writes accepted, {refused} stale writes refused"
+    ));
     for (reason, times) in &history.locks.reasons {
-        history.notes.push(format!("no lease: {reason}, {times} times"));
+        history
+            .notes
+            .push(format!("no lease: {reason}, {times} times"));
     }
     Ok(history)
 }

@@ -146,14 +146,26 @@ pub(super) async fn run(
 }
 
 /// Kills the database until a COMMIT was in flight, which depends on chance.
-async fn kill_until_settled(world: &StockWorld, counters: &[Counter], record: &Arc<Record>) -> anyhow::Result<()> {
+async fn kill_until_settled(
+    world: &StockWorld,
+    counters: &[Counter],
+    record: &Arc<Record>,
+) -> anyhow::Result<()> {
     for _ in 0..MORE_KILLS {
         if settled_of_all(counters).await? > 0.0 {
             break;
         }
-        let fault = DatabaseFault { server: world.database.clone(), how: DatabaseHow::KillInCommit };
+        let fault = DatabaseFault {
+            server: world.database.clone(),
+            how: DatabaseHow::KillInCommit,
+        };
         // Long enough that earlier outcomes have been looked up.
-        let step = Step { lane: 0, at: Duration::from_millis(500), lasts: Duration::ZERO, fault: Box::new(fault) };
+        let step = Step {
+            lane: 0,
+            at: Duration::from_millis(500),
+            lasts: Duration::ZERO,
+            fault: Box::new(fault),
+        };
         plan::carry_out(vec![step], record).await?;
     }
     Ok(())
@@ -174,7 +186,9 @@ async fn settled_of_all(counters: &[Counter]) -> anyhow::Result<f64> {
 /// Fails if no instance had to look up the outcome of a COMMIT.
 async fn settled(counters: &[Counter], record: &Record) -> anyhow::Result<()> {
     let settled = settled_of_all(counters).await?;
-    record.note(format!("{settled} COMMITs were under way when the database died, and were looked up later"));
+    record.note(format!(
+        "{settled} COMMITs were under way when the database died, and were looked up later"
+    ));
     if settled == 0.0 {
         record.broke("no COMMIT was under way when the database died");
     }
@@ -186,7 +200,10 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
     let until = Instant::now() + SETTLING;
     let is_over = || Instant::now() > until;
     if stage.levels.is_some() {
-        while !futures_util::future::join_all(counters.iter().map(is_written_back)).await.contains(&true) {
+        while !futures_util::future::join_all(counters.iter().map(is_written_back))
+            .await
+            .contains(&true)
+        {
             if is_over() {
                 return record.broke(format!("levels are not written back within {SETTLING:?}"));
             }
@@ -194,9 +211,16 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
         }
     }
     if stage.work == Work::Orders {
-        while !world.database.query(DATABASE, OVERDUE).await.is_ok_and(|rows| rows.is_empty()) {
+        while !world
+            .database
+            .query(DATABASE, OVERDUE)
+            .await
+            .is_ok_and(|rows| rows.is_empty())
+        {
             if is_over() {
-                return record.broke(format!("holds whose time is over are there after {SETTLING:?}"));
+                return record.broke(format!(
+                    "holds whose time is over are there after {SETTLING:?}"
+                ));
             }
             sleep(Duration::from_millis(100)).await;
         }
@@ -218,7 +242,11 @@ pub(super) async fn build(
     record: &Arc<Record>,
 ) -> anyhow::Result<(StockWorld, Arc<[Counter]>)> {
     let mut world = servers(stage).await?;
-    let urls = if stage.node_links { urls_of(&world.node_links) } else { world.nodes.urls() };
+    let urls = if stage.node_links {
+        urls_of(&world.node_links)
+    } else {
+        world.nodes.urls()
+    };
     let database = match &world.link {
         Some(link) => format!("mysql://root@{}/{DATABASE}", link.proxy.addr()),
         None => world.database.url(DATABASE),
@@ -231,13 +259,28 @@ pub(super) async fn build(
             Instance::Bare(kind) => {
                 let (database, nodes, bug) = (database.clone(), urls.clone(), settings.bug.clone());
                 let (ttl_ms, quarantine) = (u64::try_from(TTL.as_millis())?, stage.quarantine);
-                let orders = Orders { name, database, nodes, kind, ttl_ms, quarantine, bug };
+                let orders = Orders {
+                    name,
+                    database,
+                    nodes,
+                    kind,
+                    ttl_ms,
+                    quarantine,
+                    bug,
+                };
                 starting.push(tokio::spawn(bare(settings.program.clone(), orders, record)));
             }
             Instance::Service(repository) => {
                 let mut variables = variables(stage, settings, &world, &urls);
-                variables.extend([("DATABASE_URL", database.clone()), ("STOCK_REPOSITORY", repository.to_owned())]);
-                let service = Service { name, program: settings.service(), settings: variables };
+                variables.extend([
+                    ("DATABASE_URL", database.clone()),
+                    ("STOCK_REPOSITORY", repository.to_owned()),
+                ]);
+                let service = Service {
+                    name,
+                    program: settings.service(),
+                    settings: variables,
+                };
                 starting.push(tokio::spawn(serve(service, record)));
             }
         }
@@ -254,22 +297,40 @@ pub(super) async fn build(
 /// Starts the servers.
 async fn servers(stage: &StockStage) -> anyhow::Result<StockWorld> {
     let nodes = Nodes::start(stage.nodes, stage.servers).await?;
-    let node_links = if stage.node_links { nodes.links("instances").await } else { Vec::new() };
+    let node_links = if stage.node_links {
+        nodes.links("instances").await
+    } else {
+        Vec::new()
+    };
     let levels = match stage.levels {
         Some(servers) => Some(Nodes::levels(servers).await?),
         None => None,
     };
-    let database = if stage.container { SqlServer::container_mysql9().await? } else { SqlServer::start().await? };
+    let database = if stage.container {
+        SqlServer::container_mysql9().await?
+    } else {
+        SqlServer::start().await?
+    };
     fill(&database, stage.records, stage.opening).await?;
     let link = match stage.link {
         true => {
             let proxy = Proxy::start(database.addr()).await;
-            Some(Arc::new(Link { name: "instances to database".to_owned(), proxy }))
+            Some(Arc::new(Link {
+                name: "instances to database".to_owned(),
+                proxy,
+            }))
         }
         false => None,
     };
     let (database, instances) = (Arc::new(database), Vec::new());
-    Ok(StockWorld { nodes, database, link, node_links, levels, instances })
+    Ok(StockWorld {
+        nodes,
+        database,
+        link,
+        node_links,
+        levels,
+        instances,
+    })
 }
 
 /// The settings of services, except for the database and the repository.
@@ -290,13 +351,25 @@ fn variables(
         ("STOCK_BUGS", settings.bug.clone().unwrap_or_default()),
     ];
     if let Some(levels) = &world.levels {
-        variables.extend([("REDIS_HOST", "127.0.0.1".to_owned()), ("REDIS_PORT", levels.server.port().to_string())]);
+        variables.extend([
+            ("REDIS_HOST", "127.0.0.1".to_owned()),
+            ("REDIS_PORT", levels.server.port().to_string()),
+        ]);
     }
-    variables.extend(stage.settings.iter().map(|(name, value)| (*name, (*value).to_owned())));
+    variables.extend(
+        stage
+            .settings
+            .iter()
+            .map(|(name, value)| (*name, (*value).to_owned())),
+    );
     variables
 }
 
-async fn bare(program: PathBuf, orders: Orders, record: Arc<Record>) -> anyhow::Result<(Arc<Member>, Counter)> {
+async fn bare(
+    program: PathBuf,
+    orders: Orders,
+    record: Arc<Record>,
+) -> anyhow::Result<(Arc<Member>, Counter)> {
     let lines = Arc::new(Lines::default());
     let member = lines.clone().member(program, orders, record).await?;
     lines.serve(&member);
@@ -315,14 +388,24 @@ async fn fill(database: &SqlServer, records: u64, opening: u64) -> anyhow::Resul
     let store = store::open(&database.url(DATABASE).parse()?).await?;
     store.migrate().await?;
     for variant in 1..=records {
-        store.create(Id::new(1)?, StockKey::new(variant, 0)?, Quantity::new(opening)?).await?;
+        store
+            .create(
+                Id::new(1)?,
+                StockKey::new(variant, 0)?,
+                Quantity::new(opening)?,
+            )
+            .await?;
     }
     store.close().await;
     Ok(())
 }
 
 /// Waits until the last transactions have ended, and reads the database.
-pub(super) async fn history(stage: &StockStage, database: &SqlServer, record: &Record) -> anyhow::Result<History> {
+pub(super) async fn history(
+    stage: &StockStage,
+    database: &SqlServer,
+    record: &Record,
+) -> anyhow::Result<History> {
     if let Err(error) = database.transactions_ended(ENDING).await {
         record.broke(error.to_string());
     }
@@ -332,7 +415,11 @@ pub(super) async fn history(stage: &StockStage, database: &SqlServer, record: &R
     history.held = held(database, DATABASE).await?;
     ensure!(!history.stored.is_empty(), "the records are gone");
     let told = |is: fn(&Verdict) -> bool| {
-        history.ops.iter().filter(|op| op.told.as_ref().is_some_and(|told| is(&told.verdict))).count()
+        history
+            .ops
+            .iter()
+            .filter(|op| op.told.as_ref().is_some_and(|told| is(&told.verdict)))
+            .count()
     };
     let done = told(|verdict| matches!(verdict, Verdict::Done { .. }));
     let refused = told(|verdict| matches!(verdict, Verdict::Refused { .. }));
@@ -345,12 +432,20 @@ pub(super) async fn history(stage: &StockStage, database: &SqlServer, record: &R
     );
     history.notes.push(note);
     if stage.levels == Some(Servers::Forgetful) {
-        history.notes.push(format!("{} answered operations were lost", lost(&history)));
+        history
+            .notes
+            .push(format!("{} answered operations were lost", lost(&history)));
     }
     for stored in &history.stored {
         let [available, locked, reserved] = stored.levels;
-        let fences = history.logged.iter().filter(|entry| entry.variant == stored.variant);
-        let leases = fences.filter_map(|entry| entry.fence).collect::<BTreeSet<_>>().len();
+        let fences = history
+            .logged
+            .iter()
+            .filter(|entry| entry.variant == stored.variant);
+        let leases = fences
+            .filter_map(|entry| entry.fence)
+            .collect::<BTreeSet<_>>()
+            .len();
         history.notes.push(format!(
             "record {}: put in {}, available {available}, locked {locked}, reserved {reserved}, version {}, under {leases} \
              leases",
@@ -362,9 +457,19 @@ pub(super) async fn history(stage: &StockStage, database: &SqlServer, record: &R
 
 /// How many answered changes are missing in the log.
 fn lost(history: &History) -> usize {
-    let logged: BTreeSet<&str> = history.logged.iter().map(|entry| &*entry.request_id).collect();
+    let logged: BTreeSet<&str> = history
+        .logged
+        .iter()
+        .map(|entry| &*entry.request_id)
+        .collect();
     let is_lost = |op: &&Op| {
-        let is_done = matches!(op.told, Some(Told { verdict: Verdict::Done { .. }, .. }));
+        let is_done = matches!(
+            op.told,
+            Some(Told {
+                verdict: Verdict::Done { .. },
+                ..
+            })
+        );
         is_done && matches!(&op.asked, Asked::Change { id, .. } if !logged.contains(&**id))
     };
     history.ops.iter().filter(is_lost).count()

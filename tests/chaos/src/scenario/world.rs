@@ -39,20 +39,33 @@ impl Nodes {
                 Servers::Clocked => clocked(builder, number, &mut clocks)?.start().await?,
                 Servers::Containers => builder.persistent(true).start_container().await?,
             };
-            nodes.push(Arc::new(Node { name: format!("node {number}"), server }));
+            nodes.push(Arc::new(Node {
+                name: format!("node {number}"),
+                server,
+            }));
         }
         Ok(Self { nodes, clocks })
     }
 
     /// Starts a Redis for resident records.
     pub(crate) async fn levels(servers: Servers) -> anyhow::Result<Arc<Node>> {
-        let server = RedisServer::builder().persistent(servers == Servers::Durable).start().await?;
-        Ok(Arc::new(Node { name: "levels' Redis".to_owned(), server }))
+        let server = RedisServer::builder()
+            .persistent(servers == Servers::Durable)
+            .start()
+            .await?;
+        Ok(Arc::new(Node {
+            name: "levels' Redis".to_owned(),
+            server,
+        }))
     }
 
     /// The clocks, each with its node.
     pub(crate) fn clocked(&self) -> Vec<(Arc<NodeClock>, Arc<Node>)> {
-        self.clocks.iter().cloned().zip(self.nodes.iter().cloned()).collect()
+        self.clocks
+            .iter()
+            .cloned()
+            .zip(self.nodes.iter().cloned())
+            .collect()
     }
 
     /// The URLs of the nodes.
@@ -65,13 +78,20 @@ impl Nodes {
         let mut links = Vec::new();
         for node in &self.nodes {
             let name = format!("{client} to {}", node.name);
-            links.push(Arc::new(Link { name, proxy: Proxy::start(node.server.addr()).await }));
+            links.push(Arc::new(Link {
+                name,
+                proxy: Proxy::start(node.server.addr()).await,
+            }));
         }
         links
     }
 }
 
-fn clocked(builder: RedisBuilder, number: usize, clocks: &mut Vec<Arc<NodeClock>>) -> anyhow::Result<RedisBuilder> {
+fn clocked(
+    builder: RedisBuilder,
+    number: usize,
+    clocks: &mut Vec<Arc<NodeClock>>,
+) -> anyhow::Result<RedisBuilder> {
     let clock = Arc::new(NodeClock::new(number)?);
     let builder = clock.wind(builder)?;
     clocks.push(clock);
@@ -80,5 +100,8 @@ fn clocked(builder: RedisBuilder, number: usize, clocks: &mut Vec<Arc<NodeClock>
 
 /// The URLs of servers behind connections that can fail.
 pub(crate) fn urls_of(links: &[Arc<Link>]) -> Vec<String> {
-    links.iter().map(|link| format!("redis://{}", link.proxy.addr())).collect()
+    links
+        .iter()
+        .map(|link| format!("redis://{}", link.proxy.addr()))
+        .collect()
 }

@@ -66,7 +66,17 @@ impl<const C: usize> Protocol<C> {
     pub(crate) fn new(timing: Timing) -> Self {
         let (proposals, counters) = (vec![1], vec![0, 1]);
         let (readers, marks, tokens) = (0, false, true);
-        Self { timing, flaw: None, attempts: 3, proposals, counters, crashes: 1, readers, marks, tokens }
+        Self {
+            timing,
+            flaw: None,
+            attempts: 3,
+            proposals,
+            counters,
+            crashes: 1,
+            readers,
+            marks,
+            tokens,
+        }
     }
 
     pub(crate) fn readers(self, readers: usize) -> Self {
@@ -74,11 +84,18 @@ impl<const C: usize> Protocol<C> {
     }
 
     pub(crate) fn marks(self) -> Self {
-        Self { marks: true, ..self }
+        Self {
+            marks: true,
+            ..self
+        }
     }
 
     pub(crate) fn without_tokens(self) -> Self {
-        Self { tokens: false, counters: vec![1], ..self }
+        Self {
+            tokens: false,
+            counters: vec![1],
+            ..self
+        }
     }
 
     pub(crate) fn attempts(self, attempts: u8) -> Self {
@@ -90,7 +107,10 @@ impl<const C: usize> Protocol<C> {
     }
 
     pub(crate) fn with(self, flaw: Flaw) -> Self {
-        Self { flaw: Some(flaw), ..self }
+        Self {
+            flaw: Some(flaw),
+            ..self
+        }
     }
 
     pub(crate) fn has(&self, flaw: Flaw) -> bool {
@@ -170,7 +190,12 @@ pub(crate) struct Lock {
 impl Lock {
     /// A key whose owner does not need it any more.
     fn abandoned(self) -> Self {
-        Self { client: u8::MAX, attempt: u8::MAX, age: 0, ..self }
+        Self {
+            client: u8::MAX,
+            attempt: u8::MAX,
+            age: 0,
+            ..self
+        }
     }
 
     pub(crate) fn is_abandoned(self) -> bool {
@@ -212,12 +237,19 @@ pub(crate) enum Answer {
 
 impl<const C: usize> Node<C> {
     pub(crate) fn lock_of(&self, client: usize, attempt: usize) -> Option<Lock> {
-        self.locks.into_iter().flatten().find(|lock| lock.is_of(client, attempt))
+        self.locks
+            .into_iter()
+            .flatten()
+            .find(|lock| lock.is_of(client, attempt))
     }
 
     /// Adds a holder.
     pub(crate) fn grant(&mut self, lock: Lock) {
-        *self.locks.iter_mut().find(|place| place.is_none()).expect("a place is left") = Some(lock);
+        *self
+            .locks
+            .iter_mut()
+            .find(|place| place.is_none())
+            .expect("a place is left") = Some(lock);
     }
 
     /// Keeps only some holders.
@@ -227,10 +259,13 @@ impl<const C: usize> Node<C> {
 
     /// Sorts the holders. Several abandoned ones count as one.
     fn tidy(&mut self) {
-        let sort = |locks: &mut [Option<Lock>]| locks.sort_unstable_by_key(|lock| (lock.is_none(), *lock));
+        let sort =
+            |locks: &mut [Option<Lock>]| locks.sort_unstable_by_key(|lock| (lock.is_none(), *lock));
         sort(&mut self.locks);
         for place in 1..HOLDERS {
-            if self.locks[place - 1] == self.locks[place] && self.locks[place].is_some_and(Lock::is_abandoned) {
+            if self.locks[place - 1] == self.locks[place]
+                && self.locks[place].is_some_and(Lock::is_abandoned)
+            {
                 self.locks[place - 1] = None;
             }
         }
@@ -241,8 +276,20 @@ impl<const C: usize> Node<C> {
 impl<const C: usize> Moment<C> {
     /// The first state, with these counters. The first clients are readers.
     pub(crate) fn first(counters: [u8; NODES], readers: usize) -> Self {
-        let idle = |reads| Client { reads, attempts: 0, phase: Phase::Idle, age: 0, floor: 0, is_behind: false };
-        let node = |counter| Node { locks: [None; HOLDERS], counter, is_wanted: false, links: [Link::default(); C] };
+        let idle = |reads| Client {
+            reads,
+            attempts: 0,
+            phase: Phase::Idle,
+            age: 0,
+            floor: 0,
+            is_behind: false,
+        };
+        let node = |counter| Node {
+            locks: [None; HOLDERS],
+            counter,
+            is_wanted: false,
+            links: [Link::default(); C],
+        };
         Self {
             clients: array::from_fn(|client| idle(client < readers)),
             nodes: counters.map(node),
@@ -264,7 +311,8 @@ impl<const C: usize> Moment<C> {
     }
 
     fn valid_leases(&self) -> impl Iterator<Item = &Client> {
-        let valid = |client: &&Client| matches!(client.phase, Phase::Holding { .. }) && client.age < LEASE;
+        let valid =
+            |client: &&Client| matches!(client.phase, Phase::Holding { .. }) && client.age < LEASE;
         self.clients.iter().filter(valid)
     }
 
@@ -280,7 +328,10 @@ impl<const C: usize> Moment<C> {
     /// For each holder: whether it needed a write-back, and whether it acquired after a crash.
     pub(crate) fn holders(&self) -> impl Iterator<Item = (bool, bool)> {
         self.clients.iter().filter_map(|client| match client.phase {
-            Phase::Holding { by_write_back, after_crash } => Some((by_write_back, after_crash)),
+            Phase::Holding {
+                by_write_back,
+                after_crash,
+            } => Some((by_write_back, after_crash)),
             _ => None,
         })
     }
@@ -291,9 +342,18 @@ impl<const C: usize> Moment<C> {
         for node in 0..NODES {
             self.drop_idle_raises(node);
             let at = &self.nodes[node];
-            let raise = |lock: Lock| at.links[usize::from(lock.client)].requests[usize::from(lock.attempt)].raise;
-            let is_done = |lock: Lock| !lock.is_abandoned() && !self.is_live(lock) && raise(lock) == 0;
-            let named = |lock: Lock| if is_done(lock) { lock.abandoned() } else { lock };
+            let raise = |lock: Lock| {
+                at.links[usize::from(lock.client)].requests[usize::from(lock.attempt)].raise
+            };
+            let is_done =
+                |lock: Lock| !lock.is_abandoned() && !self.is_live(lock) && raise(lock) == 0;
+            let named = |lock: Lock| {
+                if is_done(lock) {
+                    lock.abandoned()
+                } else {
+                    lock
+                }
+            };
             let locks = at.locks.map(|lock| lock.map(named));
             self.nodes[node].locks = locks;
         }
@@ -306,7 +366,12 @@ impl<const C: usize> Moment<C> {
         self.clients = order.map(|old| self.clients[old]);
         for node in &mut self.nodes {
             node.links = order.map(|old| node.links[old]);
-            for lock in node.locks.iter_mut().flatten().filter(|lock| !lock.is_abandoned()) {
+            for lock in node
+                .locks
+                .iter_mut()
+                .flatten()
+                .filter(|lock| !lock.is_abandoned())
+            {
                 lock.client = place[usize::from(lock.client)];
             }
             node.tidy();
@@ -320,7 +385,11 @@ impl<const C: usize> Moment<C> {
         let at = self.nodes[node];
         for (client, of) in self.clients.iter().enumerate() {
             let live = (of.phase != Phase::Idle).then(|| usize::from(of.attempts) - 1);
-            for (attempt, requests) in self.nodes[node].links[client].requests.iter_mut().enumerate() {
+            for (attempt, requests) in self.nodes[node].links[client]
+                .requests
+                .iter_mut()
+                .enumerate()
+            {
                 let is_held = at.lock_of(client, attempt).is_some();
                 if live != Some(attempt) && !is_held && requests.acquire == 0 {
                     requests.raise = 0;

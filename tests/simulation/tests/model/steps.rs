@@ -7,7 +7,8 @@ use redlock::protocol::{Outcome, Settlement, Tally, granted, quorum, raised};
 use stateright::{Model, Property};
 
 use crate::state::{
-    ATTEMPTS, Answer, Client, Flaw, LEASE, Link, Lock, Moment, NODES, Phase, Protocol, Requests, Timing, number, token,
+    ATTEMPTS, Answer, Client, Flaw, LEASE, Link, Lock, Moment, NODES, Phase, Protocol, Requests,
+    Timing, number, token,
 };
 use crate::{AFTER_CRASH, BY_WRITE_BACK, DISTINCT, EXCLUSIVE, ORDERED, OVERTAKEN, SHARED};
 
@@ -17,9 +18,19 @@ pub(crate) enum Step {
     /// A client sends its acquires.
     Start { client: usize, proposal: u8 },
     /// An acquire reaches its node. The key there may have expired just before.
-    Acquire { node: usize, client: usize, attempt: usize, ended: bool },
+    Acquire {
+        node: usize,
+        client: usize,
+        attempt: usize,
+        ended: bool,
+    },
     /// A write-back reaches its node, in the same way.
-    Raise { node: usize, client: usize, attempt: usize, ended: bool },
+    Raise {
+        node: usize,
+        client: usize,
+        attempt: usize,
+        ended: bool,
+    },
     /// A client wins its round with the answers of some nodes, one bit each. The others are late.
     Win { client: usize, nodes: u8 },
     /// A round ends: by the node timeout, by too many refusals, or because its future is dropped.
@@ -61,11 +72,14 @@ impl<const C: usize> Model for Protocol<C> {
             self.steps_of(state, client, steps);
         }
         for node in 0..NODES {
-            let busy = |link: &Link| link.requests != <[Requests; ATTEMPTS]>::default() || link.reply.is_some();
+            let busy = |link: &Link| {
+                link.requests != <[Requests; ATTEMPTS]>::default() || link.reply.is_some()
+            };
             if state.crashes < self.crashes && state.nodes[node].links.iter().any(busy) {
                 steps.push(Step::Crash { node });
             }
-            let waits = |client: usize| !state.clients[client].reads && self.may_still_win(state, client);
+            let waits =
+                |client: usize| !state.clients[client].reads && self.may_still_win(state, client);
             if self.marks && !state.nodes[node].is_wanted && (0..C).any(waits) {
                 steps.push(Step::Want { node });
             }
@@ -79,8 +93,18 @@ impl<const C: usize> Model for Protocol<C> {
         let mut next = last.clone();
         match step {
             Step::Start { client, proposal } => start(&mut next, client, proposal),
-            Step::Acquire { node, client, attempt, ended } => self.acquire(&mut next, (node, client, attempt), ended),
-            Step::Raise { node, client, attempt, ended } => self.raise(&mut next, (node, client, attempt), ended),
+            Step::Acquire {
+                node,
+                client,
+                attempt,
+                ended,
+            } => self.acquire(&mut next, (node, client, attempt), ended),
+            Step::Raise {
+                node,
+                client,
+                attempt,
+                ended,
+            } => self.raise(&mut next, (node, client, attempt), ended),
             Step::Win { client, nodes } => self.win(&mut next, client, nodes),
             Step::GiveUp { client } | Step::Release { client } => end(&mut next, client),
             Step::Want { node } => next.nodes[node].is_wanted = true,
@@ -99,15 +123,24 @@ impl<const C: usize> Model for Protocol<C> {
             }),
         ];
         if self.tokens {
-            properties.push(Property::always(DISTINCT, |_, state: &Moment<C>| !state.repeated));
-            properties.push(Property::always(ORDERED, |_, state: &Moment<C>| !state.disordered));
-            properties.push(Property::sometimes(BY_WRITE_BACK, |_, state: &Moment<C>| {
-                state.holders().any(|(by_write_back, _)| by_write_back)
+            properties.push(Property::always(DISTINCT, |_, state: &Moment<C>| {
+                !state.repeated
             }));
+            properties.push(Property::always(ORDERED, |_, state: &Moment<C>| {
+                !state.disordered
+            }));
+            properties.push(Property::sometimes(
+                BY_WRITE_BACK,
+                |_, state: &Moment<C>| state.holders().any(|(by_write_back, _)| by_write_back),
+            ));
         }
         if self.timing == Timing::Leases {
-            properties.push(Property::always(EXCLUSIVE, |_, state: &Moment<C>| !state.is_crowded()));
-            properties.push(Property::sometimes(SHARED, |_, state: &Moment<C>| state.is_shared()));
+            properties.push(Property::always(EXCLUSIVE, |_, state: &Moment<C>| {
+                !state.is_crowded()
+            }));
+            properties.push(Property::sometimes(SHARED, |_, state: &Moment<C>| {
+                state.is_shared()
+            }));
         }
         properties
     }
@@ -121,7 +154,10 @@ impl<const C: usize> Protocol<C> {
 
     /// Whether `client` is asking, or may ask again.
     fn may_still_win(&self, state: &Moment<C>, client: usize) -> bool {
-        let asks = matches!(state.clients[client].phase, Phase::Asking | Phase::Writing { .. });
+        let asks = matches!(
+            state.clients[client].phase,
+            Phase::Asking | Phase::Writing { .. }
+        );
         asks || self.may_start(state, client)
     }
 
@@ -133,28 +169,52 @@ impl<const C: usize> Protocol<C> {
     fn steps_of(&self, state: &Moment<C>, client: usize, steps: &mut Vec<Step>) {
         match state.clients[client].phase {
             Phase::Idle if self.may_start(state, client) => {
-                steps.extend(self.proposals.iter().map(|&proposal| Step::Start { client, proposal }));
+                steps.extend(
+                    self.proposals
+                        .iter()
+                        .map(|&proposal| Step::Start { client, proposal }),
+                );
             }
             Phase::Idle => {}
             Phase::Asking | Phase::Writing { .. } => {
                 steps.push(Step::GiveUp { client });
                 let heard = |nodes: u8| tally(state, client, nodes).outcome() == Outcome::Won;
-                let wins = (0..1 << NODES).filter(|nodes| answered(state, client, *nodes) && heard(*nodes));
+                let wins = (0..1 << NODES)
+                    .filter(|nodes| answered(state, client, *nodes) && heard(*nodes));
                 steps.extend(wins.map(|nodes| Step::Win { client, nodes }));
             }
             Phase::Holding { .. } => steps.push(Step::Release { client }),
         }
         for node in 0..NODES {
             let at = &state.nodes[node];
-            let endings = |may_end| if may_end { &[false, true][..] } else { &[false] };
+            let endings = |may_end| {
+                if may_end {
+                    &[false, true][..]
+                } else {
+                    &[false]
+                }
+            };
             for (attempt, requests) in at.links[client].requests.iter().enumerate() {
                 if requests.acquire != 0 {
                     let endings = endings(self.may_be_free(state, node));
-                    steps.extend(endings.iter().map(|&ended| Step::Acquire { node, client, attempt, ended }));
+                    steps.extend(endings.iter().map(|&ended| Step::Acquire {
+                        node,
+                        client,
+                        attempt,
+                        ended,
+                    }));
                 }
                 if requests.raise != 0 {
-                    let endings = endings(at.lock_of(client, attempt).is_some_and(|lock| self.may_end(state, lock)));
-                    steps.extend(endings.iter().map(|&ended| Step::Raise { node, client, attempt, ended }));
+                    let endings = endings(
+                        at.lock_of(client, attempt)
+                            .is_some_and(|lock| self.may_end(state, lock)),
+                    );
+                    steps.extend(endings.iter().map(|&ended| Step::Raise {
+                        node,
+                        client,
+                        attempt,
+                        ended,
+                    }));
                 }
             }
         }
@@ -174,8 +234,14 @@ impl<const C: usize> Protocol<C> {
         self.timing == Timing::AnyMoment || lock.age >= LEASE || !state.is_live(lock)
     }
 
-    fn acquire(&self, next: &mut Moment<C>, (node, client, attempt): (usize, usize, usize), ended: bool) {
-        let waiting = next.clients[client].phase == Phase::Asking && is_present(next, client, attempt);
+    fn acquire(
+        &self,
+        next: &mut Moment<C>,
+        (node, client, attempt): (usize, usize, usize),
+        ended: bool,
+    ) {
+        let waiting =
+            next.clients[client].phase == Phase::Asking && is_present(next, client, attempt);
         let reads = next.clients[client].reads;
         let at = &mut next.nodes[node];
         let proposal = std::mem::take(&mut at.links[client].requests[attempt].acquire);
@@ -188,10 +254,19 @@ impl<const C: usize> Protocol<C> {
         let answer = if is_held || is_kept_back {
             Answer::Refused
         } else {
-            let (client, attempt) = (u8::try_from(client).expect("small"), u8::try_from(attempt).expect("small"));
-            at.grant(Lock { client, attempt, age: 0, reads });
+            let (client, attempt) = (
+                u8::try_from(client).expect("small"),
+                u8::try_from(attempt).expect("small"),
+            );
+            at.grant(Lock {
+                client,
+                attempt,
+                age: 0,
+                reads,
+            });
             if self.tokens {
-                at.counter = number(granted(counter(at.counter), token(proposal), 1).expect("it is small"));
+                at.counter =
+                    number(granted(counter(at.counter), token(proposal), 1).expect("it is small"));
             }
             Answer::Granted(at.counter)
         };
@@ -200,8 +275,14 @@ impl<const C: usize> Protocol<C> {
         }
     }
 
-    fn raise(&self, next: &mut Moment<C>, (node, client, attempt): (usize, usize, usize), ended: bool) {
-        let waiting = matches!(next.clients[client].phase, Phase::Writing { .. }) && is_present(next, client, attempt);
+    fn raise(
+        &self,
+        next: &mut Moment<C>,
+        (node, client, attempt): (usize, usize, usize),
+        ended: bool,
+    ) {
+        let waiting = matches!(next.clients[client].phase, Phase::Writing { .. })
+            && is_present(next, client, attempt);
         let at = &mut next.nodes[node];
         if ended {
             at.retain(|lock| !lock.is_of(client, attempt));
@@ -234,10 +315,13 @@ impl<const C: usize> Protocol<C> {
 
     /// A quorum has granted. The token is known, and may need a write-back.
     fn settle(&self, next: &mut Moment<C>, client: usize) {
-        let tokens = next.nodes.iter().filter_map(|node| match node.links[client].heard {
-            Some(Answer::Granted(granted)) => Some(token(granted)),
-            _ => None,
-        });
+        let tokens = next
+            .nodes
+            .iter()
+            .filter_map(|node| match node.links[client].heard {
+                Some(Answer::Granted(granted)) => Some(token(granted)),
+                _ => None,
+            });
         let settlement = Settlement::of(tokens).expect("a quorum has granted");
         let token = number(settlement.token);
         if !settlement.needs_write_back(quorum(NODES)) || self.has(Flaw::NoWriteBack) {
@@ -248,7 +332,9 @@ impl<const C: usize> Protocol<C> {
         for node in &mut next.nodes {
             let link = &mut node.links[client];
             match link.heard {
-                Some(Answer::Granted(granted)) if granted == token => link.heard = Some(Answer::Done),
+                Some(Answer::Granted(granted)) if granted == token => {
+                    link.heard = Some(Answer::Done)
+                }
                 None if !self.has(Flaw::RaisesUnheard) => link.heard = Some(Answer::Failed),
                 Some(Answer::Granted(_)) | None => {
                     link.requests[attempt].raise = token;
@@ -267,17 +353,29 @@ impl<const C: usize> Protocol<C> {
         forget_answers(next, client);
         let after_crash = next.crashes > 0;
         let of = &mut next.clients[client];
-        of.phase = Phase::Holding { by_write_back, after_crash };
+        of.phase = Phase::Holding {
+            by_write_back,
+            after_crash,
+        };
         if from_answer {
             of.age = 0;
         }
-        let Client { reads, floor, is_behind, .. } = *of;
+        let Client {
+            reads,
+            floor,
+            is_behind,
+            ..
+        } = *of;
         if reads {
             next.overtaken |= is_behind;
         } else {
             // The writer removes its marks.
-            next.nodes.iter_mut().for_each(|node| node.is_wanted = false);
-            next.clients.iter_mut().for_each(|client| client.is_behind = false);
+            next.nodes
+                .iter_mut()
+                .for_each(|node| node.is_wanted = false);
+            next.clients
+                .iter_mut()
+                .for_each(|client| client.is_behind = false);
         }
         if self.tokens {
             let [written, read] = &mut next.completed;
@@ -290,7 +388,8 @@ impl<const C: usize> Protocol<C> {
 
 /// Whether all of `nodes` have an answer in flight.
 fn answered<const C: usize>(state: &Moment<C>, client: usize, nodes: u8) -> bool {
-    (0..NODES).all(|node| nodes & (1 << node) == 0 || state.nodes[node].links[client].reply.is_some())
+    (0..NODES)
+        .all(|node| nodes & (1 << node) == 0 || state.nodes[node].links[client].reply.is_some())
 }
 
 /// The tally of `client` if it gets the answers of `nodes`.
@@ -298,7 +397,10 @@ fn tally<const C: usize>(state: &Moment<C>, client: usize, nodes: u8) -> Tally {
     let mut tally = Tally::new(NODES);
     for (node, at) in state.nodes.iter().enumerate() {
         let link = &at.links[client];
-        match link.heard.or(link.reply.filter(|_| nodes & (1 << node) != 0)) {
+        match link
+            .heard
+            .or(link.reply.filter(|_| nodes & (1 << node) != 0))
+        {
             Some(Answer::Granted(_) | Answer::Done) => tally.yes(),
             Some(Answer::Refused) => tally.no(),
             Some(Answer::Failed) => tally.failed(),
@@ -318,7 +420,12 @@ fn is_present<const C: usize>(state: &Moment<C>, client: usize, attempt: usize) 
 }
 
 fn start<const C: usize>(next: &mut Moment<C>, client: usize, proposal: u8) {
-    let floor = u8::try_from((next.completed[0] | next.completed[1]).checked_ilog2().unwrap_or(0)).expect("32 bits");
+    let floor = u8::try_from(
+        (next.completed[0] | next.completed[1])
+            .checked_ilog2()
+            .unwrap_or(0),
+    )
+    .expect("32 bits");
     let is_wanted = next.nodes.iter().filter(|node| node.is_wanted).count() >= quorum(NODES);
     let of = &mut next.clients[client];
     of.is_behind = of.reads && is_wanted;
@@ -349,9 +456,14 @@ fn crash<const C: usize>(next: &mut Moment<C>, node: usize) {
     next.crashes += 1;
     let clients = next.clients;
     for (client, link) in clients.iter().zip(&mut next.nodes[node].links) {
-        let waits = matches!(client.phase, Phase::Asking | Phase::Writing { .. }) && link.heard.is_none();
+        let waits =
+            matches!(client.phase, Phase::Asking | Phase::Writing { .. }) && link.heard.is_none();
         let (heard, reply) = (link.heard, waits.then_some(Answer::Failed));
-        *link = Link { requests: [Requests::default(); ATTEMPTS], reply, heard };
+        *link = Link {
+            requests: [Requests::default(); ATTEMPTS],
+            reply,
+            heard,
+        };
     }
 }
 
@@ -361,7 +473,11 @@ fn tick<const C: usize>(next: &mut Moment<C>) {
             client.age = (client.age + 1).min(LEASE);
         }
     }
-    for lock in next.nodes.iter_mut().flat_map(|node| node.locks.iter_mut().flatten()) {
+    for lock in next
+        .nodes
+        .iter_mut()
+        .flat_map(|node| node.locks.iter_mut().flatten())
+    {
         if !lock.is_abandoned() {
             lock.age = (lock.age + 1).min(LEASE);
         }

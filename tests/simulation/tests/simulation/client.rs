@@ -31,7 +31,11 @@ impl Client<'_> {
         while Instant::now() < end {
             sleep(millis(self.rng.random_range(1..40))).await;
             // Most clients want the same resource.
-            let resource = if self.rng.random_bool(0.6) { 0 } else { self.rng.random_range(0..RESOURCES.len()) };
+            let resource = if self.rng.random_bool(0.6) {
+                0
+            } else {
+                self.rng.random_range(0..RESOURCES.len())
+            };
             let once = self.once(RESOURCES[resource]);
             let limit = Duration::from_secs(20);
             if timeout(limit, once).await.is_err() {
@@ -49,8 +53,14 @@ impl Client<'_> {
         match self.rng.random_range(0..10) {
             0 if !self.reads => self.hold(keys, self.redlock.try_lock(keys), hold).await,
             0..4 => self.hold(keys, self.lock(keys, wait), hold).await,
-            4..6 => self.hold(keys, self.lock(keys, wait).renew(false), hold).await,
-            6 => self.hold(keys, self.lock(keys, wait).max_hold(hold / 2), hold).await,
+            4..6 => {
+                self.hold(keys, self.lock(keys, wait).renew(false), hold)
+                    .await
+            }
+            6 => {
+                self.hold(keys, self.lock(keys, wait).max_hold(hold / 2), hold)
+                    .await
+            }
             7 => self.lose_interest(keys, wait, hold).await,
             8 => self.run(keys, wait, hold).await,
             _ => self.extend(keys, wait, hold).await,
@@ -58,7 +68,11 @@ impl Client<'_> {
     }
 
     fn lock(&self, keys: &'static [&'static str], wait: Duration) -> LockRequest {
-        let request = if self.reads { self.redlock.lock_shared(keys) } else { self.redlock.lock(keys) };
+        let request = if self.reads {
+            self.redlock.lock_shared(keys)
+        } else {
+            self.redlock.lock(keys)
+        };
         request.wait(wait)
     }
 
@@ -94,13 +108,19 @@ impl Client<'_> {
             1 => drop(timeout(millis(self.rng.random_range(0..20)), guard.release()).await),
             _ => {
                 let released = guard.release().await;
-                self.record.note(format!("{} released: {released:?}", self.who));
+                self.record
+                    .note(format!("{} released: {released:?}", self.who));
             }
         }
     }
 
     /// Drops a request in flight.
-    async fn lose_interest(&mut self, keys: &'static [&'static str], wait: Duration, hold: Duration) {
+    async fn lose_interest(
+        &mut self,
+        keys: &'static [&'static str],
+        wait: Duration,
+        hold: Duration,
+    ) {
         let asked = self.record.asks(self.who.clone(), keys, self.reads);
         let patience = millis(self.rng.random_range(0..80));
         match timeout(patience, self.lock(keys, wait)).await {

@@ -17,7 +17,13 @@ pub(crate) struct Fleet {
 }
 
 /// Injects and ends faults until `end`, one after another, some at the same time.
-pub(crate) async fn faults(plan: &Plan, record: &Record, fleet: &Fleet, mut rng: StdRng, end: Instant) {
+pub(crate) async fn faults(
+    plan: &Plan,
+    record: &Record,
+    fleet: &Fleet,
+    mut rng: StdRng,
+    end: Instant,
+) {
     while Instant::now() < end {
         sleep(rng.random_range(plan.quiet.clone())).await;
         let node = rng.random_range(0..plan.nodes);
@@ -39,7 +45,13 @@ pub(crate) async fn faults(plan: &Plan, record: &Record, fleet: &Fleet, mut rng:
     }
 }
 
-async fn crash(plan: &Plan, record: &Record, node: (usize, &SimNode), rng: &mut StdRng, lasts: Duration) {
+async fn crash(
+    plan: &Plan,
+    record: &Record,
+    node: (usize, &SimNode),
+    rng: &mut StdRng,
+    lasts: Duration,
+) {
     let (number, node) = node;
     if !node.is_up() {
         return;
@@ -51,7 +63,10 @@ async fn crash(plan: &Plan, record: &Record, node: (usize, &SimNode), rng: &mut 
     if !keeps {
         record.met("crash that lost all data");
     }
-    record.note(format!("node {number} starts, {}", if keeps { "as it was" } else { "empty" }));
+    record.note(format!(
+        "node {number} starts, {}",
+        if keeps { "as it was" } else { "empty" }
+    ));
     node.start(keeps);
 }
 
@@ -60,13 +75,21 @@ async fn cut(plan: &Plan, record: &Record, fleet: &Fleet, rng: &mut StdRng, last
     let (there, back) = [(1.0, 0.0), (0.0, 1.0), (1.0, 1.0)][rng.random_range(0..3)];
     let manager = rng.random_range(0..plan.managers);
     let some: Vec<bool> = (0..plan.nodes).map(|_| rng.random_bool(0.5)).collect();
-    record.note(format!("manager {manager} is cut off from {some:?}: {there} there, {back} back"));
-    for (link, _) in fleet.links[manager].iter().zip(&some).filter(|(_, cut)| **cut) {
+    record.note(format!(
+        "manager {manager} is cut off from {some:?}: {there} there, {back} back"
+    ));
+    for (link, _) in fleet.links[manager]
+        .iter()
+        .zip(&some)
+        .filter(|(_, cut)| **cut)
+    {
         link.set(plan.network().request_loss(there).reply_loss(back));
     }
     sleep(lasts).await;
     record.note(format!("manager {manager} is connected"));
-    fleet.links[manager].iter().for_each(|link| link.set(plan.network()));
+    fleet.links[manager]
+        .iter()
+        .for_each(|link| link.set(plan.network()));
 }
 
 /// Messages between a manager and some nodes take about as long as a round may.
@@ -74,10 +97,19 @@ async fn slow(plan: &Plan, record: &Record, fleet: &Fleet, rng: &mut StdRng, las
     let manager = rng.random_range(0..plan.managers);
     let some: Vec<bool> = (0..plan.nodes).map(|_| rng.random_bool(0.6)).collect();
     record.note(format!("manager {manager} is slow to {some:?}"));
-    for (link, _) in fleet.links[manager].iter().zip(&some).filter(|(_, slow)| **slow) {
-        link.set(plan.network().latency(plan.node_timeout / 8..=plan.node_timeout * 2));
+    for (link, _) in fleet.links[manager]
+        .iter()
+        .zip(&some)
+        .filter(|(_, slow)| **slow)
+    {
+        link.set(
+            plan.network()
+                .latency(plan.node_timeout / 8..=plan.node_timeout * 2),
+        );
     }
     sleep(lasts).await;
     record.note(format!("manager {manager} is fast"));
-    fleet.links[manager].iter().for_each(|link| link.set(plan.network()));
+    fleet.links[manager]
+        .iter()
+        .for_each(|link| link.set(plan.network()));
 }

@@ -25,7 +25,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The first node stays up, because managers tell each other their `max_ttl` through the nodes.
 pub(crate) async fn world(plan: &Plan, record: &Record) {
     let nodes = nodes(plan);
-    let managers: Vec<_> = (0..).map(|number| manager(plan, &nodes, number)).take(ROUNDS * NEWCOMERS).collect();
+    let managers: Vec<_> = (0..)
+        .map(|number| manager(plan, &nodes, number))
+        .take(ROUNDS * NEWCOMERS)
+        .collect();
     for round in 1..=ROUNDS {
         let mut rng = plan.rng(round as u64);
         let there = &managers[..round * NEWCOMERS];
@@ -34,15 +37,23 @@ pub(crate) async fn world(plan: &Plan, record: &Record) {
         let asked = record.asks(format!("manager {holder}"), KEYS, false);
         let guard = match redlock.lock(KEYS).wait(PATIENCE).renew(rng.random()).await {
             Ok(guard) => guard,
-            Err(error) => return record.violated(format!("manager {holder} waits in vain: {error}")),
+            Err(error) => {
+                return record.violated(format!("manager {holder} waits in vain: {error}"));
+            }
         };
         let section = record.enters(asked, &guard);
         let mut part = || plan.rng(rng.random());
-        let restarts: Vec<_> =
-            (1..).zip(&nodes[1..]).map(|(number, node)| restart(record, number, node, part())).collect();
-        let others = there.iter().enumerate().filter(|(number, _)| *number != holder);
-        let others: Vec<_> =
-            others.map(|(number, (redlock, ..))| ask(record, number, redlock, &guard, part())).collect();
+        let restarts: Vec<_> = (1..)
+            .zip(&nodes[1..])
+            .map(|(number, node)| restart(record, number, node, part()))
+            .collect();
+        let others = there
+            .iter()
+            .enumerate()
+            .filter(|(number, _)| *number != holder);
+        let others: Vec<_> = others
+            .map(|(number, (redlock, ..))| ask(record, number, redlock, &guard, part()))
+            .collect();
         // If enough nodes have kept their data, the lease does not end by itself.
         let _ = tokio::join!(join_all(restarts), timeout(*ttl * 2, join_all(others)));
         drop(section);
@@ -62,7 +73,9 @@ async fn restart(record: &Record, number: usize, node: &SimNode, mut rng: StdRng
     }
     let ahead: i64 = rng.random_range(-30..=30);
     let at_start = rng.random_range(-ahead.abs()..=ahead.abs());
-    record.note(format!("node {number} has restarted. Its wall clock was {at_start} s ahead, and is {ahead} s ahead"));
+    record.note(format!(
+        "node {number} has restarted. Its wall clock was {at_start} s ahead, and is {ahead} s ahead"
+    ));
     node.set_wall_clock(at_start);
     node.start(keeps);
     node.set_wall_clock(ahead);

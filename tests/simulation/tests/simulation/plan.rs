@@ -47,7 +47,13 @@ impl Plan {
         if seed < MIXED {
             return plan;
         }
-        Self { is_mixed: true, amnesia: true, restart_guard: RestartGuard::MaxTtl, loss: 0.0, ..plan }
+        Self {
+            is_mixed: true,
+            amnesia: true,
+            restart_guard: RestartGuard::MaxTtl,
+            loss: 0.0,
+            ..plan
+        }
     }
 
     fn usual(seed: u64) -> Self {
@@ -65,12 +71,20 @@ impl Plan {
             round: millis(2_500),
             ttl: millis(rng.random_range(400..1_500)),
             node_timeout: millis(rng.random_range(30..120)),
-            restart_guard: if guarded && !without { RestartGuard::MaxTtl } else { RestartGuard::Off },
+            restart_guard: if guarded && !without {
+                RestartGuard::MaxTtl
+            } else {
+                RestartGuard::Off
+            },
             amnesia,
             is_mixed: false,
             quiet: millis(busy)..=millis(4 * busy),
             latency: millis(rng.random_range(1..30)),
-            loss: if rng.random_bool(0.5) { rng.random_range(0.0..0.02) } else { 0.0 },
+            loss: if rng.random_bool(0.5) {
+                rng.random_range(0.0..0.02)
+            } else {
+                0.0
+            },
         }
     }
 
@@ -81,7 +95,10 @@ impl Plan {
         }
         let longest = if rng.random_bool(0.5) { 500 } else { 8_000 };
         let max_ttl = rng.random_range(50..longest);
-        (millis(rng.random_range(max_ttl / 2..=max_ttl)), millis(max_ttl))
+        (
+            millis(rng.random_range(max_ttl / 2..=max_ttl)),
+            millis(max_ttl),
+        )
     }
 
     /// A random generator for one part of the world, independent of all others.
@@ -91,11 +108,16 @@ impl Plan {
 
     /// The usual network.
     pub(crate) fn network(&self) -> SimNetwork {
-        SimNetwork::new().latency(millis(1)..=self.latency + millis(1)).loss(self.loss).notice(millis(200))
+        SimNetwork::new()
+            .latency(millis(1)..=self.latency + millis(1))
+            .loss(self.loss)
+            .notice(millis(200))
     }
 
     /// The network while the world comes to rest.
     pub(crate) fn calm() -> SimNetwork {
-        SimNetwork::new().latency(millis(1)..=millis(1)).notice(millis(200))
+        SimNetwork::new()
+            .latency(millis(1)..=millis(1))
+            .notice(millis(200))
     }
 }

@@ -59,7 +59,10 @@ impl Met {
     }
 
     pub(crate) fn missing(&self) -> Vec<&'static str> {
-        WANTED.into_iter().filter(|what| self.counts.get(what).is_none_or(|times| *times == 0)).collect()
+        WANTED
+            .into_iter()
+            .filter(|what| self.counts.get(what).is_none_or(|times| *times == 0))
+            .collect()
     }
 }
 
@@ -68,10 +71,19 @@ impl Report {
     pub(crate) fn add(&mut self, of: Self, seed: u64, bug: Option<&str>) {
         if !of.violations.is_empty() {
             let bug = bug.map(|bug| format!(" --bug {bug}")).unwrap_or_default();
-            self.violations.extend(of.violations.iter().map(|violation| format!("seed {seed}: {violation}")));
-            self.violations.push(format!("replay it: cargo xtask simulate --seed {seed}{bug}"));
+            self.violations.extend(
+                of.violations
+                    .iter()
+                    .map(|violation| format!("seed {seed}: {violation}")),
+            );
+            self.violations.push(format!(
+                "replay it: cargo xtask simulate --seed {seed}{bug}"
+            ));
         }
-        of.met.counts.into_iter().for_each(|(what, times)| self.met.count(what, times));
+        of.met
+            .counts
+            .into_iter()
+            .for_each(|(what, times)| self.met.count(what, times));
     }
 }
 
@@ -120,12 +132,18 @@ pub(crate) struct Section<'a> {
 
 impl Record {
     pub(crate) fn new() -> Self {
-        Self { start: Instant::now(), state: Mutex::default() }
+        Self {
+            start: Instant::now(),
+            state: Mutex::default(),
+        }
     }
 
     pub(crate) fn note(&self, what: impl fmt::Display) {
         let at = self.start.elapsed();
-        self.state().report.history.push(format!("{at:>12.3?} {what}"));
+        self.state()
+            .report
+            .history
+            .push(format!("{at:>12.3?} {what}"));
     }
 
     pub(crate) fn met(&self, what: &'static str) {
@@ -135,7 +153,10 @@ impl Record {
     pub(crate) fn violated(&self, what: impl fmt::Display) {
         self.note(format!("VIOLATED: {what}"));
         let at = self.start.elapsed();
-        self.state().report.violations.push(format!("{at:?}: {what}"));
+        self.state()
+            .report
+            .violations
+            .push(format!("{at:?}: {what}"));
     }
 
     pub(crate) fn refused(&self, who: &str, error: &LockError) {
@@ -154,32 +175,62 @@ impl Record {
     }
 
     pub(crate) fn asks(&self, who: String, keys: &'static [&'static str], reads: bool) -> Asked {
-        self.note(format!("{who} asks for {keys:?}{}", if reads { ", shared" } else { "" }));
+        self.note(format!(
+            "{who} asks for {keys:?}{}",
+            if reads { ", shared" } else { "" }
+        ));
         let state = self.state();
         // Readers of a process share their token, so only writers before them count.
-        let largest = |key| if reads { state.written.get(key) } else { state.tokens.get(key).and_then(BTreeSet::last) };
+        let largest = |key| {
+            if reads {
+                state.written.get(key)
+            } else {
+                state.tokens.get(key).and_then(BTreeSet::last)
+            }
+        };
         let floor = keys.iter().filter_map(largest).max().copied();
-        Asked { who, keys, reads, floor }
+        Asked {
+            who,
+            keys,
+            reads,
+            floor,
+        }
     }
 
     /// Checks tokens and exclusion when a client enters a section.
     pub(crate) fn enters(&self, asked: Asked, lease: &Lease) -> Section<'_> {
-        let Asked { who, keys, reads, floor } = asked;
+        let Asked {
+            who,
+            keys,
+            reads,
+            floor,
+        } = asked;
         let token = lease.fence();
-        self.note(format!("{who} has {keys:?} with {token} for {:?}", lease.validity()));
+        self.note(format!(
+            "{who} has {keys:?} with {token} for {:?}",
+            lease.validity()
+        ));
         self.met("acquisition");
         let mut broken = Vec::new();
         let mut state = self.state();
         if floor.is_some_and(|floor| token <= floor) {
-            broken.push(format!("{who} got token {token}, but {floor:?} was complete before it asked"));
+            broken.push(format!(
+                "{who} got token {token}, but {floor:?} was complete before it asked"
+            ));
         }
         for key in keys {
             let is_new = state.tokens.entry(key).or_default().insert(token);
             if !reads {
-                state.written.entry(key).and_modify(|largest| *largest = token.max(*largest)).or_insert(token);
+                state
+                    .written
+                    .entry(key)
+                    .and_modify(|largest| *largest = token.max(*largest))
+                    .or_insert(token);
             }
             if !reads && !is_new {
-                broken.push(format!("{who} got token {token} of {key}, which another client has"));
+                broken.push(format!(
+                    "{who} got token {token} of {key}, which another client has"
+                ));
             }
         }
         let mut together = 0;
@@ -192,7 +243,9 @@ impl Record {
                 together += 1;
                 continue;
             }
-            broken.push(format!("two guards of {keys:?} are valid at the same time: {who}'s and number {number}"));
+            broken.push(format!(
+                "two guards of {keys:?} are valid at the same time: {who}'s and number {number}"
+            ));
         }
         state.report.met.count("readers together", together);
         // Nodes grant each claim once. If it appears again, the lease was handed on.
@@ -201,14 +254,28 @@ impl Record {
         }
         state.last += 1;
         let number = state.last;
-        state.inside.insert(number, Inside { keys, reads, lease: lease.clone() });
+        state.inside.insert(
+            number,
+            Inside {
+                keys,
+                reads,
+                lease: lease.clone(),
+            },
+        );
         drop(state);
         broken.into_iter().for_each(|what| self.violated(what));
-        Section { record: self, number, who }
+        Section {
+            record: self,
+            number,
+            who,
+        }
     }
 
     pub(crate) fn finish(self) -> Report {
-        self.state.into_inner().unwrap_or_else(PoisonError::into_inner).report
+        self.state
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner)
+            .report
     }
 
     pub(crate) fn count(&self, counts: SimCounts) {
@@ -223,7 +290,9 @@ impl Record {
 /// The claim of `lease` on the nodes, from its debug output.
 fn claim(lease: &Lease) -> String {
     let shown = format!("{lease:?}");
-    let value = shown.split_once("value: \"").and_then(|(_, rest)| rest.split_once('"'));
+    let value = shown
+        .split_once("value: \"")
+        .and_then(|(_, rest)| rest.split_once('"'));
     value.unwrap_or_else(|| panic!("{shown}")).0.to_owned()
 }
 
@@ -236,7 +305,8 @@ impl Section<'_> {
 impl Drop for Section<'_> {
     /// The guard must still exist, because it does not protect later work.
     fn drop(&mut self) {
-        self.record.note(format!("{} leaves number {}", self.who, self.number));
+        self.record
+            .note(format!("{} leaves number {}", self.who, self.number));
         self.record.state().inside.remove(&self.number);
     }
 }

@@ -25,7 +25,11 @@ const REST: Duration = Duration::from_secs(3);
 
 /// Runs a world. It uses one thread and a paused clock, so that only the seed decides.
 pub(crate) fn run(plan: &Plan) -> Report {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .unwrap();
     runtime.block_on(async {
         let record = Record::new();
         record.note(format!("{plan:?}"));
@@ -43,7 +47,10 @@ pub(crate) fn run(plan: &Plan) -> Report {
 }
 
 async fn world(plan: &Plan, record: &Record) {
-    let mut fleet = Fleet { nodes: nodes(plan), links: Vec::new() };
+    let mut fleet = Fleet {
+        nodes: nodes(plan),
+        links: Vec::new(),
+    };
     let mut managers = Vec::new();
     for number in 0..plan.managers {
         let (redlock, links, ttl) = manager(plan, &fleet.nodes, number as u64);
@@ -70,16 +77,28 @@ async fn world(plan: &Plan, record: &Record) {
 }
 
 pub(crate) fn nodes(plan: &Plan) -> Vec<SimNode> {
-    (0..plan.nodes).map(|number| SimNode::new(format!("node-{number}"))).collect()
+    (0..plan.nodes)
+        .map(|number| SimNode::new(format!("node-{number}")))
+        .collect()
 }
 
 /// A manager, its networks, and its ttl.
-pub(crate) fn manager(plan: &Plan, nodes: &[SimNode], number: u64) -> (Redlock, Vec<SimLink>, Duration) {
+pub(crate) fn manager(
+    plan: &Plan,
+    nodes: &[SimNode],
+    number: u64,
+) -> (Redlock, Vec<SimLink>, Duration) {
     let seed = plan.seed.wrapping_mul(1_000) + number * 100;
     let (ttl, max_ttl) = plan.settings(&mut plan.rng(1_000_000 + number));
-    let handles: Vec<_> = nodes.iter().zip(seed..).map(|(node, seed)| node.over(plan.network(), seed)).collect();
+    let handles: Vec<_> = nodes
+        .iter()
+        .zip(seed..)
+        .map(|(node, seed)| node.over(plan.network(), seed))
+        .collect();
     let links = handles.iter().map(SimNode::link).collect();
-    let builder = handles.into_iter().fold(Redlock::builder(), redlock::Builder::node);
+    let builder = handles
+        .into_iter()
+        .fold(Redlock::builder(), redlock::Builder::node);
     let builder = builder
         .ttl(ttl)
         .max_ttl(max_ttl)
@@ -91,15 +110,32 @@ pub(crate) fn manager(plan: &Plan, nodes: &[SimNode], number: u64) -> (Redlock, 
     (builder.build().unwrap(), links, ttl)
 }
 
-async fn work(plan: &Plan, record: &Record, fleet: &Fleet, managers: &[(Redlock, Duration)], round: usize) {
+async fn work(
+    plan: &Plan,
+    record: &Record,
+    fleet: &Fleet,
+    managers: &[(Redlock, Duration)],
+    round: usize,
+) {
     let end = Instant::now() + plan.round;
     let part = |kind: usize, number: usize| plan.rng((round * 10_000 + kind * 100 + number) as u64);
-    let clients = managers.iter().enumerate().flat_map(|(number, (redlock, ttl))| {
-        (0..plan.tasks).map(move |task| {
-            let who = format!("client {number}.{task}");
-            Client { record, redlock, ttl: *ttl, who, reads: false, rng: part(1, number * 10 + task) }.work(end)
-        })
-    });
+    let clients = managers
+        .iter()
+        .enumerate()
+        .flat_map(|(number, (redlock, ttl))| {
+            (0..plan.tasks).map(move |task| {
+                let who = format!("client {number}.{task}");
+                Client {
+                    record,
+                    redlock,
+                    ttl: *ttl,
+                    who,
+                    reads: false,
+                    rng: part(1, number * 10 + task),
+                }
+                .work(end)
+            })
+        });
     let faults = (0..2).map(|number| faults(plan, record, fleet, part(2, number), end));
     tokio::join!(join_all(clients), join_all(faults));
 }
@@ -109,7 +145,9 @@ async fn rush(plan: &Plan, record: &Record, managers: &[(Redlock, Duration)]) {
     record.note("readers rush in");
     let is_served = Cell::new(false);
     let is_served = &is_served;
-    let readers = managers.iter().flat_map(|(redlock, _)| (0..READERS).map(move |number| (redlock, number)));
+    let readers = managers
+        .iter()
+        .flat_map(|(redlock, _)| (0..READERS).map(move |number| (redlock, number)));
     let readers = readers.map(|(redlock, number)| async move {
         let mut rng = plan.rng(4_000 + number);
         while !is_served.get() {
@@ -122,7 +160,9 @@ async fn rush(plan: &Plan, record: &Record, managers: &[(Redlock, Duration)]) {
     let writer = async {
         sleep(millis(500)).await;
         if let Err(error) = managers[0].0.lock("rush").wait(2 * REST).await {
-            record.violated(format!("a writer waits in vain while readers come and go: {error}"));
+            record.violated(format!(
+                "a writer waits in vain while readers come and go: {error}"
+            ));
         }
         is_served.set(true);
     };
@@ -132,8 +172,16 @@ async fn rush(plan: &Plan, record: &Record, managers: &[(Redlock, Duration)]) {
 /// Waits until everything is at rest. Then no key may remain, long before it would expire.
 async fn rest(plan: &Plan, record: &Record, fleet: &Fleet, managers: &[(Redlock, Duration)]) {
     record.note("comes to rest");
-    fleet.links.iter().flatten().for_each(|link| link.set(Plan::calm()));
-    fleet.nodes.iter().filter(|node| !node.is_up()).for_each(|node| node.start(true));
+    fleet
+        .links
+        .iter()
+        .flatten()
+        .for_each(|link| link.set(Plan::calm()));
+    fleet
+        .nodes
+        .iter()
+        .filter(|node| !node.is_up())
+        .for_each(|node| node.start(true));
     let end = Instant::now() + REST;
     let settled = join_all(managers.iter().map(|(redlock, _)| redlock.close(REST))).await;
     if settled.contains(&false) {
@@ -147,7 +195,10 @@ async fn rest(plan: &Plan, record: &Record, fleet: &Fleet, managers: &[(Redlock,
     }
     for (number, node) in fleet.nodes.iter().enumerate() {
         if !node.is_empty() {
-            record.violated(format!("{} keys are left behind on node {number}", node.len()));
+            record.violated(format!(
+                "{} keys are left behind on node {number}",
+                node.len()
+            ));
         }
     }
     // The remains of a round must not affect the next one.

@@ -89,18 +89,26 @@ impl Buyer {
     }
 
     async fn ask(&self, operation: Operation, units: u64) -> Outcome {
-        let Ok(quantity) = Quantity::new(units) else { return Outcome::Refused };
+        let Ok(quantity) = Quantity::new(units) else {
+            return Outcome::Refused;
+        };
         self.tally.asked(operation, units);
         let asked = Instant::now();
-        let answer = self.repository.apply(Request::one(Change::new(self.key, operation, quantity))).await;
+        let answer = self
+            .repository
+            .apply(Request::one(Change::new(self.key, operation, quantity)))
+            .await;
         self.requests.answered(&answer, asked.elapsed());
-        let outcome = answer.as_ref().map_or_else(Outcome::from, |_| Outcome::Done);
+        let outcome = answer
+            .as_ref()
+            .map_or_else(Outcome::from, |_| Outcome::Done);
         self.tally.answered(operation, units, outcome);
         outcome
     }
 
     async fn think(&mut self) {
-        self.pause(Duration::from_millis(rand::random_range(THINKING))).await;
+        self.pause(Duration::from_millis(rand::random_range(THINKING)))
+            .await;
     }
 
     /// Waits for this time, or until the sale ends.

@@ -30,7 +30,12 @@ pub(super) struct Nodes<'a> {
 
 impl<'a> Nodes<'a> {
     pub(super) fn new(service: &'a Service, locks: &'a Locks, screen: &'a Screen) -> Self {
-        Self { service, locks, screen, failures: AtomicU64::new(0) }
+        Self {
+            service,
+            locks,
+            screen,
+            failures: AtomicU64::new(0),
+        }
     }
 
     /// How often a node has failed, by itself or by a visitor of the control room.
@@ -46,7 +51,10 @@ impl<'a> Nodes<'a> {
     pub(super) async fn check(&self) -> anyhow::Result<()> {
         let preflight = self.locks.redlock.preflight().await;
         quorum_in(&preflight)?;
-        preflight.warnings.iter().for_each(|warning| self.screen.say(&format!("Warning: {warning}")));
+        preflight
+            .warnings
+            .iter()
+            .for_each(|warning| self.screen.say(&format!("Warning: {warning}")));
         Ok(())
     }
 
@@ -62,8 +70,12 @@ impl<'a> Nodes<'a> {
                 return Ok(());
             }
             let why = "The lock nodes just started and do not vote yet (REDLOCK_RESTART_GUARD)";
-            let sentence =
-                |left: Duration| format!("{why}. The sale with locks starts in {:.0} s.", left.as_secs_f64().ceil());
+            let sentence = |left: Duration| {
+                format!(
+                    "{why}. The sale with locks starts in {:.0} s.",
+                    left.as_secs_f64().ceil()
+                )
+            };
             if !self.screen.is_terminal() {
                 self.screen.say(&sentence(wait));
             }
@@ -82,7 +94,9 @@ impl<'a> Nodes<'a> {
             if self.service.nodes().iter().any(|(_, state)| *state != "up") {
                 continue;
             }
-            let Some(node) = self.locks.local.choose(&mut rand::rng()) else { return std::future::pending().await };
+            let Some(node) = self.locks.local.choose(&mut rand::rng()) else {
+                return std::future::pending().await;
+            };
             node.kill();
             calm().await;
             // A visitor may have started the node.
@@ -99,8 +113,16 @@ impl<'a> Nodes<'a> {
             tokio::time::sleep(TICK).await;
             let now = self.service.nodes();
             let voting = now.iter().filter(|(_, state)| *state == "up").count();
-            let effect = if voting > now.len() / 2 { "selling goes on" } else { "selling stops" };
-            for ((name, was), (_, is)) in seen.iter().zip(&now).filter(|((_, was), (_, is))| was != is) {
+            let effect = if voting > now.len() / 2 {
+                "selling goes on"
+            } else {
+                "selling stops"
+            };
+            for ((name, was), (_, is)) in seen
+                .iter()
+                .zip(&now)
+                .filter(|((_, was), (_, is))| was != is)
+            {
                 let event = match (*was, *is) {
                     (_, "down") if self.locks.local.is_empty() => "has no connection",
                     (_, "down") => "was killed",
@@ -108,8 +130,12 @@ impl<'a> Nodes<'a> {
                     (_, "up") => "votes again",
                     _ => continue,
                 };
-                self.failures.fetch_add(u64::from(*was == "up"), Ordering::Relaxed);
-                self.screen.say(&format!("{name} {event}; {voting} of {} vote; {effect}", now.len()));
+                self.failures
+                    .fetch_add(u64::from(*was == "up"), Ordering::Relaxed);
+                self.screen.say(&format!(
+                    "{name} {event}; {voting} of {} vote; {effect}",
+                    now.len()
+                ));
             }
             seen = now;
         }
@@ -132,5 +158,7 @@ fn quorum_in(preflight: &Preflight) -> anyhow::Result<Duration> {
         .collect();
     waits.sort_unstable();
     let wait = waits.get(preflight.nodes.len() / 2).copied();
-    wait.ok_or_else(|| anyhow::anyhow!("no quorum of lock nodes: {}", preflight.warnings.join("; ")))
+    wait.ok_or_else(|| {
+        anyhow::anyhow!("no quorum of lock nodes: {}", preflight.warnings.join("; "))
+    })
 }

@@ -33,19 +33,32 @@ impl Outcome {
     /// Reads the outcome from the database.
     pub(super) async fn of(sale: &Sale, instance: &Instance) -> Self {
         let told = sale.tally.told();
-        Self { figures: told.figures(sale.title), told, audit: audit(sale, instance).await }
+        Self {
+            figures: told.figures(sale.title),
+            told,
+            audit: audit(sale, instance).await,
+        }
     }
 
     /// The result of the sale in a sentence.
     pub(super) fn summary(&self) -> String {
-        let Figures { title, units, sold, shipped, oversold, .. } = self.figures;
+        let Figures {
+            title,
+            units,
+            sold,
+            shipped,
+            oversold,
+            ..
+        } = self.figures;
         if oversold == 0 {
             return format!("{title}, nothing was oversold: {sold} of {units} units were sold.");
         }
         let mut text = format!("{title}, {sold} of {units} units were sold: {oversold} too many.");
         if let Ok(audit) = &self.audit {
             let less = units.saturating_sub(audit.record.levels.stock());
-            text += &format!("\n{shipped} of them were shipped, but the stock only went down by {less}.");
+            text += &format!(
+                "\n{shipped} of them were shipped, but the stock only went down by {less}."
+            );
         }
         text
     }
@@ -59,9 +72,14 @@ impl Outcome {
         let (least, most) = self.told.expected_stock();
         let stock = audit.record.levels.stock();
         if !(least..=most).contains(&stock) {
-            return Some(format!("The database has {stock} units in stock, and should have {most}."));
+            return Some(format!(
+                "The database has {stock} units in stock, and should have {most}."
+            ));
         }
-        audit.reconcile().err().map(|discrepancy| format!("The database disagrees with its log: {discrepancy}."))
+        audit
+            .reconcile()
+            .err()
+            .map(|discrepancy| format!("The database disagrees with its log: {discrepancy}."))
     }
 }
 
@@ -90,19 +108,27 @@ impl Report {
 
     fn rows(&self) -> Vec<[String; 3]> {
         let sales = [&self.without, &self.with];
-        let row = |name: &str, value: &dyn Fn(&Outcome) -> String| [name.into(), value(sales[0]), value(sales[1])];
+        let row = |name: &str, value: &dyn Fn(&Outcome) -> String| {
+            [name.into(), value(sales[0]), value(sales[1])]
+        };
         let mut rows = vec![
             row("units", &|sale| sale.figures.units.to_string()),
             row("sold", &|sale| sale.figures.sold.to_string()),
             row("  shipped", &|sale| sale.figures.shipped.to_string()),
-            row("  in unfinished orders", &|sale| sale.figures.in_orders.to_string()),
+            row("  in unfinished orders", &|sale| {
+                sale.figures.in_orders.to_string()
+            }),
             row("left", &|sale| sale.figures.left.to_string()),
             row("oversold", &|sale| sale.figures.oversold.to_string()),
             row("refused requests", &|sale| sale.told.refused.to_string()),
             row("failed requests", &failures),
         ];
         if let Some(failures) = self.node_failures {
-            rows.push(["lock node failures".into(), String::new(), failures.to_string()]);
+            rows.push([
+                "lock node failures".into(),
+                String::new(),
+                failures.to_string(),
+            ]);
         }
         rows
     }
@@ -111,7 +137,11 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut table = Table::new();
-        table.load_style(UTF8_FULL_CONDENSED).set_header(["", self.without.figures.title, self.with.figures.title]);
+        table.load_style(UTF8_FULL_CONDENSED).set_header([
+            "",
+            self.without.figures.title,
+            self.with.figures.title,
+        ]);
         self.rows().into_iter().for_each(|row| {
             table.add_row(row);
         });
@@ -124,14 +154,26 @@ impl fmt::Display for Report {
 
 /// How many requests failed, and why.
 fn failures(sale: &Outcome) -> String {
-    let reasons: Vec<_> = sale.told.failed.iter().map(|(code, count)| format!("{count} {code}")).collect();
-    if reasons.is_empty() { "0".into() } else { reasons.join(", ") }
+    let reasons: Vec<_> = sale
+        .told
+        .failed
+        .iter()
+        .map(|(code, count)| format!("{count} {code}"))
+        .collect();
+    if reasons.is_empty() {
+        "0".into()
+    } else {
+        reasons.join(", ")
+    }
 }
 
 /// Reads the record and its log from the database.
 async fn audit(sale: &Sale, instance: &Instance) -> Result<Audit, String> {
     if let Some(resident) = instance.resident() {
-        resident.settle(GRACE).await.map_err(|error| error.to_string())?;
+        resident
+            .settle(GRACE)
+            .await
+            .map_err(|error| error.to_string())?;
     }
     match store::audit(instance.store().as_ref(), sale.key).await {
         Ok(Some(audit)) => Ok(audit),

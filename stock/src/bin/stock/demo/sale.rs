@@ -36,8 +36,16 @@ impl Sale {
         // The variant is random, because the database may have real records.
         let number = rand::random_range(1 << 40..1 << 53);
         let key = StockKey::new(number, 0)?;
-        repository.create(Id::new(number)?, key, Quantity::new(units)?).await?;
-        Ok(Self { title, key, tally: Arc::new(Tally::new(units)), repository, sold_out: Arc::default() })
+        repository
+            .create(Id::new(number)?, key, Quantity::new(units)?)
+            .await?;
+        Ok(Self {
+            title,
+            key,
+            tally: Arc::new(Tally::new(units)),
+            repository,
+            sold_out: Arc::default(),
+        })
     }
 
     /// Lets buyers buy until `end` resolves, and then finish their orders. Whenever the article is sold out, `delivery`

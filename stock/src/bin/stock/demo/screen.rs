@@ -19,7 +19,11 @@ pub(super) struct Screen {
 impl Screen {
     pub(super) fn new() -> Self {
         let is_terminal = std::io::stderr().is_terminal() && std::io::stdin().is_terminal();
-        Self { opened: Instant::now(), is_terminal, figures: Mutex::default() }
+        Self {
+            opened: Instant::now(),
+            is_terminal,
+            figures: Mutex::default(),
+        }
     }
 
     /// Whether a person can see the output and press keys.
@@ -43,7 +47,11 @@ impl Screen {
     }
 
     fn write(&self, line: &str, figures: &str) {
-        let text = if self.is_terminal { format!("{ERASE}{line}{figures}") } else { line.to_owned() };
+        let text = if self.is_terminal {
+            format!("{ERASE}{line}{figures}")
+        } else {
+            line.to_owned()
+        };
         // A closed terminal does not end the sale.
         let _ = std::io::stderr().write_all(text.as_bytes());
     }

@@ -71,7 +71,10 @@ pub(super) struct Figures {
 impl Tally {
     /// Starts to count a sale of this many units.
     pub(super) fn new(units: u64) -> Self {
-        Self(Mutex::new(Told { units, ..Told::default() }))
+        Self(Mutex::new(Told {
+            units,
+            ..Told::default()
+        }))
     }
 
     /// Counts a request. Until it is answered, its units may be on either side.
@@ -96,7 +99,9 @@ impl Tally {
         match outcome {
             Outcome::Done => *told.done.entry(operation).or_default() += units,
             Outcome::Refused => told.refused += 1,
-            Outcome::Failed(code) | Outcome::Unknown(code) => *told.failed.entry(code).or_default() += 1,
+            Outcome::Failed(code) | Outcome::Unknown(code) => {
+                *told.failed.entry(code).or_default() += 1
+            }
         }
     }
 
@@ -119,14 +124,20 @@ impl Told {
     /// The fewest and the most units that the database may have now.
     pub(super) fn expected_stock(&self) -> (u64, u64) {
         let most = self.units.saturating_sub(self.shipped());
-        (most.saturating_sub(self.unsettled(Operation::Deduct) + self.unsettled(Operation::Add)), most)
+        (
+            most.saturating_sub(self.unsettled(Operation::Deduct) + self.unsettled(Operation::Add)),
+            most,
+        )
     }
 
     pub(super) fn figures(&self, title: &'static str) -> Figures {
         let (units, shipped) = (self.units, self.shipped());
         // Units that may have been put back do not count as ordered.
         let put_back = self.done(Operation::Unlock) + self.unsettled(Operation::Unlock);
-        let sold = self.done(Operation::Lock).saturating_sub(put_back).max(shipped);
+        let sold = self
+            .done(Operation::Lock)
+            .saturating_sub(put_back)
+            .max(shipped);
         Figures {
             title,
             units,
@@ -149,8 +160,18 @@ impl Told {
 
 impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { title, units, sold, left, oversold, .. } = self;
-        write!(f, "{title}: {sold} of {units} units sold, {left} left, {oversold} oversold")
+        let Self {
+            title,
+            units,
+            sold,
+            left,
+            oversold,
+            ..
+        } = self;
+        write!(
+            f,
+            "{title}: {sold} of {units} units sold, {left} left, {oversold} oversold"
+        )
     }
 }
 
@@ -168,7 +189,15 @@ mod tests {
     }
 
     fn figures(told: &Told) -> [u64; 5] {
-        let Figures { units, sold, shipped, in_orders, left, oversold, .. } = told.figures("");
+        let Figures {
+            units,
+            sold,
+            shipped,
+            in_orders,
+            left,
+            oversold,
+            ..
+        } = told.figures("");
         assert_eq!((units + oversold, sold), (sold + left, shipped + in_orders));
         [units, shipped, in_orders, left, oversold]
     }

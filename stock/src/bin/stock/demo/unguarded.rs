@@ -27,12 +27,24 @@ impl Unguarded {
 
     async fn overwrite(&self, change: &Change) -> Result<StockRecord, RepositoryError> {
         let (key, before) = (change.key, self.get(change.key).await?.levels);
-        let levels = before.apply(change.operation, change.quantity).map_err(|error| Rejection::refused(key, error))?;
+        let levels = before
+            .apply(change.operation, change.quantity)
+            .map_err(|error| Rejection::refused(key, error))?;
         tokio::time::sleep(WORK).await;
         let mut transaction = self.store.begin().await?;
-        let row = transaction.lock_rows(&[key]).await?.pop().ok_or(Rejection::NotFound { key })?;
-        let record = StockRecord { levels, version: row.record.version + 1, ..row.record };
-        transaction.write(&[RowWrite::new(&row, StockRow { record, ..row })]).await?;
+        let row = transaction
+            .lock_rows(&[key])
+            .await?
+            .pop()
+            .ok_or(Rejection::NotFound { key })?;
+        let record = StockRecord {
+            levels,
+            version: row.record.version + 1,
+            ..row.record
+        };
+        transaction
+            .write(&[RowWrite::new(&row, StockRow { record, ..row })])
+            .await?;
         transaction.commit().await?;
         Ok(record)
     }
@@ -50,7 +62,11 @@ impl StockRepository for Unguarded {
             for change in &request.changes {
                 records.push(self.overwrite(change).await?);
             }
-            Ok(Answer { request_id: request.request_id.clone(), records, replayed: false })
+            Ok(Answer {
+                request_id: request.request_id.clone(),
+                records,
+                replayed: false,
+            })
         })
     }
 }

@@ -14,11 +14,19 @@ use tokio_rustls::TlsConnector;
 /// A connector that trusts the certificate in these files.
 pub(super) fn connector(files: &TlsFiles) -> anyhow::Result<TlsConnector> {
     let path = &files.certificates;
-    let certificate = CertificateDer::from_pem_file(path).with_context(|| path.display().to_string())?;
+    let certificate =
+        CertificateDer::from_pem_file(path).with_context(|| path.display().to_string())?;
     let provider = Arc::new(ring::default_provider());
-    let own = Arc::new(Own { certificate, provider: provider.clone() });
-    let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let config = config.dangerous().with_custom_certificate_verifier(own).with_no_client_auth();
+    let own = Arc::new(Own {
+        certificate,
+        provider: provider.clone(),
+    });
+    let config =
+        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+    let config = config
+        .dangerous()
+        .with_custom_certificate_verifier(own)
+        .with_no_client_auth();
     Ok(Arc::new(config).into())
 }
 
@@ -40,7 +48,9 @@ impl ServerCertVerifier for Own {
         if *shown == self.certificate {
             return Ok(ServerCertVerified::assertion());
         }
-        Err(Error::InvalidCertificate(CertificateError::ApplicationVerificationFailure))
+        Err(Error::InvalidCertificate(
+            CertificateError::ApplicationVerificationFailure,
+        ))
     }
 
     fn verify_tls12_signature(
@@ -49,7 +59,12 @@ impl ServerCertVerifier for Own {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
+        verify_tls12_signature(
+            message,
+            certificate,
+            signed,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn verify_tls13_signature(
@@ -58,10 +73,17 @@ impl ServerCertVerifier for Own {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
+        verify_tls13_signature(
+            message,
+            certificate,
+            signed,
+            &self.provider.signature_verification_algorithms,
+        )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.provider
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

@@ -15,8 +15,19 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
     let folder = TempDir::new().unwrap();
     let url = format!("sqlite:{}", folder.path().join("stock.db").display());
     let store = store::open(&url.parse().unwrap()).await.unwrap();
-    let redlock = Redlock::builder().node(SimNode::new("node")).build().unwrap();
-    (CommitLoop::new(store, redlock, Meters::new("test"), mpsc::unbounded_channel().1), folder)
+    let redlock = Redlock::builder()
+        .node(SimNode::new("node"))
+        .build()
+        .unwrap();
+    (
+        CommitLoop::new(
+            store,
+            redlock,
+            Meters::new("test"),
+            mpsc::unbounded_channel().1,
+        ),
+        folder,
+    )
 }
 
 fn key(variant: u64) -> StockKey {
@@ -25,7 +36,8 @@ fn key(variant: u64) -> StockKey {
 
 /// Returns a request for records 1 and 2, and the receiver of its answer.
 fn basket(wait: Duration) -> (QueuedRequest, oneshot::Receiver<AnswerOrError>) {
-    let changes = [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
+    let changes =
+        [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
     QueuedRequest::new(Request::batch(changes.into()), wait)
 }
 
@@ -35,19 +47,28 @@ async fn a_late_request_that_met_locked_rows_is_refused_before_the_next_transact
     let (mut late, mut answer) = basket(Duration::ZERO);
     late.batch.outcome = Some(Outcome::RowsLocked(vec![(key(1), 0)]));
     commit_loop.finish(vec![late]);
-    assert_eq!(answer.try_recv().unwrap().unwrap_err().code(), "store_conflict");
+    assert_eq!(
+        answer.try_recv().unwrap().unwrap_err().code(),
+        "store_conflict"
+    );
     assert!(commit_loop.queue.is_empty());
 }
 
 #[tokio::test]
 async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late() {
-    for (wait, expected) in [(MINUTE, LockWait::Medium), (Duration::ZERO, LockWait::Short)] {
+    for (wait, expected) in [
+        (MINUTE, LockWait::Medium),
+        (Duration::ZERO, LockWait::Short),
+    ] {
         let (mut commit_loop, _folder) = commit_loop().await;
         let ((mut retry, _first_answer), (other, _second_answer)) = (basket(MINUTE), basket(wait));
         retry.met_locked_rows = true;
         commit_loop.queue.extend([retry, other]);
         commit_loop.start_transaction();
-        assert_eq!((commit_loop.last_batch, commit_loop.lock_wait), (2, expected));
+        assert_eq!(
+            (commit_loop.last_batch, commit_loop.lock_wait),
+            (2, expected)
+        );
     }
 }
 

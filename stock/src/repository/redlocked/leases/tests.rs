@@ -28,10 +28,22 @@ struct World {
 
 impl World {
     fn new(seed: u64) -> Self {
-        let redlock = Redlock::builder().node(SimNode::new("node")).restart_guard(RestartGuard::Off).build().unwrap();
+        let redlock = Redlock::builder()
+            .node(SimNode::new("node"))
+            .restart_guard(RestartGuard::Off)
+            .build()
+            .unwrap();
         let (rng, now) = (StdRng::seed_from_u64(seed), Instant::now());
         let (wanted, fences, floors) = (Vec::new(), HashMap::new(), HashMap::new());
-        Self { table: LeaseTable::new(Meters::new("test")), redlock, rng, now, wanted, fences, floors }
+        Self {
+            table: LeaseTable::new(Meters::new("test")),
+            redlock,
+            rng,
+            now,
+            wanted,
+            fences,
+            floors,
+        }
     }
 
     fn record(&mut self) -> StockKey {
@@ -42,10 +54,18 @@ impl World {
     fn take_wanted(&mut self) {
         self.wanted.extend(self.table.take_wanted());
         let keys: HashSet<_> = self.wanted.iter().map(|wanted| wanted.key).collect();
-        assert_eq!(keys.len(), self.wanted.len(), "a second lease is requested: {:?}", self.wanted);
+        assert_eq!(
+            keys.len(),
+            self.wanted.len(),
+            "a second lease is requested: {:?}",
+            self.wanted
+        );
         for key in keys {
             let is_requested = matches!(self.table.records.get(&key), Some(None));
-            assert!(is_requested, "a lease is requested for {key}, which has one");
+            assert!(
+                is_requested,
+                "a lease is requested for {key}, which has one"
+            );
         }
     }
 
@@ -54,8 +74,14 @@ impl World {
         if self.wanted.is_empty() {
             return;
         }
-        let wanted = self.wanted.swap_remove(self.rng.random_range(0..self.wanted.len()));
-        let chance = if kindly { 9 } else { self.rng.random_range(0..10) };
+        let wanted = self
+            .wanted
+            .swap_remove(self.rng.random_range(0..self.wanted.len()));
+        let chance = if kindly {
+            9
+        } else {
+            self.rng.random_range(0..10)
+        };
         if chance == 0 {
             // The next lease may be stale again.
             self.floors.remove(&wanted.key);
@@ -65,21 +91,40 @@ impl World {
         if let Some(previous) = wanted.previous {
             let _ = previous.release().await;
         }
-        let request = self.redlock.lock(wanted.key.lock_key()).fence_floor(wanted.fence_floor);
-        let request = if chance < 3 { request.max_hold(TOO_LONG) } else { request };
-        let guard = request.wait(Duration::from_secs(5)).await.expect("the record has no other lease");
+        let request = self
+            .redlock
+            .lock(wanted.key.lock_key())
+            .fence_floor(wanted.fence_floor);
+        let request = if chance < 3 {
+            request.max_hold(TOO_LONG)
+        } else {
+            request
+        };
+        let guard = request
+            .wait(Duration::from_secs(5))
+            .await
+            .expect("the record has no other lease");
         let waited = Duration::from_millis(self.rng.random_range(0..10));
         self.table.grant(wanted.key, guard, waited, self.now);
     }
 
     /// A batch uses the lease of a record, and may find that it is stale or lost.
     fn use_lease(&mut self, key: StockKey, kindly: bool) -> bool {
-        let Some(lease) = self.table.use_lease(key, self.now, self.now) else { return false };
+        let Some(lease) = self.table.use_lease(key, self.now, self.now) else {
+            return false;
+        };
         let fence = lease.fence().get();
         let last = self.fences.insert(key, fence).unwrap_or_default();
         assert!(fence >= last, "tokens of {key} do not grow");
-        assert!(fence > self.floors.get(&key).copied().unwrap_or_default(), "a stale lease of {key} is used again");
-        match if kindly { 9 } else { self.rng.random_range(0..10) } {
+        assert!(
+            fence > self.floors.get(&key).copied().unwrap_or_default(),
+            "a stale lease of {key} is used again"
+        );
+        match if kindly {
+            9
+        } else {
+            self.rng.random_range(0..10)
+        } {
             0 => self.table.replace(key, 0, self.now),
             1 => {
                 let floor = fence + 1_000;
@@ -145,6 +190,9 @@ async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
     world.answer(true).await;
     world.now += Duration::from_secs(1);
     drop(world.table.take_unused(world.now, |_| true));
-    assert!(world.use_lease(key, true), "the lease was released without any use");
+    assert!(
+        world.use_lease(key, true),
+        "the lease was released without any use"
+    );
     assert!(!world.use_lease(key, true), "its turn is over");
 }

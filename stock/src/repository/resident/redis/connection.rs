@@ -48,7 +48,11 @@ pub(super) struct Connection {
 impl Connector {
     /// Connects when it is first used.
     pub(super) fn new(redis: ConnectionInfo, database: Option<String>) -> Self {
-        Self { redis, database, state: Mutex::default() }
+        Self {
+            redis,
+            database,
+            state: Mutex::default(),
+        }
     }
 
     /// The number of the database on the server.
@@ -59,15 +63,26 @@ impl Connector {
     /// The connection in use, or a new one.
     pub(super) async fn get(&self) -> RedisResult<Connection> {
         let mut state = self.state.lock().await;
-        if let Some(connection) = state.newest.as_ref().filter(|connection| !connection.link.end.is_cancelled()) {
+        if let Some(connection) = state
+            .newest
+            .as_ref()
+            .filter(|connection| !connection.link.end.is_cancelled())
+        {
             return Ok(connection.clone());
         }
-        if let Some((error, _)) = state.failed.as_ref().filter(|(_, until)| Instant::now() < *until) {
+        if let Some((error, _)) = state
+            .failed
+            .as_ref()
+            .filter(|(_, until)| Instant::now() < *until)
+        {
             return Err(error.clone());
         }
         match self.connect(state.newest.as_ref()).await {
             Ok(connection) => {
-                *state = State { newest: Some(connection.clone()), ..State::default() };
+                *state = State {
+                    newest: Some(connection.clone()),
+                    ..State::default()
+                };
                 Ok(connection)
             }
             Err(error) => {
@@ -100,7 +115,11 @@ impl Connector {
         if let Some(database) = &self.database {
             link.compare_database(database).await;
         }
-        Ok(Connection { link, run_id, number })
+        Ok(Connection {
+            link,
+            run_id,
+            number,
+        })
     }
 }
 
@@ -117,16 +136,30 @@ impl Connection {
 /// The `run_id` of a server that can keep resident records, from its answer to INFO.
 fn suitable(info: &str) -> RedisResult<String> {
     let value = |name: &str| {
-        let line = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+        let line = info
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
         line.map_or("", str::trim)
     };
-    let why = match (value("role"), value("maxmemory"), value("maxmemory_policy"), value("cluster_enabled")) {
+    let why = match (
+        value("role"),
+        value("maxmemory"),
+        value("maxmemory_policy"),
+        value("cluster_enabled"),
+    ) {
         ("slave", ..) => "it is a replica".to_owned(),
         (.., "1") => "it is a cluster".to_owned(),
         (_, "0", ..) | (_, _, "noeviction", _) => return Ok(value("run_id").to_owned()),
         (_, limit, policy, _) => {
-            format!("maxmemory is {limit} and maxmemory-policy is {policy}; only noeviction keeps every record")
+            format!(
+                "maxmemory is {limit} and maxmemory-policy is {policy}; only noeviction keeps every record"
+            )
         }
     };
-    Err((ErrorKind::InvalidClientConfig, "this Redis cannot keep resident records", why).into())
+    Err((
+        ErrorKind::InvalidClientConfig,
+        "this Redis cannot keep resident records",
+        why,
+    )
+        .into())
 }

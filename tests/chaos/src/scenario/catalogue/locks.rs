@@ -22,13 +22,31 @@ const LOCKS: &[Invariant] = &[Exclusion, Tokens, StaleWrites, Recovery];
 /// that nodes granted must grow: see the table in the README.
 const WITHOUT_CLOCKS: &[Invariant] = &[Tokens, StaleWrites, Recovery];
 
-const HABITS: Habits = Habits { long: 8, to_the_end: 8, dropped: 100, several: 30, reads: 0 };
+const HABITS: Habits = Habits {
+    long: 8,
+    to_the_end: 8,
+    dropped: 100,
+    several: 30,
+    reads: 0,
+};
 
 /// Leases that took long to get are held until their end, because a wrong validity shows there.
-const STUBBORN: Habits = Habits { long: 50, to_the_end: 800, dropped: 50, several: 0, reads: 0 };
+const STUBBORN: Habits = Habits {
+    long: 50,
+    to_the_end: 800,
+    dropped: 50,
+    several: 0,
+    reads: 0,
+};
 
 /// No section is long. So if a writer waits for its full time, it was passed over.
-const READERS: Habits = Habits { long: 0, to_the_end: 0, dropped: 50, several: 0, reads: 900 };
+const READERS: Habits = Habits {
+    long: 0,
+    to_the_end: 0,
+    dropped: 50,
+    several: 0,
+    reads: 900,
+};
 
 fn stage(menu: fn(&LockWorld) -> Vec<Choice>) -> LockStage {
     LockStage {
@@ -49,7 +67,14 @@ fn stage(menu: fn(&LockWorld) -> Vec<Choice>) -> LockStage {
 
 fn scenario(name: &'static str, about: &'static str, stage: LockStage) -> Scenario {
     let (length, holds) = (Duration::from_secs(8), LOCKS);
-    Scenario { name, about, length, holds, stage: Stage::Locks(stage), needs: anywhere }
+    Scenario {
+        name,
+        about,
+        length,
+        holds,
+        stage: Stage::Locks(stage),
+        needs: anywhere,
+    }
 }
 
 pub(super) fn all() -> Vec<Scenario> {
@@ -58,26 +83,49 @@ pub(super) fn all() -> Vec<Scenario> {
         scenario(
             "lock-killed",
             "up to two of five nodes die and come back with their data",
-            LockStage { servers: Servers::Durable, ..stage(killed) },
+            LockStage {
+                servers: Servers::Durable,
+                ..stage(killed)
+            },
         ),
         scenario(
             "lock-forgetful",
             "nodes die one after another and come back without a key",
-            LockStage { lanes: 1, ..stage(forgetful) },
+            LockStage {
+                lanes: 1,
+                ..stage(forgetful)
+            },
         ),
-        scenario("lock-hung", "up to two of five nodes hang (SIGSTOP)", LockStage { keys: 1, ..stage(hung) }),
+        scenario(
+            "lock-hung",
+            "up to two of five nodes hang (SIGSTOP)",
+            LockStage {
+                keys: 1,
+                ..stage(hung)
+            },
+        ),
         Scenario {
             holds: &[Exclusion, Tokens, StaleWrites, Recovery, Writers],
             ..scenario(
                 "lock-shared",
                 "four clients read, and two of them also write, while up to two of five nodes die or hang",
-                LockStage { clients: 4, keys: 1, tasks: 8, servers: Servers::Durable, habits: READERS, ..stage(hurt) },
+                LockStage {
+                    clients: 4,
+                    keys: 1,
+                    tasks: 8,
+                    servers: Servers::Durable,
+                    habits: READERS,
+                    ..stage(hurt)
+                },
             )
         },
         scenario(
             "lock-majority",
             "up to four of five nodes die, hang or forget at the same time",
-            LockStage { lanes: 4, ..stage(majority) },
+            LockStage {
+                lanes: 4,
+                ..stage(majority)
+            },
         ),
         scenario(
             "lock-slow",
@@ -97,12 +145,19 @@ pub(super) fn all() -> Vec<Scenario> {
         scenario(
             "lock-partition",
             "black holes in one direction or both, and resets, between clients and nodes",
-            LockStage { links: true, lanes: 3, ..stage(partition) },
+            LockStage {
+                links: true,
+                lanes: 3,
+                ..stage(partition)
+            },
         ),
         scenario(
             "lock-cut-off",
             "up to two nodes are cut off from all clients, in one direction or both",
-            LockStage { links: true, ..stage(cut_off) },
+            LockStage {
+                links: true,
+                ..stage(cut_off)
+            },
         ),
         scenario(
             "lock-clients",
@@ -115,7 +170,13 @@ pub(super) fn all() -> Vec<Scenario> {
             ..scenario(
                 "lock-clocks",
                 "clocks of nodes are pushed ahead, back, too fast and too slow (libfaketime)",
-                LockStage { servers: Servers::Clocked, tasks: 1, quarantine: false, lanes: 1, ..stage(clocks) },
+                LockStage {
+                    servers: Servers::Clocked,
+                    tasks: 1,
+                    quarantine: false,
+                    lanes: 1,
+                    ..stage(clocks)
+                },
             )
         },
         Scenario {
@@ -137,7 +198,11 @@ pub(super) fn all() -> Vec<Scenario> {
             about: "pottery, redlock-py, rslock and ours contend for one counter while nodes fail",
             length: Duration::from_secs(8),
             holds: LOCKS,
-            stage: Stage::Interop(InteropStage { nodes: 5, ours: 2, menu: under_fire }),
+            stage: Stage::Interop(InteropStage {
+                nodes: 5,
+                ours: 2,
+                menu: under_fire,
+            }),
             needs: python,
         },
     ]
@@ -145,7 +210,10 @@ pub(super) fn all() -> Vec<Scenario> {
 
 fn nodes(world: &LockWorld, lasts: std::ops::RangeInclusive<u64>, how: How) -> Choice {
     let nodes = world.nodes.nodes.clone();
-    Choice::new(lasts, nodes.len(), move |target| NodeFault { node: nodes[target].clone(), how })
+    Choice::new(lasts, nodes.len(), move |target| NodeFault {
+        node: nodes[target].clone(),
+        how,
+    })
 }
 
 fn killed(world: &LockWorld) -> Vec<Choice> {
@@ -161,11 +229,17 @@ fn hung(world: &LockWorld) -> Vec<Choice> {
 }
 
 fn hurt(world: &LockWorld) -> Vec<Choice> {
-    vec![nodes(world, 200..=1_500, How::KillAndReturn), nodes(world, 200..=1_500, How::Stop)]
+    vec![
+        nodes(world, 200..=1_500, How::KillAndReturn),
+        nodes(world, 200..=1_500, How::Stop),
+    ]
 }
 
 fn majority(world: &LockWorld) -> Vec<Choice> {
-    vec![nodes(world, 10..=1_500, How::KillAndForget), nodes(world, 200..=2_500, How::Stop)]
+    vec![
+        nodes(world, 10..=1_500, How::KillAndForget),
+        nodes(world, 200..=2_500, How::Stop),
+    ]
 }
 
 /// All clients but one are slow. They get the lock late, and the fast one asks as soon as a lease ends.
@@ -173,8 +247,14 @@ fn slow(world: &LockWorld) -> Vec<Choice> {
     let links = world.links.clone();
     let by = Duration::from_millis(300);
     let but_one = move |target: usize| {
-        let others = links.iter().enumerate().filter(|(number, _)| *number != target);
-        LinkFault { links: others.flat_map(|(_, links)| links.clone()).collect(), trouble: Trouble::Slow(by) }
+        let others = links
+            .iter()
+            .enumerate()
+            .filter(|(number, _)| *number != target);
+        LinkFault {
+            links: others.flat_map(|(_, links)| links.clone()).collect(),
+            trouble: Trouble::Slow(by),
+        }
     };
     vec![Choice::new(3_000..=5_000, world.links.len(), but_one)]
 }
@@ -184,7 +264,10 @@ fn partition(world: &LockWorld) -> Vec<Choice> {
     let count = single.len();
     let trouble = |lasts, trouble| {
         let single = single.clone();
-        let one = move |target: usize| LinkFault { links: vec![Arc::clone(&single[target])], trouble };
+        let one = move |target: usize| LinkFault {
+            links: vec![Arc::clone(&single[target])],
+            trouble,
+        };
         Choice::new(lasts, count, one)
     };
     vec![
@@ -199,7 +282,10 @@ fn partition(world: &LockWorld) -> Vec<Choice> {
 fn cut_off(world: &LockWorld) -> Vec<Choice> {
     let trouble = |lasts, trouble| {
         let links = world.links.clone();
-        let all_to = move |node: usize| LinkFault { links: links.iter().map(|of| of[node].clone()).collect(), trouble };
+        let all_to = move |node: usize| LinkFault {
+            links: links.iter().map(|of| of[node].clone()).collect(),
+            trouble,
+        };
         Choice::new(lasts, world.nodes.nodes.len(), all_to)
     };
     vec![
@@ -230,13 +316,17 @@ fn clocks(world: &LockWorld) -> Vec<Choice> {
         let clocks = world.nodes.clocked();
         // Changes one clock, or all clocks but one.
         let some = move |target: usize| {
-            let (one, rest): (Vec<_>, Vec<_>) =
-                clocks.iter().cloned().partition(|(clock, _)| clock.number == target + 1);
+            let (one, rest): (Vec<_>, Vec<_>) = clocks
+                .iter()
+                .cloned()
+                .partition(|(clock, _)| clock.number == target + 1);
             ClockFault::new(if target == 0 { rest } else { one }, push)
         };
         Choice::new(500..=2_000, world.nodes.clocks.len(), some)
     };
-    [Push::Forward, Push::Back, Push::Fast, Push::Slow].map(push).into()
+    [Push::Forward, Push::Back, Push::Fast, Push::Slow]
+        .map(push)
+        .into()
 }
 
 fn in_containers(world: &LockWorld) -> Vec<Choice> {
@@ -250,7 +340,13 @@ fn in_containers(world: &LockWorld) -> Vec<Choice> {
 fn under_fire(nodes: &[Arc<Node>]) -> Vec<Choice> {
     let fault = |lasts, how| {
         let nodes = nodes.to_vec();
-        Choice::new(lasts, nodes.len(), move |target| NodeFault { node: nodes[target].clone(), how })
+        Choice::new(lasts, nodes.len(), move |target| NodeFault {
+            node: nodes[target].clone(),
+            how,
+        })
     };
-    vec![fault(300..=2_000, How::Stop), fault(200..=1_000, How::KillAndReturn)]
+    vec![
+        fault(300..=2_000, How::Stop),
+        fault(200..=1_000, How::KillAndReturn),
+    ]
 }

@@ -12,14 +12,30 @@ use super::{anywhere, containers};
 use crate::faults::clock;
 use crate::instance::Kind;
 use crate::invariants::Invariant::{
-    self, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder, Recovery, StaleWrites, Sums,
+    self, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder, Recovery,
+    StaleWrites, Sums,
 };
 use crate::plan::Step;
 
-const STOCK: &[Invariant] = &[StaleWrites, NothingNegative, Sums, ExactlyOnce, RealTimeOrder, Recovery];
+const STOCK: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    ExactlyOnce,
+    RealTimeOrder,
+    Recovery,
+];
 
 /// For scenarios with orders, whose holds expire.
-const HOLDS: &[Invariant] = &[StaleWrites, NothingNegative, Sums, ExactlyOnce, RealTimeOrder, Holds, Recovery];
+const HOLDS: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    ExactlyOnce,
+    RealTimeOrder,
+    Holds,
+    Recovery,
+];
 
 /// For scenarios in which Redis accepts orders. They are written later and together, so their order in the log differs
 /// from that of the answers.
@@ -61,12 +77,24 @@ fn stage(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
 
 /// Two services that start at once. Their nodes keep their data, so there is no quarantine.
 fn services(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
-    StockStage { servers: Servers::Durable, quarantine: false, instances: &[SERVICE, SERVICE], ..stage(plan) }
+    StockStage {
+        servers: Servers::Durable,
+        quarantine: false,
+        instances: &[SERVICE, SERVICE],
+        ..stage(plan)
+    }
 }
 
 fn scenario(name: &'static str, about: &'static str, seconds: u64, stage: StockStage) -> Scenario {
     let (length, holds) = (Duration::from_secs(seconds), STOCK);
-    Scenario { name, about, length, holds, stage: Stage::Stock(stage), needs: anywhere }
+    Scenario {
+        name,
+        about,
+        length,
+        holds,
+        stage: Stage::Stock(stage),
+        needs: anywhere,
+    }
 }
 
 pub(super) fn all() -> Vec<Scenario> {
@@ -84,12 +112,20 @@ pub(super) fn all() -> Vec<Scenario> {
                 ..stage(plans::headline)
             },
         ),
-        scenario("stock-nodes", "up to two of five lock nodes die, hang or forget", 8, stage(plans::nodes)),
+        scenario(
+            "stock-nodes",
+            "up to two of five lock nodes die, hang or forget",
+            8,
+            stage(plans::nodes),
+        ),
         scenario(
             "stock-cut-off",
             "up to two of five lock nodes are cut off from all instances, in one direction or both",
             10,
-            StockStage { node_links: true, ..stage(plans::cut_off) },
+            StockStage {
+                node_links: true,
+                ..stage(plans::cut_off)
+            },
         ),
         scenario(
             "stock-database",
@@ -101,13 +137,20 @@ pub(super) fn all() -> Vec<Scenario> {
             "stock-cut",
             "COMMITs never arrive, answers to them are lost, connections break",
             12,
-            StockStage { link: true, ..stage(plans::cut) },
+            StockStage {
+                link: true,
+                ..stage(plans::cut)
+            },
         ),
         scenario(
             "stock-commit",
             "the database of two `stock serve` dies while COMMITs are under way, whose outcomes are looked up later",
             10,
-            StockStage { work: Work::Changes, settles: true, ..services(plans::commit) },
+            StockStage {
+                work: Work::Changes,
+                settles: true,
+                ..services(plans::commit)
+            },
         ),
         Scenario {
             holds: HOLDS,
@@ -115,7 +158,11 @@ pub(super) fn all() -> Vec<Scenario> {
                 "stock-holds",
                 "orders are paid or end after a second, while the database, lock nodes and an instance die and hang",
                 14,
-                StockStage { opening: 500, work: Work::Orders, ..services(plans::holds) },
+                StockStage {
+                    opening: 500,
+                    work: Work::Orders,
+                    ..services(plans::holds)
+                },
             )
         },
         Scenario {
@@ -161,7 +208,10 @@ pub(super) fn all() -> Vec<Scenario> {
             "stock-mixed",
             "an instance with leases beside one with row locks, both paused and killed",
             10,
-            StockStage { instances: &[BARE, Instance::Bare(Kind::RowLock)], ..stage(plans::mixed) },
+            StockStage {
+                instances: &[BARE, Instance::Bare(Kind::RowLock)],
+                ..stage(plans::mixed)
+            },
         ),
         Scenario {
             needs: clock::available,
@@ -169,7 +219,11 @@ pub(super) fn all() -> Vec<Scenario> {
                 "stock-clocks",
                 "clocks of most lock nodes are pushed ahead, back, too fast and too slow",
                 8,
-                StockStage { servers: Servers::Clocked, quarantine: false, ..stage(plans::clocks) },
+                StockStage {
+                    servers: Servers::Clocked,
+                    quarantine: false,
+                    ..stage(plans::clocks)
+                },
             )
         },
         Scenario {
@@ -178,7 +232,12 @@ pub(super) fn all() -> Vec<Scenario> {
                 "stock-containers",
                 "MySQL 9 and lock nodes in containers are paused, killed and taken off the network",
                 12,
-                StockStage { nodes: 3, servers: Servers::Containers, container: true, ..stage(plans::in_containers) },
+                StockStage {
+                    nodes: 3,
+                    servers: Servers::Containers,
+                    container: true,
+                    ..stage(plans::in_containers)
+                },
             )
         },
         Scenario {

@@ -46,16 +46,32 @@ impl Counts {
         let take = |count: &AtomicU64| count.swap(0, Ordering::Relaxed);
         let (done, unknown) = (take(&self.done), take(&self.unknown));
         let (overloaded, refused) = (take(&self.overloaded), take(&self.refused));
-        Sample { at: now(), done, unknown, overloaded, refused }
+        Sample {
+            at: now(),
+            done,
+            unknown,
+            overloaded,
+            refused,
+        }
     }
 }
 
 /// Runs the buyers until then, and waits for their last answers. `tell` gets every sample.
-pub(super) async fn rush(counter: Counter, seed: u64, buyers: usize, until: Instant, tell: impl Fn(Sample)) {
+pub(super) async fn rush(
+    counter: Counter,
+    seed: u64,
+    buyers: usize,
+    until: Instant,
+    tell: impl Fn(Sample),
+) {
     let counts = Arc::new(Counts::default());
     let mut running = JoinSet::new();
     for number in 0..buyers {
-        running.spawn(buy(counter.clone(), counts.clone(), format!("{seed}-{number}")));
+        running.spawn(buy(
+            counter.clone(),
+            counts.clone(),
+            format!("{seed}-{number}"),
+        ));
     }
     while Instant::now() < until {
         sleep_until((Instant::now() + TICK).min(until)).await;
@@ -70,7 +86,10 @@ async fn buy(counter: Counter, counts: Arc<Counts>, name: String) {
     let mut asked = 0;
     while !counts.over.load(Ordering::Relaxed) {
         asked += 1;
-        let question = Question::Change { id: format!("{name}-{asked}"), parts: vec![Part::new(1, "lock", 1)] };
+        let question = Question::Change {
+            id: format!("{name}-{asked}"),
+            parts: vec![Part::new(1, "lock", 1)],
+        };
         let answer = counter.ask(question, PATIENCE).await;
         let count = match answer {
             Ok(Outcome::Done { .. }) => &counts.done,

@@ -29,13 +29,23 @@ pub(super) struct Usage {
 impl Usage {
     pub(super) async fn of(process: u32, way: &Http) -> anyhow::Result<Self> {
         let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("no VmRSS")?;
+        let resident = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmRSS:"))
+            .context("no VmRSS")?;
         let kilobytes: u64 = resident.trim().trim_end_matches(" kB").parse()?;
         let files = fs::read_dir(format!("/proc/{process}/fd"))?.count();
-        let [tasks, under_way] = way.figures(["stock_tasks", "stock_requests_under_way"]).await?;
+        let [tasks, under_way] = way
+            .figures(["stock_tasks", "stock_requests_under_way"])
+            .await?;
         let whole = |figure: f64| format!("{figure:.0}").parse::<u64>();
         let (tasks, under_way) = (whole(tasks)?, whole(under_way)?);
-        Ok(Self { memory_mb: kilobytes / 1024, files: u64::try_from(files)?, tasks, under_way })
+        Ok(Self {
+            memory_mb: kilobytes / 1024,
+            files: u64::try_from(files)?,
+            tasks,
+            under_way,
+        })
     }
 }
 
@@ -43,14 +53,24 @@ impl Usage {
 pub(super) async fn watch(process: u32, way: Arc<Http>, until: Instant) -> Vec<(Nanos, Usage)> {
     let mut usages = Vec::new();
     while Instant::now() < until {
-        usages.extend(Usage::of(process, &way).await.ok().map(|usage| (now(), usage)));
+        usages.extend(
+            Usage::of(process, &way)
+                .await
+                .ok()
+                .map(|usage| (now(), usage)),
+        );
         sleep(PAUSE).await;
     }
     usages
 }
 
 /// The usage after the service has freed everything, or after that time.
-pub(super) async fn calm(process: u32, way: &Http, rest: &Usage, within: Duration) -> anyhow::Result<Usage> {
+pub(super) async fn calm(
+    process: u32,
+    way: &Http,
+    rest: &Usage,
+    within: Duration,
+) -> anyhow::Result<Usage> {
     let until = Instant::now() + within;
     loop {
         let usage = Usage::of(process, way).await?;

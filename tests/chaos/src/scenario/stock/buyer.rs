@@ -23,8 +23,10 @@ const PATIENCE: Duration = Duration::from_secs(6);
 const PERSISTENCE: Duration = Duration::from_secs(20);
 
 /// The operations of an order's life, in their relative frequency.
-const OPERATIONS: [&str; 12] =
-    ["lock", "lock", "lock", "lock", "lock", "unlock", "reserve", "reserve", "release", "deduct", "add", "add"];
+const OPERATIONS: [&str; 12] = [
+    "lock", "lock", "lock", "lock", "lock", "unlock", "reserve", "reserve", "release", "deduct",
+    "add", "add",
+];
 
 /// Errors that are temporary. Nothing has changed after them.
 const PASSING: [&str; 7] = [
@@ -92,31 +94,51 @@ impl Buyer {
         self.asked += 1;
         let id = format!("{}-{}-{}", self.seed, self.number, self.asked);
         if self.work == Work::Lock {
-            return Question::Change { id, parts: vec![Part::new(1, "lock", 1)] };
+            return Question::Change {
+                id,
+                parts: vec![Part::new(1, "lock", 1)],
+            };
         }
         let variant = self.rng.random_range(1..=self.records);
         if self.work == Work::Orders {
-            let order = self.order.get_or_insert_with(|| Order::new(&id, variant, self.rng.random_range(1..=3)));
-            return Question::Change { id, parts: vec![order.step()] };
+            let order = self
+                .order
+                .get_or_insert_with(|| Order::new(&id, variant, self.rng.random_range(1..=3)));
+            return Question::Change {
+                id,
+                parts: vec![order.step()],
+            };
         }
         match self.rng.random_range(0..10) {
             0 if self.work == Work::Everything => Question::Read { variant },
             1 if self.records > 1 => {
                 let other = variant % self.records + 1;
                 let quantity = self.rng.random_range(1..=3);
-                Question::Change { id, parts: vec![Part::new(variant, "lock", quantity), Part::new(other, "lock", 1)] }
+                Question::Change {
+                    id,
+                    parts: vec![
+                        Part::new(variant, "lock", quantity),
+                        Part::new(other, "lock", 1),
+                    ],
+                }
             }
             _ => {
                 let operation = OPERATIONS[self.rng.random_range(0..OPERATIONS.len())];
                 let quantity = self.rng.random_range(1..=3);
-                Question::Change { id, parts: vec![Part::new(variant, operation, quantity)] }
+                Question::Change {
+                    id,
+                    parts: vec![Part::new(variant, operation, quantity)],
+                }
             }
         }
     }
 
     /// Chooses the next step of the order, and waits. Some orders are paid in time, some too late or never.
     async fn goes_on(&mut self, op: &Op) {
-        let is_done = op.told.as_ref().is_some_and(|told| matches!(told.verdict, Verdict::Done { .. }));
+        let is_done = op
+            .told
+            .as_ref()
+            .is_some_and(|told| matches!(told.verdict, Verdict::Done { .. }));
         let order = self.order.take().filter(|_| is_done);
         self.order = order.and_then(|order| order.next(&mut self.rng));
         if let Some(order) = &self.order {
@@ -135,9 +157,13 @@ impl Buyer {
             let answer = counter.ask(question.clone(), PATIENCE).await;
             match answer {
                 Ok(Outcome::Done { records }) => break Some(Verdict::Done { records }),
-                Ok(Outcome::Refused { code }) if attempts == 1 => break Some(Verdict::Refused { code }),
+                Ok(Outcome::Refused { code }) if attempts == 1 => {
+                    break Some(Verdict::Refused { code });
+                }
                 // An earlier attempt may still wait in the queue of a paused instance.
-                Ok(Outcome::Refused { code }) if !PASSING.contains(&code.as_str()) => break Some(Verdict::Unknown),
+                Ok(Outcome::Refused { code }) if !PASSING.contains(&code.as_str()) => {
+                    break Some(Verdict::Unknown);
+                }
                 _ if Instant::now() > until => break Some(Verdict::Unknown),
                 _ => {}
             }
@@ -148,6 +174,12 @@ impl Buyer {
             Question::Change { id, parts } => Asked::Change { id, parts },
             _ => Asked::Read,
         };
-        Op { buyer: self.number, asked, at, attempts, told }
+        Op {
+            buyer: self.number,
+            asked,
+            at,
+            attempts,
+            told,
+        }
     }
 }

@@ -21,7 +21,11 @@ pub(crate) enum Counter {
 
 impl Counter {
     /// Sends a request, and waits this long. An error if no answer comes.
-    pub(crate) async fn ask(&self, question: Question, within: Duration) -> anyhow::Result<Outcome> {
+    pub(crate) async fn ask(
+        &self,
+        question: Question,
+        within: Duration,
+    ) -> anyhow::Result<Outcome> {
         match self {
             Self::Lines(lines) => lines.ask(question, within).await,
             Self::Http(http) => http.ask(question, within).await,

@@ -13,7 +13,9 @@ use crate::record::Record;
 pub(super) async fn follow(counters: Arc<[Counter]>, record: Arc<Record>) {
     let (mut cursor, mut next) = ("0".to_owned(), BTreeMap::new());
     for counter in counters.iter().cycle() {
-        let Counter::Http(service) = counter else { return };
+        let Counter::Http(service) = counter else {
+            return;
+        };
         let Ok(changes) = service.changes(&cursor).await else {
             sleep(Duration::from_millis(20)).await;
             continue;
@@ -22,7 +24,9 @@ pub(super) async fn follow(counters: Arc<[Counter]>, record: Arc<Record>) {
             let expected = next.entry(change.variant_id).or_insert(0);
             if change.version != *expected {
                 let (variant, version) = (change.variant_id, change.version);
-                record.broke(format!("a consumer got version {version} of {variant} in the place of {expected}"));
+                record.broke(format!(
+                    "a consumer got version {version} of {variant} in the place of {expected}"
+                ));
             }
             *expected = change.version + 1;
         }

@@ -21,7 +21,12 @@ async fn a_broken_connection_is_ended_before_the_next_is_used() {
     let new = connector.get().await.unwrap();
     assert_eq!(new.run_id, old.run_id);
     assert_ne!(new.number, old.number);
-    redis::cmd("SET").arg("late").arg("1").query_async::<()>(&mut old.link.commands).await.unwrap_err();
+    redis::cmd("SET")
+        .arg("late")
+        .arg("1")
+        .query_async::<()>(&mut old.link.commands)
+        .await
+        .unwrap_err();
     assert!(redis.keys("late").await.is_empty());
     // A second caller that lost its answer on the old one does not harm the new one.
     old.report(&lost());
@@ -45,11 +50,21 @@ async fn a_server_that_has_become_a_replica_is_left() {
     let redis = RedisServer::start().await.unwrap();
     let connector = Connector::new(redis.url().into_connection_info().unwrap(), None);
     let mut old = connector.get().await.unwrap();
-    redis.command(&["REPLICAOF", "127.0.0.1", "1"]).await.unwrap();
+    redis
+        .command(&["REPLICAOF", "127.0.0.1", "1"])
+        .await
+        .unwrap();
     let script = redis::Script::new("return redis.call('SET', 'a', '1')");
     let refused: redis::RedisResult<()> = script.invoke_async(&mut old.link.commands).await;
     old.report(&refused.unwrap_err());
-    assert!(connector.get().await.unwrap_err().to_string().contains("it is a replica"));
+    assert!(
+        connector
+            .get()
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("it is a replica")
+    );
     redis.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();
     eventually(SOON, async || connector.get().await.is_ok()).await;
 }

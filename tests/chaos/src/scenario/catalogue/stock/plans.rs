@@ -29,22 +29,50 @@ const HEADLINE: Duration = Duration::from_secs(26);
 /// Each paused instance finds newer changes when it continues.
 pub(super) fn stale(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     let pause = MemberHow::PauseAt("redlocked-claimed");
-    random(seed, length, 1, &[member_faults(&world.instances, 2_500..=3_000, &pause)])
+    random(
+        seed,
+        length,
+        1,
+        &[member_faults(&world.instances, 2_500..=3_000, &pause)],
+    )
 }
 
 /// The same faults every time, repeated if there is more time. The killed instance stays down for longer than its lease
 /// of ten seconds. So the others can continue within five seconds after its return.
 pub(super) fn headline(world: &StockWorld, _seed: u64, length: Duration) -> Vec<Step> {
-    let member = |number: usize, how| MemberFault { member: world.instances[number].clone(), how };
+    let member = |number: usize, how| MemberFault {
+        member: world.instances[number].clone(),
+        how,
+    };
     let mut steps = Vec::new();
     let mut start = SECOND;
     while start + HEADLINE <= length {
         let at = |at: u32| start + at * SECOND;
         steps.extend([
-            Step { lane: 0, at: at(0), lasts: 4 * SECOND, fault: node(world, 0, How::Stop) },
-            Step { lane: 1, at: at(1), lasts: 5 * SECOND, fault: node(world, 1, How::KillAndForget) },
-            Step { lane: 2, at: at(4), lasts: 14 * SECOND, fault: Box::new(member(0, MemberHow::Pause)) },
-            Step { lane: 3, at: at(19), lasts: 6 * SECOND, fault: Box::new(member(1, MemberHow::Kill)) },
+            Step {
+                lane: 0,
+                at: at(0),
+                lasts: 4 * SECOND,
+                fault: node(world, 0, How::Stop),
+            },
+            Step {
+                lane: 1,
+                at: at(1),
+                lasts: 5 * SECOND,
+                fault: node(world, 1, How::KillAndForget),
+            },
+            Step {
+                lane: 2,
+                at: at(4),
+                lasts: 14 * SECOND,
+                fault: Box::new(member(0, MemberHow::Pause)),
+            },
+            Step {
+                lane: 3,
+                at: at(19),
+                lasts: 6 * SECOND,
+                fault: Box::new(member(1, MemberHow::Kill)),
+            },
         ]);
         start += HEADLINE;
     }
@@ -52,7 +80,10 @@ pub(super) fn headline(world: &StockWorld, _seed: u64, length: Duration) -> Vec<
 }
 
 pub(super) fn nodes(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
-    let menu = [node_faults(world, 10..=1_000, How::KillAndForget), node_faults(world, 200..=2_500, How::Stop)];
+    let menu = [
+        node_faults(world, 10..=1_000, How::KillAndForget),
+        node_faults(world, 200..=2_500, How::Stop),
+    ];
     random(seed, length, 2, &menu)
 }
 
@@ -68,15 +99,29 @@ pub(super) fn database(world: &StockWorld, seed: u64, length: Duration) -> Vec<S
 pub(super) fn cut_off(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     let trouble = |trouble| {
         let links = world.node_links.clone();
-        let one = move |node: usize| LinkFault { links: vec![links[node].clone()], trouble };
+        let one = move |node: usize| LinkFault {
+            links: vec![links[node].clone()],
+            trouble,
+        };
         Choice::new(500..=2_500, world.node_links.len(), one)
     };
-    let menu = [Trouble::BlackHole, Trouble::NoReplies, Trouble::NoRequests, Trouble::NoRequestsThenReset].map(trouble);
+    let menu = [
+        Trouble::BlackHole,
+        Trouble::NoReplies,
+        Trouble::NoRequests,
+        Trouble::NoRequestsThenReset,
+    ]
+    .map(trouble);
     random(seed, length, 2, &menu)
 }
 
 pub(super) fn commit(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
-    random(seed, length, 1, &[database_faults(world, 10..=400, DatabaseHow::KillInCommit)])
+    random(
+        seed,
+        length,
+        1,
+        &[database_faults(world, 10..=400, DatabaseHow::KillInCommit)],
+    )
 }
 
 /// An instance is killed early, because its leases last ten seconds. Then the others have its work to do.
@@ -88,8 +133,16 @@ pub(super) fn holds(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step
         member_faults(&world.instances, 1_500..=2_500, &MemberHow::Pause),
     ];
     let mut steps = random(seed, length, 1, &menu);
-    let killed = MemberFault { member: world.instances[1].clone(), how: MemberHow::Kill };
-    steps.push(Step { lane: 1, at: SECOND / 2, lasts: SECOND / 2, fault: Box::new(killed) });
+    let killed = MemberFault {
+        member: world.instances[1].clone(),
+        how: MemberHow::Kill,
+    };
+    steps.push(Step {
+        lane: 1,
+        at: SECOND / 2,
+        lasts: SECOND / 2,
+        fault: Box::new(killed),
+    });
     // A dead instance cannot be paused.
     steps.retain(|step| step.lane == 1 || step.at > 2 * SECOND);
     steps
@@ -110,14 +163,28 @@ pub(super) fn resident(world: &StockWorld, seed: u64, length: Duration) -> Vec<S
 pub(super) fn forgetful(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     // Each fault excuses lost orders of the two seconds before it. Without a quiet start, almost all would be excused.
     let quiet = 3 * SECOND;
-    let steps = random(seed, length.saturating_sub(quiet), 1, &[levels_faults(world, 10..=400, How::KillAndForget)]);
-    steps.into_iter().map(|step| Step { at: step.at + quiet, ..step }).collect()
+    let steps = random(
+        seed,
+        length.saturating_sub(quiet),
+        1,
+        &[levels_faults(world, 10..=400, How::KillAndForget)],
+    );
+    steps
+        .into_iter()
+        .map(|step| Step {
+            at: step.at + quiet,
+            ..step
+        })
+        .collect()
 }
 
 pub(super) fn cut(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     let trouble = |lasts, trouble| {
         let links: Vec<_> = world.link.iter().cloned().collect();
-        Choice::new(lasts, 1, move |_| LinkFault { links: links.clone(), trouble })
+        Choice::new(lasts, 1, move |_| LinkFault {
+            links: links.clone(),
+            trouble,
+        })
     };
     let menu = [
         trouble(100..=800, Trouble::NoRequestsThenReset),
@@ -133,10 +200,26 @@ pub(super) fn cut(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> 
             break;
         }
         let member = world.instances[number % world.instances.len()].clone();
-        let stop = MemberFault { member, how: MemberHow::PauseAt("redlocked-before-commit") };
-        let reset = LinkFault { links: world.link.iter().cloned().collect(), trouble: Trouble::Reset };
-        steps.push(Step { lane: 1, at, lasts: SECOND, fault: Box::new(stop) });
-        steps.push(Step { lane: 2, at: at + SECOND / 2, lasts: SECOND / 100, fault: Box::new(reset) });
+        let stop = MemberFault {
+            member,
+            how: MemberHow::PauseAt("redlocked-before-commit"),
+        };
+        let reset = LinkFault {
+            links: world.link.iter().cloned().collect(),
+            trouble: Trouble::Reset,
+        };
+        steps.push(Step {
+            lane: 1,
+            at,
+            lasts: SECOND,
+            fault: Box::new(stop),
+        });
+        steps.push(Step {
+            lane: 2,
+            at: at + SECOND / 2,
+            lasts: SECOND / 100,
+            fault: Box::new(reset),
+        });
         at += 3 * SECOND;
     }
     steps
@@ -149,7 +232,12 @@ pub(super) fn paused(world: &StockWorld, seed: u64, length: Duration) -> Vec<Ste
 
 /// Row locks have none of these points, so only the first instance reaches them.
 pub(super) fn mixed(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
-    random(seed, length, 2, &pauses(&world.instances[..1], &world.instances))
+    random(
+        seed,
+        length,
+        2,
+        &pauses(&world.instances[..1], &world.instances),
+    )
 }
 
 pub(super) fn clocks(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
@@ -158,7 +246,12 @@ pub(super) fn clocks(world: &StockWorld, seed: u64, length: Duration) -> Vec<Ste
         let most = clocks[..3].to_vec();
         Choice::new(500..=2_000, 1, move |_| ClockFault::new(most.clone(), push))
     };
-    random(seed, length, 1, &[Push::Forward, Push::Back, Push::Fast, Push::Slow].map(push))
+    random(
+        seed,
+        length,
+        1,
+        &[Push::Forward, Push::Back, Push::Fast, Push::Slow].map(push),
+    )
 }
 
 pub(super) fn in_containers(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
@@ -174,11 +267,31 @@ pub(super) fn in_containers(world: &StockWorld, seed: u64, length: Duration) -> 
 
 /// The same faults every time, with time to recover after each.
 pub(super) fn saturated(world: &StockWorld, _seed: u64, length: Duration) -> Vec<Step> {
-    let database = |how| Box::new(DatabaseFault { server: world.database.clone(), how });
+    let database = |how| {
+        Box::new(DatabaseFault {
+            server: world.database.clone(),
+            how,
+        })
+    };
     let mut steps = vec![
-        Step { lane: 0, at: 3 * SECOND, lasts: SECOND, fault: node(world, 0, How::Stop) },
-        Step { lane: 0, at: 5 * SECOND, lasts: SECOND, fault: database(DatabaseHow::Stop) },
-        Step { lane: 0, at: 8 * SECOND, lasts: SECOND / 2, fault: database(DatabaseHow::KillInCommit) },
+        Step {
+            lane: 0,
+            at: 3 * SECOND,
+            lasts: SECOND,
+            fault: node(world, 0, How::Stop),
+        },
+        Step {
+            lane: 0,
+            at: 5 * SECOND,
+            lasts: SECOND,
+            fault: database(DatabaseHow::Stop),
+        },
+        Step {
+            lane: 0,
+            at: 8 * SECOND,
+            lasts: SECOND / 2,
+            fault: database(DatabaseHow::KillInCommit),
+        },
     ];
     let mut at = 20 * SECOND;
     for number in 0.. {
@@ -191,7 +304,12 @@ pub(super) fn saturated(world: &StockWorld, _seed: u64, length: Duration) -> Vec
             2 => node(world, number % 5, How::KillAndForget),
             _ => database(DatabaseHow::KillInCommit),
         };
-        steps.push(Step { lane: 0, at, lasts: 2 * SECOND, fault });
+        steps.push(Step {
+            lane: 0,
+            at,
+            lasts: 2 * SECOND,
+            fault,
+        });
         at += 20 * SECOND;
     }
     steps.retain(|step| step.at + step.lasts + 2 * SECOND <= length);
@@ -199,33 +317,49 @@ pub(super) fn saturated(world: &StockWorld, _seed: u64, length: Duration) -> Vec
 }
 
 fn node(world: &StockWorld, number: usize, how: How) -> Box<NodeFault> {
-    Box::new(NodeFault { node: world.nodes.nodes[number].clone(), how })
+    Box::new(NodeFault {
+        node: world.nodes.nodes[number].clone(),
+        how,
+    })
 }
 
 fn node_faults(world: &StockWorld, lasts: RangeInclusive<u64>, how: How) -> Choice {
     let nodes = world.nodes.nodes.clone();
-    Choice::new(lasts, nodes.len(), move |target| NodeFault { node: nodes[target].clone(), how })
+    Choice::new(lasts, nodes.len(), move |target| NodeFault {
+        node: nodes[target].clone(),
+        how,
+    })
 }
 
 fn database_faults(world: &StockWorld, lasts: RangeInclusive<u64>, how: DatabaseHow) -> Choice {
     let server = world.database.clone();
-    Choice::new(lasts, 1, move |_| DatabaseFault { server: server.clone(), how })
+    Choice::new(lasts, 1, move |_| DatabaseFault {
+        server: server.clone(),
+        how,
+    })
 }
 
 fn member_faults(members: &[Arc<Member>], lasts: RangeInclusive<u64>, how: &MemberHow) -> Choice {
     let (members, how) = (members.to_vec(), how.clone());
     let count = members.len();
-    Choice::new(lasts, count, move |target| MemberFault { member: members[target].clone(), how: how.clone() })
+    Choice::new(lasts, count, move |target| MemberFault {
+        member: members[target].clone(),
+        how: how.clone(),
+    })
 }
 
 fn levels_faults(world: &StockWorld, lasts: RangeInclusive<u64>, how: How) -> Choice {
     let levels: Vec<_> = world.levels.iter().cloned().collect();
-    Choice::new(lasts, levels.len(), move |target| NodeFault { node: levels[target].clone(), how })
+    Choice::new(lasts, levels.len(), move |target| NodeFault {
+        node: levels[target].clone(),
+        how,
+    })
 }
 
 /// Instances with leases are paused at the dangerous points, and all instances at random moments.
 fn pauses(leased: &[Arc<Member>], all: &[Arc<Member>]) -> Vec<Choice> {
-    let moments = MOMENTS.map(|moment| member_faults(leased, 2_500..=3_500, &MemberHow::PauseAt(moment)));
+    let moments =
+        MOMENTS.map(|moment| member_faults(leased, 2_500..=3_500, &MemberHow::PauseAt(moment)));
     let mut menu: Vec<_> = moments.into();
     menu.push(member_faults(all, 2_200..=3_500, &MemberHow::Pause));
     menu.push(member_faults(all, 100..=500, &MemberHow::Kill));

@@ -30,7 +30,12 @@ pub(super) struct Order {
 
 impl Order {
     pub(super) fn new(id: &str, variant: u64, quantity: u64) -> Self {
-        Self { name: format!("order-{id}"), variant, quantity, step: Step::Lock }
+        Self {
+            name: format!("order-{id}"),
+            variant,
+            quantity,
+            step: Step::Lock,
+        }
     }
 
     /// The change for the present step.
@@ -42,7 +47,11 @@ impl Order {
             Step::Refund => "release",
         };
         let expires_in = (self.step == Step::Lock).then_some(TO_PAY);
-        Part { order: Some(self.name.clone()), expires_in, ..Part::new(self.variant, operation, self.quantity) }
+        Part {
+            order: Some(self.name.clone()),
+            expires_in,
+            ..Part::new(self.variant, operation, self.quantity)
+        }
     }
 
     /// The next step, if there is one. A third of the orders is never paid.
@@ -64,7 +73,11 @@ impl Order {
 
     /// The pause before the step. For a payment it is about as long as the time limit.
     pub(super) fn pause(&self, rng: &mut StdRng) -> Duration {
-        let most = if self.step == Step::Pay { TO_PAY * 1_500 } else { 100 };
+        let most = if self.step == Step::Pay {
+            TO_PAY * 1_500
+        } else {
+            100
+        };
         Duration::from_millis(rng.random_range(0..most))
     }
 }

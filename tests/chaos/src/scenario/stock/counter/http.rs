@@ -81,9 +81,20 @@ struct Problem {
 
 impl From<Said> for Levels {
     fn from(said: Said) -> Self {
-        let Said { variant_id: variant, version, .. } = said;
-        let (available, locked, reserved) = (said.available_stock, said.locked_stock, said.reserved_stock);
-        Self { variant, version, available, locked, reserved }
+        let Said {
+            variant_id: variant,
+            version,
+            ..
+        } = said;
+        let (available, locked, reserved) =
+            (said.available_stock, said.locked_stock, said.reserved_stock);
+        Self {
+            variant,
+            version,
+            available,
+            locked,
+            reserved,
+        }
     }
 }
 
@@ -92,17 +103,31 @@ impl Http {
     pub(crate) fn new() -> anyhow::Result<Self> {
         // TLS libraries need a provider, even for plain HTTP.
         let _ = rustls::crypto::ring::default_provider().install_default();
-        Ok(Self { client: Client::builder().no_proxy().tls_certs_only([]).build()?, url: Mutex::default() })
+        Ok(Self {
+            client: Client::builder().no_proxy().tls_certs_only([]).build()?,
+            url: Mutex::default(),
+        })
     }
 
     /// Another client of the same service, with separate connections. It knows only the present process.
     pub(crate) fn like(&self) -> anyhow::Result<Self> {
-        let url = self.url.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Ok(Self { url: Mutex::new(url), ..Self::new()? })
+        let url = self
+            .url
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        Ok(Self {
+            url: Mutex::new(url),
+            ..Self::new()?
+        })
     }
 
     /// The service behind this client, with all its successive processes.
-    pub(crate) async fn member(self: Arc<Self>, service: Service, record: Arc<Record>) -> anyhow::Result<Arc<Member>> {
+    pub(crate) async fn member(
+        self: Arc<Self>,
+        service: Service,
+        record: Arc<Record>,
+    ) -> anyhow::Result<Arc<Member>> {
         let name = service.name.clone();
         let start = move |_| {
             let (way, service, record) = (self.clone(), service.clone(), record.clone());
@@ -114,7 +139,11 @@ impl Http {
     async fn one_life(&self, service: &Service, record: Arc<Record>) -> anyhow::Result<Arc<Child>> {
         let mut command = Command::new(&service.program);
         // The service gets only these variables, and none of the user's.
-        command.arg("serve").env_clear().envs(service.settings.clone()).stderr(Stdio::inherit());
+        command
+            .arg("serve")
+            .env_clear()
+            .envs(service.settings.clone())
+            .stderr(Stdio::inherit());
         let child = Child::serve(command, &service.name, record).await?;
         *self.url.lock().unwrap_or_else(PoisonError::into_inner) = child.place().to_owned();
         Ok(child)
@@ -130,13 +159,19 @@ impl Http {
                 Ok(response) => response.text().await.unwrap_or_default(),
                 Err(error) => error.to_string(),
             };
-            ensure!(Instant::now() < until, "it is not ready after {READY_WITHIN:?}: {why}");
+            ensure!(
+                Instant::now() < until,
+                "it is not ready after {READY_WITHIN:?}: {why}"
+            );
             sleep(Duration::from_millis(50)).await;
         }
     }
 
     /// Metrics of the service, each summed over all labels. 0 if it was never reported.
-    pub(crate) async fn figures<const N: usize>(&self, names: [&str; N]) -> anyhow::Result<[f64; N]> {
+    pub(crate) async fn figures<const N: usize>(
+        &self,
+        names: [&str; N],
+    ) -> anyhow::Result<[f64; N]> {
         let response = self.get("/metrics").timeout(FIGURES_WITHIN).send().await?;
         let page = response.error_for_status()?.text().await?;
         Ok(names.map(|name| sum(&page, name)))
@@ -144,17 +179,29 @@ impl Http {
 
     /// Whether the database has all answered orders. The log is read only after that.
     pub(crate) async fn is_written_back(&self) -> bool {
-        let asked = self.get("/v1/stocks/1/0/logs?limit=1").timeout(FIGURES_WITHIN).send().await;
+        let asked = self
+            .get("/v1/stocks/1/0/logs?limit=1")
+            .timeout(FIGURES_WITHIN)
+            .send()
+            .await;
         asked.is_ok_and(|response| response.status() == StatusCode::OK)
     }
 
     /// The changes after a cursor.
     pub(crate) async fn changes(&self, after: &str) -> anyhow::Result<Changes> {
-        let asked = self.get(&format!("/v1/changes?wait=1&after={after}")).timeout(FIGURES_WITHIN).send().await?;
+        let asked = self
+            .get(&format!("/v1/changes?wait=1&after={after}"))
+            .timeout(FIGURES_WITHIN)
+            .send()
+            .await?;
         Ok(asked.error_for_status()?.json().await?)
     }
 
-    pub(crate) async fn ask(&self, question: Question, within: Duration) -> anyhow::Result<Outcome> {
+    pub(crate) async fn ask(
+        &self,
+        question: Question,
+        within: Duration,
+    ) -> anyhow::Result<Outcome> {
         let (request, is_batch) = match question {
             Question::Change { id, parts } => self.change(&id, &parts)?,
             Question::Read { variant } => (self.get(&format!("/v1/stocks/{variant}/0")), false),
@@ -162,16 +209,25 @@ impl Http {
         };
         let response = request.timeout(within).send().await.context("no answer")?;
         if response.status() != StatusCode::OK {
-            let Problem { code } = response.json().await.context("an answer that cannot be read")?;
+            let Problem { code } = response
+                .json()
+                .await
+                .context("an answer that cannot be read")?;
             let is_unknown = UNKNOWN.contains(&code.as_str());
-            return Ok(if is_unknown { Outcome::Unknown { why: code } } else { Outcome::Refused { code } });
+            return Ok(if is_unknown {
+                Outcome::Unknown { why: code }
+            } else {
+                Outcome::Refused { code }
+            });
         }
         let said = match is_batch {
             true => response.json::<AllSaid>().await.map(|said| said.records),
             false => response.json::<Said>().await.map(|said| vec![said]),
         };
         let said = said.context("an answer that cannot be read")?;
-        Ok(Outcome::Done { records: said.into_iter().map(Levels::from).collect() })
+        Ok(Outcome::Done {
+            records: said.into_iter().map(Levels::from).collect(),
+        })
     }
 
     /// A single change has its own path. The other value says whether it is the path for several changes.
@@ -183,9 +239,13 @@ impl Http {
             return Ok((self.post(&place, &body), false));
         }
         let operation = |part: &Part| {
-            let Part { variant, operation, quantity, .. } = part;
-            let mut operation =
-                json!({"variant_id": variant, "warehouse_id": 0, "operation": operation, "quantity": quantity});
+            let Part {
+                variant,
+                operation,
+                quantity,
+                ..
+            } = part;
+            let mut operation = json!({"variant_id": variant, "warehouse_id": 0, "operation": operation, "quantity": quantity});
             add_order(&mut operation, part);
             operation
         };
@@ -202,7 +262,10 @@ impl Http {
     }
 
     fn at(&self, place: &str) -> String {
-        format!("{}{place}", self.url.lock().unwrap_or_else(PoisonError::into_inner))
+        format!(
+            "{}{place}",
+            self.url.lock().unwrap_or_else(PoisonError::into_inner)
+        )
     }
 }
 
@@ -220,7 +283,9 @@ fn sum(page: &str, name: &str) -> f64 {
     let value = |line: &str| {
         let rest = line.strip_prefix(name)?;
         let is_it = rest.starts_with(' ') || rest.starts_with('{');
-        is_it.then(|| rest.rsplit_once(' ')?.1.parse::<f64>().ok()).flatten()
+        is_it
+            .then(|| rest.rsplit_once(' ')?.1.parse::<f64>().ok())
+            .flatten()
     };
     page.lines().filter_map(value).sum()
 }

@@ -50,15 +50,26 @@ impl Lines {
         orders: &Orders,
         record: Arc<Record>,
     ) -> anyhow::Result<Arc<Child>> {
-        let waiting = Waiting { pending: self.pending.clone() };
+        let waiting = Waiting {
+            pending: self.pending.clone(),
+        };
         let heard = move |line: String| {
-            let Ok(Answer { number, outcome }) = serde_json::from_str(&line) else { return };
+            let Ok(Answer { number, outcome }) = serde_json::from_str(&line) else {
+                return;
+            };
             if number != NO_ANSWER {
                 waiting.answer(number, outcome);
             }
         };
         let said = serde_json::to_string(orders)?;
-        Child::start(again(&program, instance::ROLE), &orders.name, &said, record, heard).await
+        Child::start(
+            again(&program, instance::ROLE),
+            &orders.name,
+            &said,
+            record,
+            heard,
+        )
+        .await
     }
 
     /// Sets the instance that gets the requests.
@@ -67,9 +78,17 @@ impl Lines {
     }
 
     /// Sends a request, and waits this long. An error if no answer comes.
-    pub(crate) async fn ask(&self, question: Question, within: Duration) -> anyhow::Result<Outcome> {
+    pub(crate) async fn ask(
+        &self,
+        question: Question,
+        within: Duration,
+    ) -> anyhow::Result<Outcome> {
         let number = self.last.fetch_add(1, Ordering::Relaxed) + 1;
-        let member = self.member.get().and_then(Weak::upgrade).context("the instance has not started")?;
+        let member = self
+            .member
+            .get()
+            .and_then(Weak::upgrade)
+            .context("the instance has not started")?;
         let child = member.child().await.context("the instance is dead")?;
         let (sender, answer) = oneshot::channel();
         lock(&self.pending).insert(number, sender);

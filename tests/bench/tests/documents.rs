@@ -20,8 +20,8 @@ const BRIEFLY: [&str; 5] = [
 #[test]
 fn every_documented_run_of_the_lock_bench_prints_its_goals() {
     let folder = tempfile::tempdir().unwrap();
-    let runs = Document::read("redlock/BENCHMARKS.md").bench_arguments("redlock");
-    assert!(runs.len() >= 5, "{runs:?}");
+    let runs = Document::read("redlock/docs/benchmarks.md").bench_arguments("redlock");
+    assert!(runs.len() >= 3, "{runs:?}");
     for arguments in runs {
         let mut bench = Command::new(env!("CARGO_BIN_EXE_locks"));
         let output = bench

@@ -12,10 +12,10 @@ pub(crate) fn describe() {
     for row in include_str!("../docs/metrics.md").lines() {
         match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
             [_, name, "counter", _, help, _] => {
-                ::metrics::describe_counter!(name.trim_matches('`'), help)
+                ::metrics::describe_counter!(name.trim_matches('`'), help);
             }
             [_, name, "histogram", _, help, _] => {
-                ::metrics::describe_histogram!(name.trim_matches('`'), help)
+                ::metrics::describe_histogram!(name.trim_matches('`'), help);
             }
             _ => {}
         }

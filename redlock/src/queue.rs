@@ -67,7 +67,7 @@ impl WaitQueue {
     /// Notes a `lease` that was won without waiting in the queue.
     pub(crate) fn hold(&self, lease: &Lease) {
         self.with(lease.claim().keys(), |queue| {
-            queue.holder = Some(lease.clone())
+            queue.holder = Some(lease.clone());
         });
     }
 

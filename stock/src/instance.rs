@@ -399,7 +399,7 @@ async fn prune(store: Arc<Store>, retention: Option<Duration>) {
         match store.prune(before).await {
             Ok((0, 0)) => {}
             Ok((logs, holds)) => {
-                tracing::info!(logs, holds, "old log entries and closed holds were removed")
+                tracing::info!(logs, holds, "old log entries and closed holds were removed");
             }
             Err(error) => tracing::warn!(
                 error = &error as &dyn std::error::Error,

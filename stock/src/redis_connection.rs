@@ -48,7 +48,7 @@ impl Connection {
             match (push.kind, push.data.last()) {
                 (PushKind::Disconnection, _) => ended.cancel(),
                 (PushKind::Message, Some(Value::BulkString(text))) => {
-                    hear(&String::from_utf8_lossy(text))
+                    hear(&String::from_utf8_lossy(text));
                 }
                 _ => {}
             }
@@ -88,7 +88,7 @@ impl Connection {
             ),
             Ok(_) => {}
             Err(error) => {
-                tracing::debug!(%error, "cannot check which database this Redis belongs to")
+                tracing::debug!(%error, "cannot check which database this Redis belongs to");
             }
         }
     }

@@ -64,7 +64,7 @@ async fn buy_out(
             // A smaller basket may still succeed.
             Err(error) if error.code() == "insufficient_stock" && keys.len() > 1 => {}
             Err(error) if error.code() == "insufficient_stock" => {
-                left.retain(|key| *key != keys[0])
+                left.retain(|key| *key != keys[0]);
             }
             Err(error) => panic!("{error:?}"),
         }

@@ -33,7 +33,7 @@ async fn lock_for_a_while(
                 locked += 1;
             }
             Err(stock::error::RepositoryError::OutcomeUnknown { request_id, .. }) => {
-                unknown.push(request_id)
+                unknown.push(request_id);
             }
             // After these errors, nothing has changed.
             Err(error) => assert!(

@@ -59,7 +59,7 @@ impl Document {
                     inside = Some(Block {
                         language: language.to_owned(),
                         text: String::new(),
-                    })
+                    });
                 }
                 (Some(_), Some(_)) => blocks.extend(inside.take()),
                 (None, Some(block)) => block.text += &format!("{line}\n"),

@@ -81,7 +81,7 @@ impl<'a> Ticket<'a> {
                 .waiting
                 .get_or_insert_default()
                 .waiters
-                .push_back(Arc::clone(&waiter))
+                .push_back(Arc::clone(&waiter));
         });
         Self {
             queue,
@@ -220,7 +220,7 @@ impl<'a> Ticket<'a> {
                 })
             });
             self.queue.with(self.keys, |queue| {
-                queue.waiting.get_or_insert_default().subscriptions = subscriptions
+                queue.waiting.get_or_insert_default().subscriptions = subscriptions;
             });
         }
     }

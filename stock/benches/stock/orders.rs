@@ -199,7 +199,7 @@ impl fmt::Display for Scene {
         }
         match self.records {
             records if self.has_hot => {
-                write!(f, "one record in all of them, {} others", records - 1)?
+                write!(f, "one record in all of them, {} others", records - 1)?;
             }
             1 => f.write_str("one record")?,
             records => write!(f, "{records} records")?,

@@ -142,7 +142,7 @@ impl Batch<'_> {
                 Ok(answers) => {
                     let finished = group.requests.into_iter().zip(answers);
                     finished.for_each(|(request, answer)| {
-                        request.outcome = Some(Outcome::Finished(answer))
+                        request.outcome = Some(Outcome::Finished(answer));
                     });
                 }
                 Err(_) if group.requests.is_empty() => {}

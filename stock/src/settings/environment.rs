@@ -106,7 +106,7 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
     for shown in &mut settings {
         match shown.variable.as_str() {
             "DATABASE_URL" if shown.value.is_none() => {
-                shown.value = Some(DEFAULT_DATABASE.to_owned())
+                shown.value = Some(DEFAULT_DATABASE.to_owned());
             }
             "STOCK_MIGRATE" if matches.get_flag("no_migrate") => {
                 (shown.value, shown.source) = (Some("off".into()), "flag");

@@ -194,7 +194,7 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
                 eventually(SOON, async || {
                     service.figure("stock_cache_connected").await > 0.5
                 })
-                .await
+                .await;
             }
             _ => eventually(SOON, async || service.get("/readyz").await.status() == 200).await,
         }

@@ -29,7 +29,7 @@ pub(super) fn call(requests: &[Pending]) -> Cmd {
     }
     match requests().next() {
         Some(request) if requests().len() == 1 && is_alone(request) => {
-            add_alone(&mut command, request)
+            add_alone(&mut command, request);
         }
         _ => {
             let mut registers = Registers::new();

@@ -81,7 +81,7 @@ pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepositor
                 );
             }
             (Err(error), Err(code)) => {
-                assert_eq!(error.code(), code, "{operation} of {units}: {error:?}")
+                assert_eq!(error.code(), code, "{operation} of {units}: {error:?}");
             }
             (done, expected) => {
                 panic!("{operation} of {units} for {order:?}: {done:?}, not {expected:?}")

@@ -100,7 +100,7 @@ impl Tally {
             Outcome::Done => *told.done.entry(operation).or_default() += units,
             Outcome::Refused => told.refused += 1,
             Outcome::Failed(code) | Outcome::Unknown(code) => {
-                *told.failed.entry(code).or_default() += 1
+                *told.failed.entry(code).or_default() += 1;
             }
         }
     }

@@ -72,12 +72,26 @@ mod rng;
 mod round;
 mod shared;
 
-#[doc = include_str!("../docs/safety.md")]
+// Only rustdoc reads these pages, so editing one does not rebuild the crate.
+/// What a lock promises, and why.
+///
+#[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 pub mod safety {}
 
+/// From the first lock to production.
+///
+// The first definition of a link counts, so these replace the page's links to files.
+/// [reference]: crate::reference
+/// [safety]: crate::safety
+///
+#[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]
 #[cfg(all(feature = "sim", feature = "tls"))]
-#[doc = include_str!("../docs/guide.md")]
 pub mod guide {}
+
+/// Options, the command, keys on the nodes, and metrics.
+///
+#[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
+pub mod reference {}
 
 pub use error::{
     Cause, ConfigError, ExtendError, LockError, LossReason, NodeFailure, ReleaseError, RunError,

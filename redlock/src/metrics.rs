@@ -1,25 +1,19 @@
-#![doc = include_str!("../docs/metrics.md")]
+//! Counters and histograms through the `metrics` facade. The [reference](crate::reference#metrics)
+//! lists them.
 #![cfg_attr(
     not(feature = "metrics"),
     allow(unused_variables, reason = "without the feature nothing is reported")
 )]
 
+#[cfg(feature = "metrics")]
+mod descriptions;
+
 use std::time::Duration;
 
-/// Gives the recorder the help text of each metric, from the table in this module's documentation.
+/// Gives the recorder the help text of each metric.
 pub(crate) fn describe() {
     #[cfg(feature = "metrics")]
-    for row in include_str!("../docs/metrics.md").lines() {
-        match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
-            [_, name, "counter", _, help, _] => {
-                ::metrics::describe_counter!(name.trim_matches('`'), help);
-            }
-            [_, name, "histogram", _, help, _] => {
-                ::metrics::describe_histogram!(name.trim_matches('`'), help);
-            }
-            _ => {}
-        }
-    }
+    descriptions::describe();
 }
 
 /// Adds `number` to a counter, which may have a label.

@@ -35,3 +35,8 @@ pub mod store;
 
 pub use self::domain::*;
 pub use self::repository::error;
+
+/// Runs the example of the README.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -1,7 +1,9 @@
-#![doc = include_str!("../docs/metrics.md")]
+//! The metrics of the service. Prometheus reads them at `/metrics`. The page docs/operating.md of
+//! this package lists them.
 //!
 //! A program that uses the library installs a recorder ([`install`], or its own) before it creates repositories and caches.
 
+mod descriptions;
 mod figures;
 
 use std::sync::OnceLock;
@@ -33,26 +35,11 @@ pub fn install() {
         let builder = builder
             .set_buckets_for_metric(Matcher::Suffix("_requests".into()), &COUNTS)
             .ok()?;
-        builder.install_recorder().ok().inspect(|_| describe())
+        builder
+            .install_recorder()
+            .ok()
+            .inspect(|_| descriptions::describe())
     });
-}
-
-/// Gives the recorder the help text of each metric, from the table in docs/metrics.md.
-fn describe() {
-    for row in include_str!("../docs/metrics.md").lines() {
-        match row.split('|').map(str::trim).collect::<Vec<_>>()[..] {
-            [_, name, "counter", _, help, _] => {
-                metrics::describe_counter!(name.trim_matches('`'), help);
-            }
-            [_, name, "gauge", _, help, _] => {
-                metrics::describe_gauge!(name.trim_matches('`'), help);
-            }
-            [_, name, "histogram", _, help, _] => {
-                metrics::describe_histogram!(name.trim_matches('`'), help);
-            }
-            _ => {}
-        }
-    }
 }
 
 /// All metrics in Prometheus' text format. Empty without a recorder.
@@ -88,7 +75,7 @@ impl Drop for Counted {
     }
 }
 
-/// The metrics of a repository, with its label. docs/metrics.md explains them. Cheap to clone.
+/// The metrics of a repository, with its label. `descriptions` explains them. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(crate) struct Meters {
     pub(crate) waits: Histogram,

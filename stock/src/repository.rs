@@ -35,6 +35,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// Carries out a request completely or not at all, and answers when it is durable. If the request is repeated with
     /// the same id, it changes nothing and gets the same answer.
     ///
+    /// [`Resident`] answers a `lock` as soon as Redis has accepted it, before the database has it.
+    ///
     /// # Cancel safety
     ///
     /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown. Repeat the request

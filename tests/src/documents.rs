@@ -1,12 +1,18 @@
 //! The Markdown files of this project, tested like a reader would use them: all commands of a file run in one shell, in
 //! order.
 
+mod generated;
+mod links;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+pub use self::generated::{assert_current, commands, flag_cells, flags, table};
+
 /// The beginnings of commands that [`Document::run`] leaves out, each with the test that runs them.
-const ELSEWHERE: [(&str, &str); 3] = [
+const ELSEWHERE: [(&str, &str); 4] = [
+    ("UPDATE_DOCUMENTS=1 cargo ", "the tests `generated_…`"),
     ("cargo ", "xtask/tests/commands.rs"),
     ("docker compose ", "stock/tests/compose.rs"),
     ("(set -a; . ./.env.sample;", "stock/tests/compose.rs"),

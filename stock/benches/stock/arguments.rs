@@ -140,7 +140,8 @@ async fn start(engine: Engine) -> anyhow::Result<(SqlServer, String)> {
 
 #[test]
 fn the_documented_arguments_are_valid() {
-    let runs = testkit::documents::Document::read("stock/BENCHMARKS.md").bench_arguments("stock");
+    let runs =
+        testkit::documents::Document::read("stock/docs/benchmarks.md").bench_arguments("stock");
     assert!(runs.len() >= 3, "{runs:?}");
     for arguments in runs {
         Arguments::try_parse_from(["stock".to_owned()].into_iter().chain(arguments)).unwrap();

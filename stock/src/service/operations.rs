@@ -128,7 +128,10 @@ pub(super) struct Batch {
 /// Change a record
 ///
 /// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it was refunded. `deduct`: it
-/// was shipped. `add`: goods were received. `reset`: the stock was counted. The change is on disk before the answer is sent.
+/// was shipped. `add`: goods were received. `reset`: the stock was counted.
+///
+/// The change is on disk before the answer is sent. The exception is `STOCK_REPOSITORY=resident`,
+/// which answers a `lock` as soon as Redis has accepted it.
 #[utoipa::path(
     post, path = "/v1/stocks/{variant_id}/{warehouse_id}/{operation}", tag = "operations",
     params(RecordPath, OperationPath, IdempotencyKey),

@@ -397,21 +397,4 @@ mod tests {
         assert_eq!(problem.body.request_id.as_deref(), Some("mine"));
         assert_eq!(parts(&problem), (503, "outcome_unknown"));
     }
-
-    /// Clients depend on this table.
-    #[test]
-    fn the_readme_lists_every_code_and_no_other() {
-        let readme = include_str!("../../README.md");
-        let row = |code: &Code| format!("| {} | `{code}` | {} |", code.status(), code.meaning());
-        let expected = Code::ALL.iter().map(row).collect::<Vec<_>>().join("\n");
-        let table = readme
-            .split("| status | code | |\n|---|---|---|\n")
-            .nth(1)
-            .unwrap_or_default();
-        let table = table.split("\n\n").next().unwrap_or_default();
-        assert_eq!(
-            table, expected,
-            "the table of problems should be:\n{expected}"
-        );
-    }
 }

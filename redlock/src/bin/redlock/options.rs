@@ -252,6 +252,12 @@ mod tests {
     }
 
     #[test]
+    fn generated_table_of_flags_is_current() {
+        let flags = testkit::documents::flags(&Cli::command(), |_| true);
+        testkit::documents::assert_current("redlock/docs/reference.md", "flags", &flags);
+    }
+
+    #[test]
     fn waits_are_read() {
         assert_eq!(patience("0"), Ok(Patience::Once));
         assert_eq!(patience("0s"), Ok(Patience::Once));

@@ -209,4 +209,22 @@ mod tests {
     fn the_definition_is_sound() {
         Cli::command().debug_assert();
     }
+
+    #[test]
+    fn generated_tables_of_settings_and_commands_are_current() {
+        use testkit::documents::{assert_current, commands, flag_cells, flags, table};
+
+        let page = "stock/docs/settings.md";
+        let settings = Settings::augment_args(clap::Command::new("stock"));
+        let rows = settings.get_arguments().map(|arg| {
+            let variable = arg.get_env().map(|name| format!("`{}`", name.display()));
+            let [flag, default, meaning] = flag_cells(arg);
+            [variable.unwrap_or_default(), flag, default, meaning]
+        });
+        let header = ["variable", "flag", "default", "meaning"];
+        assert_current(page, "settings", &table(header, rows));
+        assert_current(page, "commands", &commands(&Cli::command()));
+        let is_no_setting = |arg: &clap::Arg| arg.get_help_heading().is_none();
+        assert_current(page, "flags", &flags(&Cli::command(), is_no_setting));
+    }
 }

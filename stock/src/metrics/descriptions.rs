@@ -1,0 +1,226 @@
+//! The description of each metric, for the recorder and for the table in docs/operating.md.
+
+struct Metric {
+    name: &'static str,
+    kind: Kind,
+    #[cfg_attr(not(test), expect(dead_code, reason = "only the table shows labels"))]
+    labels: &'static str,
+    help: &'static str,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Counter,
+    Gauge,
+    Histogram,
+}
+
+const METRICS: &[Metric] = &[
+    Metric {
+        name: "stock_requests_total",
+        kind: Kind::Counter,
+        labels: "`outcome`: `done`, `refused`, `failed`",
+        help: "requests that change something, by outcome",
+    },
+    Metric {
+        name: "stock_request_seconds",
+        kind: Kind::Histogram,
+        labels: "",
+        help: "duration of requests that change something",
+    },
+    Metric {
+        name: "stock_wait_seconds",
+        kind: Kind::Histogram,
+        labels: "`repository`",
+        help: "time that requests waited for the row or the lease",
+    },
+    Metric {
+        name: "stock_batch_requests",
+        kind: Kind::Histogram,
+        labels: "`repository`",
+        help: "requests carried out in one transaction",
+    },
+    Metric {
+        name: "stock_commit_seconds",
+        kind: Kind::Histogram,
+        labels: "`repository`",
+        help: "time from COMMIT to its answer",
+    },
+    Metric {
+        name: "stock_conflicts_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "transactions that were repeated after a conflict with other writers",
+    },
+    Metric {
+        name: "stock_handovers_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "batches that reused the lease of the previous one",
+    },
+    Metric {
+        name: "stock_leases_total",
+        kind: Kind::Counter,
+        labels: "`repository`, `end`",
+        help: "leases that ended while there was work: `yielded` to other instances, `stale` (the row had a larger token), or `lost` before a commit",
+    },
+    Metric {
+        name: "stock_alone_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "locked rows whose requests were moved out of a batch, so that the other requests did not wait",
+    },
+    Metric {
+        name: "stock_settled_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "commits whose answer was lost, and whose outcome was then found",
+    },
+    Metric {
+        name: "stock_diverged_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "accepted orders that the database refused later; see `stock reconcile`",
+    },
+    Metric {
+        name: "stock_overloaded_total",
+        kind: Kind::Counter,
+        labels: "`repository`",
+        help: "requests refused because too many waited already",
+    },
+    Metric {
+        name: "stock_cache_reads_total",
+        kind: Kind::Counter,
+        labels: "`level`: `local`, `redis`, `database`",
+        help: "reads by the level that answered",
+    },
+    Metric {
+        name: "stock_cache_writes_total",
+        kind: Kind::Counter,
+        labels: "`outcome`: `written`, `older`, `dropped`",
+        help: "records written to Redis, refused there because of a newer version, or dropped because too many waited",
+    },
+    Metric {
+        name: "stock_cache_invalidations_total",
+        kind: Kind::Counter,
+        labels: "",
+        help: "messages received from other instances",
+    },
+    Metric {
+        name: "stock_cache_connected",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "1 while Redis answers and messages from other instances arrive, else 0",
+    },
+    Metric {
+        name: "stock_schema_is_newer",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "1 if a newer version has migrated the database and this instance should be updated, else 0",
+    },
+    Metric {
+        name: "stock_sweeps_total",
+        kind: Kind::Counter,
+        labels: "`outcome`: `done`, `elsewhere`, `lost`, `failed`",
+        help: "passes over expired holds; `elsewhere` is another instance's turn",
+    },
+    Metric {
+        name: "stock_swept_holds_total",
+        kind: Kind::Counter,
+        labels: "`outcome`: `expired`, `changed`, `failed`",
+        help: "expired holds, by outcome",
+    },
+    Metric {
+        name: "stock_http_requests_total",
+        kind: Kind::Counter,
+        labels: "`method`, `route`, `status`",
+        help: "answered HTTP requests",
+    },
+    Metric {
+        name: "stock_http_request_seconds",
+        kind: Kind::Histogram,
+        labels: "`method`, `route`",
+        help: "duration of HTTP requests",
+    },
+    Metric {
+        name: "stock_http_problems_total",
+        kind: Kind::Counter,
+        labels: "`code`",
+        help: "HTTP errors, by error code",
+    },
+    Metric {
+        name: "stock_http_requests_in_flight",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "HTTP requests that are not answered yet",
+    },
+    Metric {
+        name: "stock_http_connections",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "open client connections",
+    },
+    Metric {
+        name: "stock_requests_under_way",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "write requests that still run, even if their client has disconnected",
+    },
+    Metric {
+        name: "stock_tasks",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "tasks in the tokio runtime",
+    },
+    Metric {
+        name: "redlock_leases",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "leases that this instance holds",
+    },
+    Metric {
+        name: "redlock_node_up",
+        kind: Kind::Gauge,
+        labels: "`node`",
+        help: "1 if the lock node answers, else 0",
+    },
+    Metric {
+        name: "redlock_node_votes",
+        kind: Kind::Gauge,
+        labels: "`node`",
+        help: "1 if the lock node votes, else 0",
+    },
+    Metric {
+        name: "redlock_node_seconds",
+        kind: Kind::Histogram,
+        labels: "`node`",
+        help: "latency of the lock node, checked once a second",
+    },
+];
+
+/// Gives the recorder the help text of each metric.
+pub(super) fn describe() {
+    for metric in METRICS {
+        match metric.kind {
+            Kind::Counter => metrics::describe_counter!(metric.name, metric.help),
+            Kind::Gauge => metrics::describe_gauge!(metric.name, metric.help),
+            Kind::Histogram => metrics::describe_histogram!(metric.name, metric.help),
+        }
+    }
+}
+
+#[test]
+fn generated_table_of_metrics_is_current() {
+    use testkit::documents::{assert_current, table};
+
+    let rows = METRICS.iter().map(|metric| {
+        [
+            format!("`{}`", metric.name),
+            format!("{:?}", metric.kind).to_lowercase(),
+            metric.labels.to_owned(),
+            metric.help.to_owned(),
+        ]
+    });
+    let metrics = table(["name", "kind", "labels", "what it measures"], rows);
+    assert_current("stock/docs/operating.md", "metrics", &metrics);
+}

@@ -1,52 +1,29 @@
-//! Tests of the crate on real Redis servers. If a test pauses the clock, it uses in-process nodes.
-//!
-//! They belong to the package `testkit`, because `redlock` is optimised in test builds.
-//!
-//! Each file has one subject. Tests whose names begin with `alone_` measure time, and run with nothing beside them.
+//! The tests of the crate and its command. Each module is a tier, and says what its tests need.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
     clippy::unwrap_used,
     reason = "in a test a failed unwrap is a failed test"
 )]
 
-mod access;
-mod addresses;
-mod agreement;
-mod at_least;
-mod backlog;
-mod blocking;
-mod closing;
-mod config;
-mod conformance;
-mod connection;
-mod dropping;
-mod ending;
-mod exclusion;
-mod expiry;
-mod fairness;
-mod fencing;
-mod futures;
-mod handover;
-mod healing;
-mod holder;
-mod interop;
-mod latency;
-mod load;
-mod logs;
-mod max_ttl;
-mod metrics;
-mod orphans;
-mod outage;
-mod providers;
-mod quarantine;
-mod refusals;
-mod renewal;
-mod scripts;
+#[cfg(feature = "server-tests")]
+mod containers;
+#[cfg(feature = "server-tests")]
 mod servers;
-mod services;
-mod shared;
-mod slow_nodes;
+mod standalone;
+#[cfg_attr(
+    not(feature = "server-tests"),
+    allow(dead_code, unused_imports, reason = "the other tiers use the rest")
+)]
 mod support;
-mod topologies;
-mod unreachable;
-mod waiting;
+#[cfg(feature = "server-tests")]
+mod system;
+#[cfg(feature = "server-tests")]
+mod timed;
+
+/// Stands for the other tiers in the output of `cargo test`, which shows the reason.
+#[cfg(not(feature = "server-tests"))]
+#[test]
+#[ignore = "`cargo xtask test --quick` adds the tests with Redis; `cargo xtask test` runs all tests"]
+fn tests_with_servers() {
+    panic!("these tests need the feature `server-tests`: run `cargo xtask test`");
+}

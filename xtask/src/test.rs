@@ -37,7 +37,7 @@ const THREADS: &str = "NEXTEST_TEST_THREADS";
 
 /// The crates that `--quick` knows, each with the programs that its tests are in.
 const QUICK: [(&str, &[&str]); 2] = [
-    ("redlock", &["real", "cli"]),
+    ("redlock", &["redlock-tests"]),
     ("stock", &["suites", "service"]),
 ];
 
@@ -211,7 +211,7 @@ fn container_tests() -> anyhow::Result<Vec<String>> {
         "oneline",
     ]);
     let output = command
-        .args(["-E", "test(container_)"])
+        .args(["-E", "test(/(^|::)containers::/) | test(container_)"])
         .stderr(Stdio::inherit())
         .output()?;
     if !output.status.success() {

@@ -1,0 +1,10 @@
+//! Valkey and a simulated node give the same answers.
+
+use crate::support::agreement::compare;
+use crate::support::in_container;
+
+/// Valkey now has its own implementation of scripts.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn valkey_9() {
+    compare(in_container("valkey/valkey:9", "valkey-server").await).await;
+}

@@ -1,0 +1,96 @@
+//! A job that cron starts on several hosts runs on one of them. The others print nothing.
+
+use std::time::Duration;
+
+use testkit::{RedisServer, eventually};
+
+use crate::support::SECOND;
+use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
+
+const ONCE: [&str; 4] = ["--at-least", "5s", "--if-held", "skip"];
+
+/// Starts the job on three hosts, one `apart` from the next. Returns how often it ran.
+async fn runs(servers: &[RedisServer], apart: Duration) -> usize {
+    let notes = Notes::new();
+    let job = format!("echo ran >> {}; sleep 0.05", notes.quoted("runs"));
+    let mut hosts = Vec::new();
+    for _ in 0..3 {
+        hosts.push(script(servers, &ONCE, &job).spawn().unwrap());
+        tokio::time::sleep(apart).await;
+    }
+    for host in hosts {
+        let output = ended(host).await;
+        assert_status(&output, 0);
+        assert_eq!(stderr(&output), "", "cron would send it as mail");
+    }
+    notes.read("runs").lines().count()
+}
+
+#[tokio::test]
+async fn a_short_job_runs_once_on_three_hosts_whose_clocks_differ() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    assert_eq!(runs(&servers, Duration::from_millis(300)).await, 1);
+}
+
+/// Each host may get one of three nodes, so that none has a quorum. One of them must still win.
+#[tokio::test]
+async fn a_short_job_runs_once_on_three_hosts_that_start_at_the_same_moment() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for _ in 0..5 {
+        assert_eq!(runs(&servers, Duration::ZERO).await, 1);
+        for server in &servers {
+            testkit::cli(server.addr(), &["DEL", "job"]).await;
+        }
+    }
+}
+
+/// Two hosts get one node each, and wait for the silent third one until `--wait` is over. Then the other host gives up.
+#[tokio::test]
+async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    servers[0]
+        .command(&["SET", "job", "another host"])
+        .await
+        .unwrap();
+    servers[2].pause().await.unwrap();
+    let host = script(
+        &servers,
+        &["--if-held", "skip", "--wait", "1900ms"],
+        "exit 3",
+    )
+    .spawn()
+    .unwrap();
+    eventually(30 * SECOND, async || {
+        !servers[1].keys("job").await.is_empty()
+    })
+    .await;
+    servers[0].command(&["DEL", "job"]).await.unwrap();
+    assert_status(&ended(host).await, 3);
+}
+
+#[tokio::test]
+async fn skipping_waits_for_nodes_but_not_for_the_holder() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let held = manager(&servers).lock("job").await.unwrap();
+    let skipped = output(script(&servers, &["--if-held", "skip", "--json"], "exit 3")).await;
+    assert_status(&skipped, 0);
+    assert!(
+        stderr(&skipped).contains(r#""event":"skipped""#),
+        "{skipped:?}"
+    );
+    held.release().await.unwrap();
+
+    // Fresh nodes vote after the longest lease, one second, and the drift.
+    let fresh = [
+        "--if-held",
+        "skip",
+        "--restart-guard",
+        "max-ttl",
+        "--ttl",
+        "2s",
+        "--max-ttl",
+        "2s",
+    ];
+    let servers = RedisServer::fleet(3).await.unwrap();
+    assert_status(&output(script(&servers, &fresh, "exit 3")).await, 3);
+}

@@ -1,0 +1,127 @@
+//! The commands and the crontab of the README work, and so do the settings in the guide.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::Path;
+
+use testkit::documents::{Document, all};
+use testkit::{RedisServer, Reply};
+
+use crate::support::cli::{Notes, assert_status, bare, output};
+
+const README: &str = "redlock/README.md";
+
+/// The name of the nodes in the README, and their URLs here.
+async fn nodes() -> (Vec<RedisServer>, String) {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let urls = servers
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",");
+    (servers, urls)
+}
+
+#[tokio::test]
+async fn the_commands_of_the_readme_work() {
+    let (_servers, urls) = nodes().await;
+    let programs = Path::new(env!("CARGO_BIN_EXE_redlock"))
+        .parent()
+        .unwrap()
+        .display();
+    let before = format!(
+        "PATH='{programs}':$PATH; export REDLOCK_RESTART_GUARD=off
+         printf '#!/bin/sh\\necho token $REDLOCK_FENCE' >backup.sh; chmod +x backup.sh"
+    );
+    let here = [
+        ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls),
+        ("/etc/bash_completion.d/", "./"),
+    ];
+    Document::read(README).run(&before, &here);
+}
+
+#[tokio::test]
+async fn the_crontab_of_the_readme_works() {
+    let (_servers, urls) = nodes().await;
+    let notes = Notes::new();
+    let report = format!("touch {}", notes.quoted("report"));
+    let readme = Document::read(README);
+    let crontab = &readme.in_language("crontab").next().unwrap().text;
+    let (variables, jobs): (Vec<_>, Vec<_>) = crontab
+        .lines()
+        .partition(|line| line.starts_with(char::is_uppercase));
+    let mut variables: HashMap<_, _> = variables
+        .iter()
+        .filter_map(|line| line.split_once('='))
+        .collect();
+    assert!(
+        variables.insert("REDLOCK_NODES", &urls).is_some(),
+        "{crontab}"
+    );
+    assert_eq!(jobs.len(), 1, "{crontab}");
+    let job = jobs[0].splitn(6, ' ').nth(5).unwrap();
+    let job = job.replace(
+        "/usr/local/bin/redlock",
+        concat!("'", env!("CARGO_BIN_EXE_redlock"), "'"),
+    );
+    let job = job.replace("/usr/local/bin/report.sh", &report);
+    let mut cron = tokio::process::Command::new("/bin/sh");
+    cron.args(["-c", &job])
+        .env_clear()
+        .envs(variables)
+        .env("REDLOCK_RESTART_GUARD", "off");
+    let ended = output(cron).await;
+    assert_status(&ended, 0);
+    assert!(
+        notes.path("report").exists() && ended.stderr.is_empty(),
+        "{ended:?}"
+    );
+}
+
+#[tokio::test]
+async fn servers_and_their_users_can_be_set_up_as_the_guide_says() {
+    let guide = Document::read("redlock/docs/guide.md");
+    let blocks: Vec<_> = guide.in_language("text").map(|block| &block.text).collect();
+    let [settings, user] = blocks[..] else {
+        panic!("{blocks:?}")
+    };
+    let notes = Notes::new();
+    fs::write(notes.path("redis.conf"), settings).unwrap();
+    let server = RedisServer::builder()
+        .arg("--include")
+        .arg(notes.path("redis.conf").to_str().unwrap());
+    let server = server.start().await.unwrap();
+    let words: Vec<_> = user.split_whitespace().collect();
+    assert_eq!(server.command(&words).await.unwrap(), Reply::from("OK"));
+    let mut command = bare(&[
+        "run",
+        "job",
+        "--restart-guard",
+        "off",
+        "--node-timeout",
+        "2s",
+        "--",
+        "true",
+    ]);
+    command.env(
+        "REDLOCK_NODES",
+        format!("redis://locks:secret@{}", server.addr()),
+    );
+    assert_status(&output(command).await, 0);
+}
+
+#[tokio::test]
+async fn commands_that_documents_name_exist() {
+    for path in all() {
+        for command in Document::read(&path).commands_of("redlock") {
+            let mut args: Vec<_> = command
+                .split_whitespace()
+                .skip(1)
+                .filter(|word| *word != "…")
+                .collect();
+            args.push("--help");
+            println!("{path}: {command}");
+            assert_status(&output(bare(&args)).await, 0);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! `redlock release`: taking away the lock of another client.
+
+use testkit::{RedisServer, Reply, cli};
+
+use crate::support::cli::{
+    Notes, assert_status, ended, json, manager, output, redlock, script, stderr, stdout,
+};
+use crate::support::lock_keys;
+
+#[tokio::test]
+async fn release_needs_force_and_shows_the_holder() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let held = manager(&servers).lock("job").await.unwrap();
+    let refused = output(redlock(&servers, &["release", "job"])).await;
+    assert_status(&refused, 64);
+    assert!(stderr(&refused).contains("--force"), "{}", stderr(&refused));
+    assert_eq!(lock_keys(&servers).await, ["job"; 3]);
+    assert!(held.is_valid());
+
+    let released = output(redlock(&servers, &["release", "--force", "job"])).await;
+    assert_status(&released, 0);
+    assert!(
+        stdout(&released).contains(&format!(":{}:", std::process::id())),
+        "{}",
+        stdout(&released)
+    );
+    assert_eq!(lock_keys(&servers).await, [""; 0]);
+
+    let nothing = json(&servers, &["release", "--force", "job"], 0).await;
+    assert!(
+        nothing["nodes"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|node| node["outcome"] == "free"),
+        "{nothing}"
+    );
+}
+
+#[tokio::test]
+async fn release_takes_away_foreign_locks_and_what_never_expires() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for server in &servers {
+        cli(server.addr(), &["SET", "redlock:job", "of-somebody"]).await;
+    }
+    let released = json(
+        &servers,
+        &["release", "--force", "job", "--key-prefix", "redlock:"],
+        0,
+    )
+    .await;
+    assert_eq!(released["nodes"][2]["value"], "of-somebody");
+    assert_eq!(released["nodes"][2]["outcome"], "released");
+    assert_eq!(lock_keys(&servers).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn release_leaves_a_lock_that_changed_hands() {
+    let server = RedisServer::start().await.unwrap();
+    cli(server.addr(), &["SET", "job", "theirs"]).await;
+    let script = include_str!("../../../src/bin/redlock/release.lua");
+    assert_eq!(
+        cli(server.addr(), &["EVAL", script, "1", "job", "seen before"]).await,
+        Reply::Int(0)
+    );
+    assert_eq!(
+        cli(server.addr(), &["GET", "job"]).await,
+        Reply::from("theirs")
+    );
+    assert_eq!(
+        cli(server.addr(), &["EVAL", script, "1", "job", "theirs"]).await,
+        Reply::Int(1)
+    );
+    assert_eq!(cli(server.addr(), &["GET", "job"]).await, Reply::Nil);
+}
+
+#[tokio::test]
+async fn release_needs_a_quorum() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let _held = manager(&servers).lock("job").await.unwrap();
+    servers[0].pause().await.unwrap();
+    servers[1].pause().await.unwrap();
+    let output = output(redlock(&servers, &["release", "--force", "job"])).await;
+    assert_status(&output, 69);
+    assert!(stderr(&output).contains("timeout"), "{}", stderr(&output));
+}
+
+#[tokio::test]
+async fn a_command_whose_lock_is_taken_away_is_ended_at_its_next_renewal() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let notes = Notes::new();
+    let work = format!("echo up > {}; exec sleep 300", notes.quoted("up"));
+    let child = script(&servers, &["--ttl", "3s"], &work).spawn().unwrap();
+    notes.lines("up", 1).await;
+    assert_status(
+        &output(redlock(&servers, &["release", "--force", "job"])).await,
+        0,
+    );
+    let ended = ended(child).await;
+    assert_status(&ended, 76);
+    assert!(
+        stderr(&ended).contains("a quorum of nodes no longer holds it"),
+        "{}",
+        stderr(&ended)
+    );
+}

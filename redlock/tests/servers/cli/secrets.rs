@@ -1,0 +1,34 @@
+//! No output shows a password that a server repeats.
+
+use testkit::RedisServer;
+
+use crate::support::cli::{assert_status, bare, output};
+use crate::support::secrets::{ENDS, printed};
+
+/// The answer of such a server is "unknown command 'HELLO', with args beginning with", followed by the password.
+#[tokio::test]
+async fn a_server_that_repeats_the_login_shows_no_password() {
+    let builder = RedisServer::builder()
+        .arg("--rename-command")
+        .arg("HELLO")
+        .arg("HI");
+    let server = builder
+        .arg("--requirepass")
+        .arg("right")
+        .start()
+        .await
+        .unwrap();
+    let url = format!(
+        "redis://:{}@{}",
+        ENDS.join(&"long".repeat(50)),
+        server.addr()
+    );
+    let text = printed(&["preflight", "--restart-guard", "off"], Some(&url), &[69]).await;
+    assert!(text.contains("not authorized"), "{text}");
+    let right = output({
+        let mut command = bare(&["preflight", "--restart-guard", "off"]);
+        command.env("REDLOCK_NODES", format!("redis://:right@{}", server.addr()));
+        command
+    });
+    assert_status(&right.await, 0);
+}

@@ -1,0 +1,6 @@
+//! What the crate reports about locks and nodes.
+
+mod errors;
+mod inspect;
+mod metrics;
+mod preflight;

@@ -1,0 +1,25 @@
+//! The metrics of commands to servers.
+
+use metrics_util::debugging::DebuggingRecorder;
+
+use crate::support::metrics::seen;
+
+/// Another thread measures the commands, so the recorder must be that of the process.
+#[tokio::test]
+async fn commands_are_timed_by_node() {
+    let recorder = DebuggingRecorder::new();
+    let snapshotter = recorder.snapshotter();
+    recorder.install().unwrap();
+    let server = testkit::RedisServer::start().await.unwrap();
+    let redlock = crate::support::connected(std::slice::from_ref(&server)).await;
+    redlock.lock("a").await.unwrap().release().await.unwrap();
+    let seen = seen(&snapshotter);
+    let timed = seen
+        .get(&format!("redlock_command_seconds {}", server.url()))
+        .copied()
+        .unwrap_or_default();
+    assert!(
+        timed >= 3,
+        "to inspect, to acquire and to release: {seen:#?}"
+    );
+}

@@ -1,0 +1,69 @@
+//! `preflight` names what could lose locks, and changes no lock.
+
+use redlock::Redlock;
+use testkit::RedisServer;
+
+use crate::support::{SECOND, command, connected, over, warm_up};
+
+#[tokio::test]
+async fn preflight_tells_what_could_drop_locks() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    command(
+        &servers[0],
+        &["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"],
+    )
+    .await;
+    command(
+        &servers[1],
+        &[
+            "ACL", "SETUSER", "blind", "on", ">pw", "~*", "&*", "+@all", "-info",
+        ],
+    )
+    .await;
+    let blind = format!("redis://blind:pw@{}", servers[1].addr());
+    let redlock = Redlock::builder()
+        .nodes([servers[0].url(), blind])
+        .build()
+        .unwrap();
+    let preflight = redlock.preflight().await;
+    let warnings = preflight.warnings.join("\n");
+    assert!(warnings.contains("allkeys-lru"), "{warnings}");
+    assert!(warnings.contains("INFO is not permitted"), "{warnings}");
+    assert!(warnings.contains("use an odd number"), "{warnings}");
+    let info = preflight.nodes[0].info.as_ref().unwrap().as_ref().unwrap();
+    assert_eq!(info.run_id.as_ref().unwrap().len(), 40, "{info:?}");
+    assert!(info.clock_ahead_ms.unwrap().abs() < 1_000, "{info:?}");
+    assert_eq!(
+        preflight.nodes[1].ineligible, None,
+        "without INFO there is no quarantine"
+    );
+}
+
+#[tokio::test]
+async fn a_dead_node_is_told_by_preflight() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    warm_up(&redlock).await;
+    servers[1].kill().await.unwrap();
+    let preflight = redlock.preflight().await;
+    assert!(preflight.nodes[1].info.is_err(), "{preflight}");
+    assert!(preflight.has_quorum());
+    assert!(
+        preflight
+            .warnings
+            .iter()
+            .any(|warning| warning.contains(&servers[1].url())),
+        "{preflight}"
+    );
+}
+
+#[tokio::test]
+async fn a_preflight_leaves_no_key() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    assert!(redlock.preflight().await.has_quorum());
+    assert!(redlock.close(5 * SECOND).await);
+    for server in &servers {
+        assert_eq!(server.keys("*").await, ["redlock:max_ttl"]);
+    }
+}

@@ -1,0 +1,6 @@
+//! A lock while it is held: renewal, healing and expiry.
+
+mod expiry;
+mod healing;
+mod hold_at_least;
+mod renewal;

@@ -1,0 +1,115 @@
+//! Renewal: a held lock stays held, a lost one is reported, and an ended one stays ended.
+
+use redlock::{ExtendError, LossReason};
+use testkit::{RedisServer, Restart};
+
+use crate::support::{SECOND, command, connected, millis};
+
+/// If half of the nodes lose the key, renewal continues. If one more loses it, no quorum holds it, and the lease is
+/// lost at once.
+#[tokio::test]
+async fn a_lease_that_a_quorum_no_longer_holds_is_lost_before_its_deadline() {
+    let servers = RedisServer::fleet(5).await.unwrap();
+    let redlock = connected(&servers).await;
+    let guard = redlock.lock("job").ttl(6 * SECOND).await.unwrap();
+    for server in &servers[..2] {
+        testkit::eventually(millis(2_500), || async {
+            !server.keys("job").await.is_empty()
+        })
+        .await;
+        command(server, &["DEL", "job"]).await;
+    }
+    guard
+        .extend(6 * SECOND)
+        .await
+        .expect("three of five still hold it");
+    for server in &servers[..3] {
+        command(server, &["SET", "job", "another"]).await;
+    }
+    let extended = guard.extend(6 * SECOND).await;
+    assert!(
+        matches!(extended, Err(ExtendError::Lost(LossReason::Quorum))),
+        "{extended:?}"
+    );
+    assert!(!guard.is_valid());
+    assert_eq!(guard.lost().await, LossReason::Quorum);
+    assert_eq!(
+        servers[3].keys("job").await,
+        ["job"],
+        "a failed extend deletes nothing"
+    );
+    drop(guard);
+    assert!(redlock.close(5 * SECOND).await);
+    assert_eq!(
+        servers[2].keys("job").await,
+        ["job"],
+        "another's key is not touched"
+    );
+}
+
+/// An extension needs a quorum of all nodes, not only of those that granted the lock.
+#[tokio::test]
+async fn an_extension_needs_a_quorum_of_all_nodes() {
+    let servers = RedisServer::fleet(5).await.unwrap();
+    let redlock = connected(&servers).await;
+    for server in &servers[..2] {
+        server.kill().await.unwrap();
+    }
+    let guard = redlock
+        .lock("job")
+        .ttl(5 * SECOND)
+        .renew(false)
+        .await
+        .unwrap();
+    testkit::eventually(millis(2_500), || async {
+        !servers[4].keys("job").await.is_empty()
+    })
+    .await;
+    servers[4].kill().await.unwrap();
+    let extended = guard.extend(5 * SECOND).await;
+    assert!(
+        matches!(extended, Err(ExtendError::Unavailable { .. })),
+        "{extended:?}"
+    );
+    assert!(guard.is_valid(), "an outage during an extension is no loss");
+    for server in &servers[..2] {
+        server.restart(Restart::Empty).await.unwrap();
+    }
+}
+
+/// A few hundred commands renew four thousand leases.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn renewals_travel_together() {
+    const LEASES: usize = 4_000;
+    let server = RedisServer::start().await.unwrap();
+    let redlock = connected(std::slice::from_ref(&server)).await;
+    let mut guards = Vec::with_capacity(LEASES);
+    for lease in 0..LEASES {
+        guards.push(
+            redlock
+                .lock(format!("lease:{lease}"))
+                .ttl(6 * SECOND)
+                .await
+                .unwrap(),
+        );
+    }
+    command(&server, &["CONFIG", "RESETSTAT"]).await;
+    let counts = async || {
+        let stats = command(&server, &["INFO", "commandstats"]).await;
+        let stats = stats.text().unwrap().to_owned();
+        let count = |name: &str| -> usize {
+            let calls = |line: &str| line.strip_prefix(name)?.split(',').next()?.parse().ok();
+            stats.lines().find_map(calls).unwrap_or(0)
+        };
+        // Each renewal reads the owner of the key. Other operations do not.
+        (count("cmdstat_get:calls="), count("cmdstat_evalsha:calls="))
+    };
+    testkit::eventually(20 * SECOND, async || counts().await.0 >= 2 * LEASES).await;
+    let (renewals, commands) = counts().await;
+    println!("{renewals} renewals in {commands} commands");
+    assert!(
+        commands * 4 < renewals,
+        "{renewals} renewals in {commands} commands"
+    );
+    assert!(guards.iter().all(|guard| guard.is_valid()));
+}

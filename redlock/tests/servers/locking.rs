@@ -1,0 +1,10 @@
+//! Taking a lock, and waiting for it.
+
+mod blocking;
+mod exclusion;
+mod fairness;
+mod fencing;
+mod futures;
+mod handover;
+mod shared;
+mod waiting;

@@ -1,0 +1,146 @@
+//! Shared locks: many readers or one writer.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Instant;
+
+use futures_util::future::join_all;
+use redlock::LossReason;
+use testkit::RedisServer;
+
+use crate::support::{SECOND, command, connected, lock_keys, millis};
+
+#[tokio::test]
+async fn readers_keep_every_writer_out_and_writers_every_reader() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (one, other) = (connected(&servers).await, connected(&servers).await);
+    let written = one.lock("catalog").await.unwrap();
+    let before = written.fence();
+    let refused = other
+        .lock_shared("catalog")
+        .wait(millis(20))
+        .await
+        .unwrap_err();
+    assert!(refused.is_contended(), "{refused}");
+    written.release().await.unwrap();
+
+    let readers = [
+        one.lock_shared("catalog").await.unwrap(),
+        other.lock_shared("catalog").await.unwrap(),
+    ];
+    assert!(
+        readers
+            .iter()
+            .all(|reader| reader.fence() > before && reader.is_valid())
+    );
+    let refused = one.try_lock("catalog").await.unwrap_err();
+    assert!(
+        refused.to_string().contains("held by redlock:shared"),
+        "{refused}"
+    );
+    // This is how Redlock clients in other languages set their locks.
+    for server in &servers {
+        let foreign = server
+            .command(&["SET", "catalog", "theirs", "NX", "PX", "1000"])
+            .await
+            .unwrap();
+        assert_eq!(foreign, testkit::Reply::Nil);
+    }
+    let largest = readers.iter().map(|reader| reader.fence()).max().unwrap();
+    for reader in readers {
+        reader.release().await.unwrap();
+    }
+    let writer = other.lock("catalog").await.unwrap();
+    assert!(
+        writer.fence() > largest,
+        "a writer gets a larger token than the readers before it"
+    );
+    writer.release().await.unwrap();
+
+    for server in &servers {
+        command(server, &["SET", "catalog", "theirs", "NX", "PX", "60000"]).await;
+    }
+    let refused = other
+        .lock_shared("catalog")
+        .wait(millis(20))
+        .await
+        .unwrap_err();
+    assert!(refused.to_string().contains("held by theirs"), "{refused}");
+}
+
+#[tokio::test]
+async fn readers_are_renewed_and_healed_and_inspect_counts_them() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (one, other) = (connected(&servers).await, connected(&servers).await);
+    let ttl = 2 * SECOND;
+    let readers = [
+        one.lock_shared("catalog").ttl(ttl).await.unwrap(),
+        other.lock_shared("catalog").ttl(ttl).await.unwrap(),
+    ];
+    let start = Instant::now();
+    // One server after the other loses its data, and gets the readers back with the next renewal.
+    for server in &servers {
+        command(server, &["FLUSHALL"]).await;
+        testkit::eventually(5 * SECOND, || async {
+            server
+                .command(&["GET", "catalog"])
+                .await
+                .unwrap()
+                .text()
+                .is_some_and(|value| value.lines().count() == 5)
+        })
+        .await;
+    }
+    testkit::eventually(5 * SECOND, || async { start.elapsed() > 2 * ttl }).await;
+    assert!(readers.iter().all(|reader| reader.is_valid()));
+    let inspection = one.inspect("catalog").await;
+    assert_eq!(inspection.holder().as_deref(), Some("redlock:shared"));
+
+    for server in &servers {
+        command(server, &["DEL", "catalog"]).await;
+    }
+    for reader in readers {
+        assert_eq!(
+            reader.lost().await,
+            LossReason::Quorum,
+            "what is gone everywhere does not come back"
+        );
+    }
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
+}
+
+/// Without the writer's mark the readers would never leave the lock free.
+#[tokio::test]
+async fn a_waiting_writer_is_served_while_readers_come_and_go() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let managers = [connected(&servers).await, connected(&servers).await];
+    let is_served = AtomicBool::new(false);
+    let readers = managers.iter().cycle().take(8).map(async |redlock| {
+        while !is_served.load(SeqCst) {
+            let reader = redlock
+                .lock_shared("catalog")
+                .wait(20 * SECOND)
+                .await
+                .unwrap();
+            tokio::time::sleep(millis(50)).await;
+            drop(reader);
+        }
+    });
+    let writer = async {
+        tokio::time::sleep(millis(100)).await;
+        let writer = managers[0].lock("catalog").wait(10 * SECOND).await;
+        is_served.store(true, SeqCst);
+        writer.unwrap().release().await.unwrap();
+    };
+    tokio::join!(join_all(readers), writer);
+    for redlock in managers {
+        assert!(redlock.close(5 * SECOND).await);
+    }
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
+}

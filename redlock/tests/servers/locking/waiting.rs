@@ -1,0 +1,147 @@
+//! Waiting for a lock: what it costs the nodes, and how it ends.
+
+use std::time::Duration;
+
+use redlock::{Cause, LockError, NodeState};
+use testkit::RedisServer;
+
+use crate::support::queue::queued;
+use crate::support::{
+    SECOND, command, commands_run, connected, impatient, millis, over, scripts_run, warm_up,
+};
+
+#[tokio::test]
+async fn a_wait_that_runs_out_behind_others_tells_an_outage_from_a_holder() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = impatient(&servers).await;
+    for server in &servers {
+        server.kill().await.unwrap();
+    }
+    let _before = queued(&redlock, "order:42").await;
+    let error = redlock
+        .lock("order:42")
+        .wait(millis(500))
+        .await
+        .unwrap_err();
+    let LockError::TimedOut { last, .. } = error else {
+        panic!("{error}")
+    };
+    let LockError::Unavailable { nodes, .. } = *last else {
+        panic!("{last}")
+    };
+    assert!(
+        nodes
+            .iter()
+            .all(|node| matches!(node.cause, Cause::Refused | Cause::Timeout)),
+        "{nodes:?}"
+    );
+}
+
+#[tokio::test]
+async fn without_waiters_nothing_is_listened_to() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let (redlock, other) = (connected(&servers).await, connected(&servers).await);
+    let listeners = || async {
+        let told = command(
+            &servers[0],
+            &["PUBSUB", "NUMSUB", "redlock:released:order:42"],
+        )
+        .await;
+        format!("{told:?}")
+    };
+    let before = listeners().await;
+    let guard = redlock.lock("order:42").await.unwrap();
+    let waiter = queued(&other, "order:42").await;
+    testkit::eventually(5 * SECOND, || async { listeners().await != before }).await;
+    waiter.abort();
+    let _ = waiter.await;
+    testkit::eventually(5 * SECOND, || async { listeners().await == before }).await;
+    assert!(matches!(
+        redlock.inspect("order:42").await.nodes[0].state,
+        NodeState::Held { .. }
+    ));
+    drop(guard);
+}
+
+/// A node that refused has nothing to release. A node that has not answered yet may get a release.
+#[tokio::test]
+async fn refused_locks_are_not_released() {
+    const ATTEMPTS: u64 = 50;
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (holder, other) = (connected(&servers).await, connected(&servers).await);
+    let _guard = holder.lock("order:42").renew(false).await.unwrap();
+    testkit::eventually(5 * SECOND, || async {
+        crate::support::lock_keys(&servers).await.len() == 3
+    })
+    .await;
+    let all = async || {
+        let mut run = 0;
+        for server in &servers {
+            run += scripts_run(server).await;
+        }
+        run
+    };
+    let before = all().await;
+    for _ in 0..ATTEMPTS {
+        let refused = other.try_lock("order:42").await;
+        assert!(
+            matches!(refused, Err(LockError::Contended { .. })),
+            "{refused:?}"
+        );
+        // The requests are apart from each other, so they do not travel together.
+        tokio::time::sleep(millis(10)).await;
+    }
+    let run = all().await - before;
+    assert!(
+        run <= 4 * ATTEMPTS,
+        "{run} commands for {ATTEMPTS} refused locks on three nodes"
+    );
+}
+
+#[tokio::test]
+async fn a_wait_without_time_still_asks_the_nodes() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (redlock, other) = (connected(&servers).await, connected(&servers).await);
+    let held = other.lock("job").await.unwrap();
+    let refused = redlock.lock("job").wait(Duration::ZERO).await;
+    assert!(
+        matches!(refused, Err(LockError::TimedOut { .. })),
+        "{refused:?}"
+    );
+    held.release().await.unwrap();
+    // The lock is contended, and this release is still in flight when the next request comes.
+    drop(redlock.lock("job").await.unwrap());
+    drop(redlock.lock("job").wait(Duration::ZERO).await.unwrap());
+}
+
+#[tokio::test]
+async fn a_waiter_that_hears_of_releases_asks_once_a_second() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let holder = over(&servers)
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
+    warm_up(&holder).await;
+    let other = connected(&servers).await;
+    let guard = holder.lock("order:42").renew(false).await.unwrap();
+    let waiting = tokio::spawn(other.lock("order:42").wait(None).into_future());
+    for _ in 0..5 {
+        // Only a refused attempt reads the remaining time of the holder's lease.
+        let before = commands_run(&servers[0], "pttl").await;
+        tokio::time::sleep(4 * SECOND).await;
+        let run = commands_run(&servers[0], "pttl").await - before;
+        println!("{run} polls in four seconds");
+        if run <= 6 {
+            drop(guard);
+            drop(waiting.await.unwrap().unwrap());
+            return;
+        }
+    }
+    let heard = command(
+        &servers[0],
+        &["PUBSUB", "NUMSUB", "redlock:released:order:42"],
+    )
+    .await;
+    panic!("its polls never became rare; subscribed: {heard:?}");
+}

@@ -1,0 +1,19 @@
+//! Kinds of nodes, their connections and their failures.
+
+mod access;
+mod agreement;
+mod backlog;
+mod conformance;
+mod connection_loss;
+mod crypto_provider;
+mod managed_services;
+mod max_ttl;
+mod outage;
+mod partial_answers;
+mod quarantine;
+mod refusals;
+mod replicas;
+mod scripts;
+mod slow_nodes;
+mod tls;
+mod topologies;

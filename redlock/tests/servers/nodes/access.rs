@@ -1,0 +1,153 @@
+//! Users, passwords and permissions, and the errors about them: they name each node, and show no secrets.
+
+use redlock::{Cause, LockError};
+use testkit::RedisServer;
+
+use crate::support::{SECOND, command, failures, unguarded};
+
+/// The permissions in the documentation of `RedisNode`.
+const DOCUMENTED: &str = "~* &redlock:released:* +script|load +evalsha \
+     +set +get +del +type +pttl +pexpire +publish +subscribe +unsubscribe +info +time";
+
+fn url(server: &RedisServer, user: &str) -> String {
+    format!("redis://{user}@{}", server.addr())
+}
+
+#[tokio::test]
+async fn a_user_with_the_documented_commands_can_do_everything() {
+    let server = RedisServer::start().await.unwrap();
+    let rules: Vec<&str> = DOCUMENTED.split_whitespace().collect();
+    let user = ["ACL", "SETUSER", "locks", "reset", "on", ">s3cret"];
+    command(&server, &[&user[..], &rules[..]].concat()).await;
+    let redlock = unguarded()
+        .nodes([url(&server, "locks:s3cret")])
+        .build()
+        .unwrap();
+    let guard = redlock.lock(["a", "b"]).await.unwrap();
+    guard.extend(2 * SECOND).await.unwrap();
+    let held = redlock.inspect("a").await.to_string();
+    assert!(held.contains("held by"), "{held}");
+    let refused = redlock.try_lock("a").await;
+    assert!(
+        matches!(refused, Err(LockError::Contended { .. })),
+        "{refused:?}"
+    );
+    let other = unguarded()
+        .nodes([url(&server, "locks:s3cret")])
+        .build()
+        .unwrap();
+    let listeners = async || {
+        format!(
+            "{:?}",
+            command(&server, &["PUBSUB", "NUMSUB", "redlock:released:a"]).await
+        )
+    };
+    let before = listeners().await;
+    let waiting = tokio::spawn(other.lock("a").into_future());
+    testkit::eventually(5 * SECOND, async || listeners().await != before).await;
+    guard.release().await.unwrap();
+    drop(waiting.await.unwrap().unwrap());
+    let denied = command(&server, &["ACL", "LOG"]).await;
+    let asked = format!("{denied:?}");
+    for needed in [
+        "evalsha",
+        "pttl",
+        "publish",
+        "pexpire",
+        "script",
+        "subscribe",
+    ] {
+        assert!(!asked.contains(needed), "{needed} was denied: {asked}");
+    }
+}
+
+#[tokio::test]
+async fn a_wrong_password_is_named_without_the_password() {
+    let server = RedisServer::builder()
+        .arg("--requirepass")
+        .arg("right")
+        .start()
+        .await
+        .unwrap();
+    for user in [":wr0ng", "default:wr0ng", "nobody:wr0ng"] {
+        let redlock = unguarded().nodes([url(&server, user)]).build().unwrap();
+        let nodes = failures(&redlock).await;
+        assert_eq!(nodes[0].cause, Cause::Auth, "{nodes:?}");
+        assert_eq!(nodes[0].node, format!("redis://{}", server.addr()));
+        assert!(
+            !format!("{nodes:?} {redlock:?}").contains("wr0ng"),
+            "{nodes:?}"
+        );
+    }
+    let redlock = unguarded()
+        .nodes([format!("redis://{}", server.addr())])
+        .build()
+        .unwrap();
+    assert_eq!(
+        failures(&redlock).await[0].cause,
+        Cause::Auth,
+        "no password at all"
+    );
+    let redlock = unguarded().nodes([url(&server, ":right")]).build().unwrap();
+    redlock
+        .lock("order:42")
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn a_key_of_another_type_is_the_wrong_type_on_that_node_alone() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = crate::support::connected(&servers).await;
+    command(&servers[0], &["HSET", "order:42", "redisson", "1"]).await;
+    let guard = redlock
+        .lock("order:42")
+        .await
+        .expect("two of three have it free");
+    let inspection = redlock.inspect("order:42").await;
+    let first = &inspection.nodes[0];
+    assert!(
+        matches!(&first.state, redlock::NodeState::Error(f) if f.cause == Cause::WrongType),
+        "{first}"
+    );
+    guard.extend(SECOND).await.unwrap();
+    guard.release().await.unwrap();
+    command(&servers[1], &["HSET", "order:42", "redisson", "1"]).await;
+    let error = redlock.try_lock("order:42").await.unwrap_err();
+    let LockError::Unavailable { nodes, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert_eq!(nodes.len(), 2, "{error}");
+    assert!(
+        nodes.iter().all(|node| node.cause == Cause::WrongType),
+        "{error}"
+    );
+    assert_eq!(
+        servers[0].keys("order:42").await,
+        ["order:42"],
+        "it is left alone"
+    );
+}
+
+#[tokio::test]
+async fn a_unix_socket_will_do() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("redis.sock");
+    let path = socket.to_str().unwrap();
+    let server = RedisServer::builder()
+        .arg("--unixsocket")
+        .arg(path)
+        .start()
+        .await
+        .unwrap();
+    let redlock = unguarded()
+        .nodes([format!("unix://{path}")])
+        .build()
+        .unwrap();
+    let guard = redlock.lock("order:42").await.unwrap();
+    assert_eq!(server.keys("order:42").await, ["order:42"]);
+    guard.release().await.unwrap();
+}

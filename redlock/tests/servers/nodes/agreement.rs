@@ -1,0 +1,91 @@
+//! An in-process node and a real server give the same answers to any sequence of requests.
+//!
+//! The simulation depends on it.
+
+use std::time::Duration;
+
+use testkit::RedisServer;
+
+use crate::support::agreement::{Nodes, Operation, Verb, compare};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_a_redis_server() {
+    compare(RedisServer::start().await.unwrap()).await;
+}
+
+/// The first counter is raised before the second one turns out to be used up, and stays raised.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_a_counter_that_is_used_up() {
+    let server = RedisServer::start().await.unwrap();
+    let (ttl, c) = (Duration::from_secs(60), 0b100);
+    let acquire = |keys, proposal| Operation {
+        verb: Verb::Acquire {
+            ttl,
+            proposal,
+            span: 1,
+        },
+        keys,
+        owner: 0,
+        reads: false,
+    };
+    let operations = [
+        Operation {
+            verb: Verb::Heal {
+                ttl,
+                token: (1 << 53) - 1,
+            },
+            keys: c,
+            owner: 2,
+            reads: false,
+        },
+        Operation {
+            verb: Verb::Release {
+                keep: Duration::ZERO,
+            },
+            keys: c,
+            owner: 2,
+            reads: false,
+        },
+        acquire(c | 0b001, 22),
+        acquire(0b001, 0),
+    ];
+    Nodes::new(&server)
+        .await
+        .carry_out(&operations, 0)
+        .await
+        .unwrap();
+}
+
+/// An operation that raises no counter does not create one. The next extension records its token.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn on_a_counter_that_nothing_raised() {
+    let server = RedisServer::start().await.unwrap();
+    let (ttl, a) = (Duration::from_secs(60), 0b001);
+    let operations = [
+        Verb::Heal { ttl, token: 0 },
+        Verb::Raise { token: 0 },
+        Verb::Extend { ttl, token: 14 },
+    ]
+    .into_iter()
+    .chain([
+        Verb::Release {
+            keep: Duration::ZERO,
+        },
+        Verb::Acquire {
+            ttl,
+            proposal: 0,
+            span: 1,
+        },
+    ])
+    .map(|verb| Operation {
+        verb,
+        keys: a,
+        owner: 0,
+        reads: false,
+    });
+    Nodes::new(&server)
+        .await
+        .carry_out(&operations.collect::<Vec<_>>(), 0)
+        .await
+        .unwrap();
+}

@@ -1,0 +1,72 @@
+//! Servers that refuse requests, for a while or for ever.
+
+use redlock::{Cause, LockError, Redlock, RestartGuard};
+use testkit::RedisServer;
+
+use crate::support::{command, connected, millis};
+
+/// Two of three nodes refuse, and work again while a lock waits.
+#[tokio::test]
+async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_for() {
+    for (setting, value, usual, words) in [
+        ("maxmemory", "1", "0", "OOM"),
+        ("min-replicas-to-write", "1", "0", "NOREPLICAS"),
+    ] {
+        let servers = RedisServer::fleet(3).await.unwrap();
+        let redlock = connected(&servers).await;
+        for server in &servers[..2] {
+            command(server, &["CONFIG", "SET", setting, value]).await;
+        }
+        let error = redlock.try_lock("job").await.unwrap_err();
+        let LockError::Unavailable { nodes, .. } = &error else {
+            panic!("{error:?}")
+        };
+        assert!(
+            nodes
+                .iter()
+                .all(|node| node.cause == Cause::NotReady && node.detail.contains(words)),
+            "{error}"
+        );
+
+        let preflight = redlock.preflight().await;
+        assert!(!preflight.has_quorum(), "{preflight}");
+        let warnings = preflight
+            .warnings
+            .iter()
+            .filter(|text| text.contains("refuses to write") && text.contains(words));
+        assert_eq!(warnings.count(), 2, "{preflight}");
+
+        let waiting = tokio::spawn(redlock.lock("job").into_future());
+        tokio::time::sleep(millis(300)).await;
+        for server in &servers[..2] {
+            command(server, &["CONFIG", "SET", setting, usual]).await;
+        }
+        waiting.await.unwrap().unwrap().release().await.unwrap();
+        assert!(redlock.preflight().await.has_quorum());
+    }
+}
+
+#[tokio::test]
+async fn a_server_with_too_many_clients_is_no_wrong_password() {
+    let server = RedisServer::builder()
+        .arg("--requirepass")
+        .arg("right")
+        .start()
+        .await
+        .unwrap();
+    command(&server, &["CONFIG", "SET", "maxclients", "1"]).await;
+    let _only = tokio::net::TcpStream::connect(server.addr()).await.unwrap();
+    tokio::time::sleep(millis(100)).await;
+    let builder = Redlock::builder().nodes([format!("redis://:right@{}", server.addr())]);
+    let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
+    let failures = async || match redlock.try_lock("job").await {
+        Err(LockError::Unavailable { nodes, .. }) => nodes,
+        other => panic!("{other:?}"),
+    };
+    let nodes = failures().await;
+    assert_eq!(nodes[0].cause, Cause::NotReady, "{nodes:?}");
+    assert!(
+        nodes[0].detail.contains("max number of clients"),
+        "{nodes:?}"
+    );
+}

@@ -1,0 +1,213 @@
+//! Sentinel and Cluster: a short test of each.
+
+use std::sync::Arc;
+
+use redis::cluster::ClusterClientBuilder;
+use redis::sentinel::{SentinelClient, SentinelServerType};
+use redlock::{Cause, LockError, RedisNode, Redlock};
+use testkit::{Port, RedisServer, Reply, Restart};
+
+use crate::support::{SECOND, command, over, status, unguarded};
+
+/// Locks, contends, extends and releases.
+async fn smoke(redlock: &Redlock, resource: &str) {
+    let guard = redlock.lock(resource).await.unwrap();
+    assert!(matches!(
+        redlock.try_lock(resource).await,
+        Err(LockError::Contended { .. })
+    ));
+    guard.extend(SECOND).await.unwrap();
+    let token = guard.fence();
+    guard.release().await.unwrap();
+    assert!(redlock.lock(resource).await.unwrap().fence() > token);
+}
+
+#[tokio::test]
+async fn a_node_behind_sentinel() {
+    let master = RedisServer::start().await.unwrap();
+    let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
+    let settings = folder.path().join("sentinel.conf");
+    let watched = format!(
+        "bind 127.0.0.1\nport {}\nsentinel monitor locks 127.0.0.1 {} 1\n",
+        port.number(),
+        master.port()
+    );
+    std::fs::write(&settings, watched).unwrap();
+    let _sentinel = tokio::process::Command::new("redis-server")
+        .arg(&settings)
+        .arg("--sentinel")
+        .stdout(std::process::Stdio::null())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    let url = format!("redis://127.0.0.1:{}", port.number());
+    let client =
+        SentinelClient::build(vec![url], "locks", None, SentinelServerType::Master).unwrap();
+    let client = Arc::new(tokio::sync::Mutex::new(client));
+    let node = RedisNode::from_client_factory("locks", move || {
+        let client = Arc::clone(&client);
+        async move { client.lock().await.async_get_client().await }
+    });
+    let redlock = unguarded().node(node).build().unwrap();
+    smoke(&redlock, "order:42").await;
+    assert!(
+        !master.keys("redlock:fence:*").await.is_empty(),
+        "it is the master that was asked"
+    );
+}
+
+/// The manager requests a new client for the other server, so it notices the restart.
+#[tokio::test]
+async fn a_restart_is_noticed_with_a_client_factory_too() {
+    let server = RedisServer::start().await.unwrap();
+    let url = server.url();
+    let node = RedisNode::from_client_factory("locks", move || {
+        std::future::ready(redis::Client::open(url.clone()))
+    });
+    let redlock = Redlock::builder()
+        .node(node)
+        .ttl(SECOND)
+        .max_ttl(SECOND)
+        .build()
+        .unwrap();
+    assert!(redlock.ready(10 * SECOND).await);
+    server.restart(Restart::Empty).await.unwrap();
+    testkit::eventually(5 * SECOND, async || {
+        matches!(status(&redlock, "locks"), Some(Cause::Quarantined { .. }))
+    })
+    .await;
+    assert!(redlock.ready(10 * SECOND).await);
+}
+
+/// Two masters that share the slots.
+async fn cluster() -> Vec<RedisServer> {
+    let mut servers = Vec::new();
+    for slots in [["0", "8191"], ["8192", "16383"]] {
+        let bus = Port::draw().unwrap().number().to_string();
+        let builder = RedisServer::builder().arg("--cluster-enabled").arg("yes");
+        let server = builder
+            .arg("--cluster-port")
+            .arg(bus)
+            .start()
+            .await
+            .unwrap();
+        command(&server, &["CLUSTER", "ADDSLOTSRANGE", slots[0], slots[1]]).await;
+        servers.push(server);
+    }
+    meet(&servers[0], &servers[1]).await;
+    for server in &servers {
+        testkit::eventually(20 * SECOND, || async {
+            let info = command(server, &["CLUSTER", "INFO"]).await;
+            info.text().unwrap().contains("cluster_state:ok")
+        })
+        .await;
+    }
+    servers
+}
+
+async fn meet(one: &RedisServer, other: &RedisServer) {
+    let bus = command(other, &["CONFIG", "GET", "cluster-port"]).await;
+    let Reply::List(bus) = bus else {
+        panic!("{bus:?}")
+    };
+    let port = other.port().to_string();
+    command(
+        one,
+        &[
+            "CLUSTER",
+            "MEET",
+            "127.0.0.1",
+            &port,
+            bus[1].text().unwrap(),
+        ],
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_node_that_is_a_cluster() {
+    let servers = cluster().await;
+    let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+    let node = RedisNode::from_cluster_factory("cluster", move || {
+        let client = ClusterClientBuilder::new(urls.clone()).retries(0).build();
+        async move { client?.get_async_connection().await }
+    });
+    let redlock = unguarded().node(node).build().unwrap();
+    for order in 0..20 {
+        smoke(&redlock, &format!("order:{order}")).await;
+    }
+    for server in &servers {
+        assert!(
+            !server.keys("redlock:fence:*").await.is_empty(),
+            "both have their part"
+        );
+    }
+    let both = redlock.lock(["user:{7}:a", "user:{7}:b"]).await.unwrap();
+    both.release().await.unwrap();
+    for resource in [
+        redlock.try_lock("a}b"),
+        redlock.try_lock("{}x"),
+        redlock.try_lock(["a", "b"]),
+    ] {
+        let error = resource.await.unwrap_err();
+        let LockError::Unavailable { nodes, .. } = &error else {
+            panic!("{error:?}")
+        };
+        assert!(nodes[0].detail.to_lowercase().contains("slot"), "{error}");
+    }
+    // These nodes cannot have granted anything, so they need no release.
+    smoke(&redlock, "order:42").await;
+    assert!(redlock.close(5 * SECOND).await);
+}
+
+/// All keys belong to the other master.
+#[tokio::test]
+async fn a_master_of_a_cluster_is_asked_for_keys_of_the_other() {
+    let servers = cluster().await;
+    let redlock = over(&servers[..1]).build().unwrap();
+    for order in 0..10 {
+        let _ = redlock.try_lock(format!("order:{order}")).await;
+    }
+    assert!(redlock.close(5 * SECOND).await);
+    for server in &servers {
+        assert!(
+            !server
+                .keys("*")
+                .await
+                .iter()
+                .any(|key| !key.starts_with("redlock:"))
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_replica_of_a_cluster_does_not_vote() {
+    let servers = cluster().await;
+    let bus = Port::draw().unwrap().number().to_string();
+    let builder = RedisServer::builder().arg("--cluster-enabled").arg("yes");
+    let replica = builder
+        .arg("--cluster-port")
+        .arg(bus)
+        .start()
+        .await
+        .unwrap();
+    meet(&replica, &servers[0]).await;
+    let master = command(&servers[0], &["CLUSTER", "MYID"])
+        .await
+        .text()
+        .unwrap()
+        .to_owned();
+    testkit::eventually(20 * SECOND, || async {
+        matches!(
+            replica.command(&["CLUSTER", "REPLICATE", &master]).await,
+            Ok(Reply::Text(_))
+        )
+    })
+    .await;
+    let redlock = over(std::slice::from_ref(&replica)).build().unwrap();
+    let error = redlock.try_lock("order:42").await.unwrap_err();
+    let LockError::Unavailable { nodes, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert_eq!(nodes[0].cause, Cause::Replica, "{error}");
+}

@@ -1,0 +1,6 @@
+//! The end of a lock: no key stays behind.
+
+mod closing;
+mod dropping;
+mod orphans;
+mod process_exit;

@@ -1,0 +1,10 @@
+//! Tests that need Rust alone. Their nodes are simulated.
+
+mod cli;
+mod diagnostics;
+mod documents;
+mod leases;
+mod locking;
+mod nodes;
+mod releases;
+mod settings;

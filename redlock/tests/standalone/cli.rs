@@ -1,0 +1,4 @@
+//! The command `redlock` as a process: its exit status and its output.
+
+mod arguments;
+mod secrets;

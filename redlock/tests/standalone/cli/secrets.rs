@@ -1,0 +1,65 @@
+//! No output shows a password, with any characters.
+
+use futures_util::stream;
+
+use crate::support::secrets::{ENDS, encoded, printed};
+
+/// The subcommands that use nodes.
+const VERBS: [&[&str]; 4] = [
+    &["run", "-r", "job", "--wait", "0", "--", "true"],
+    &["inspect", "job"],
+    &["release", "--force", "job"],
+    &["preflight", "--verbose"],
+];
+
+/// A password without percent-encoding may be refused.
+#[tokio::test]
+async fn passwords_are_shown_nowhere_whichever_characters_they_have() {
+    let passwords = (' '..='~').flat_map(|mark| {
+        let password = ENDS.join(&mark.to_string());
+        [encoded(&password), password]
+    });
+    let runs = passwords.enumerate().map(|(number, password)| async move {
+        let url = format!("redis://me:{password}@127.0.0.1:1");
+        let (verb, rest) = VERBS[number / 2 % VERBS.len()].split_at(1);
+        let json = if number % 3 == 0 {
+            &["--json"][..]
+        } else {
+            &[]
+        };
+        let text = match number % 5 {
+            0 => {
+                printed(
+                    &[verb, json, &["--nodes", &url], rest].concat(),
+                    None,
+                    &[64, 69],
+                )
+                .await
+            }
+            _ => printed(&[verb, json, rest].concat(), Some(&url), &[64, 69]).await,
+        };
+        assert!(
+            text.contains("127.0.0.1:1") && !text.contains("me:"),
+            "{url}: {text}"
+        );
+    });
+    stream::iter(runs).buffer_unordered(4).collect::<()>().await;
+}
+
+#[tokio::test]
+async fn passwords_in_the_wrong_place_are_not_repeated() {
+    let url = &*format!("redis://me:{}@127.0.0.1:1", ENDS.join("!"));
+    for args in [
+        &["preflight", url][..],
+        &["preflight", "--node", url],
+        &["preflight", &format!("--node={url}")],
+        &["preflight", &format!("--json={url}")],
+        &["preflight", "--max-ttl", url],
+        &["preflight", "--restart-guard", url],
+        &["completions", url],
+        &[url],
+    ] {
+        printed(args, Some(url), &[64]).await;
+    }
+    printed(&["run", "--help"], Some(url), &[0]).await;
+}

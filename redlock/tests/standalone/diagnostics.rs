@@ -1,0 +1,4 @@
+//! What the crate reports about locks and nodes.
+
+#[cfg(feature = "metrics")]
+mod metrics;

@@ -1,0 +1,94 @@
+//! The metrics, as a recorder sees them.
+
+use metrics_util::debugging::DebuggingRecorder;
+use redlock::{LockError, Redlock, RestartGuard, SimNode};
+
+use crate::support::metrics::seen;
+use crate::support::{SECOND, millis};
+
+async fn everything() {
+    let nodes: Vec<_> = (0..3)
+        .map(|number| SimNode::new(format!("node-{number}")))
+        .collect();
+    let builder = nodes
+        .iter()
+        .cloned()
+        .fold(Redlock::builder(), redlock::Builder::node);
+    let redlock = builder
+        .ttl(SECOND)
+        .restart_guard(RestartGuard::Off)
+        .build()
+        .unwrap();
+    let guard = redlock.lock("a").await.unwrap();
+    assert!(matches!(
+        redlock.try_lock("a").await,
+        Err(LockError::Contended { .. })
+    ));
+    // The next holder sees waiting tasks behind it, and hands the lease over.
+    let mut waiting = Vec::new();
+    for _ in 0..2 {
+        waiting.push(tokio::spawn(redlock.lock("a").into_future()));
+        tokio::time::sleep(millis(10)).await;
+    }
+    guard.release().await.unwrap();
+    waiting
+        .remove(0)
+        .await
+        .unwrap()
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    let guard = waiting.remove(0).await.unwrap().unwrap();
+    // The lease is renewed, healed on a node that has lost it, and then lost because no node has it.
+    tokio::time::sleep(SECOND).await;
+    nodes[0].stop();
+    nodes[0].start(false);
+    tokio::time::sleep(SECOND).await;
+    nodes.iter().for_each(|node| {
+        node.stop();
+        node.start(false);
+    });
+    guard.lost().await;
+    redlock.lock("b").renew(false).await.unwrap().lost().await;
+    redlock
+        .lock("c")
+        .max_hold(millis(100))
+        .await
+        .unwrap()
+        .lost()
+        .await;
+}
+
+#[test]
+fn what_happens_is_counted() {
+    let recorder = DebuggingRecorder::new();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()
+        .unwrap();
+    ::metrics::with_local_recorder(&recorder, || runtime.block_on(everything()));
+    let seen = seen(&recorder.snapshotter());
+    let at = |name: &str| seen.get(name).copied().unwrap_or_default();
+    for (name, count) in [
+        ("redlock_attempts_total won", 4),
+        ("redlock_attempts_total contended", 1),
+        ("redlock_round_seconds", 5),
+        ("redlock_wait_seconds", 5),
+        ("redlock_handovers_total", 1),
+        ("redlock_held_seconds", 5),
+        ("redlock_validity_left_seconds", 2),
+        ("redlock_lost_total quorum", 1),
+        ("redlock_lost_total deadline", 1),
+        ("redlock_lost_total max_hold", 1),
+        ("redlock_heals_total", 1),
+    ] {
+        assert_eq!(at(name), count, "{name}: {seen:#?}");
+    }
+    assert!(
+        at("redlock_votes_total yes") >= 2 && at("redlock_renewals_total extended") >= 2,
+        "{seen:#?}"
+    );
+    assert_eq!(at("redlock_renewals_total lost"), 1, "{seen:#?}");
+}

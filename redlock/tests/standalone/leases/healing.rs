@@ -1,0 +1,86 @@
+//! A heal never brings back a lease that has ended.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use redlock::node::{Peers, Request, Responder};
+use redlock::{LossReason, Node, Redlock, RestartGuard, SimNode};
+
+use crate::support::{SECOND, millis};
+
+/// A node that delays each heal, until a release has overtaken it or some time has passed.
+#[derive(Debug)]
+struct HeldUp {
+    node: SimNode,
+    healing: Arc<AtomicBool>,
+    healed: Arc<AtomicBool>,
+    released: Arc<AtomicBool>,
+}
+
+impl Node for HeldUp {
+    fn name(&self) -> &str {
+        self.node.name()
+    }
+
+    fn join(&self, peers: &Peers) {
+        self.node.join(peers);
+    }
+
+    fn send(&self, request: Request, responder: Responder) {
+        let is_heal = matches!(request, Request::Heal { .. });
+        match &request {
+            Request::Heal { .. } => {
+                self.healing.store(true, Ordering::SeqCst);
+                let began = std::time::Instant::now();
+                while !self.released.load(Ordering::SeqCst) && began.elapsed() < 3 * SECOND {
+                    std::thread::sleep(millis(1));
+                }
+            }
+            Request::Release { .. } => self.released.store(true, Ordering::SeqCst),
+            _ => {}
+        }
+        self.node.send(request, responder);
+        if is_heal {
+            self.healed.store(true, Ordering::SeqCst);
+        }
+    }
+}
+
+/// The lease is lost between its check and the heal, and dropped at once.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_heal_is_never_sent_after_the_release_of_a_lost_lease() {
+    let nodes: Vec<_> = (0..3)
+        .map(|number| SimNode::new(format!("node-{number}")))
+        .collect();
+    let (healing, healed) = (
+        Arc::new(AtomicBool::new(false)),
+        Arc::new(AtomicBool::new(false)),
+    );
+    let held_up = HeldUp {
+        node: nodes[0].clone(),
+        healing: healing.clone(),
+        healed: healed.clone(),
+        released: Arc::default(),
+    };
+    let builder = Redlock::builder()
+        .node(held_up)
+        .node(nodes[1].clone())
+        .node(nodes[2].clone());
+    let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
+    let guard = redlock
+        .lock("job")
+        .ttl(9 * SECOND)
+        .max_hold(millis(1_500))
+        .renew(false)
+        .await
+        .unwrap();
+    nodes[0].stop();
+    nodes[0].start(false);
+    guard.extend(9 * SECOND).await.unwrap();
+    testkit::eventually(2 * SECOND, async || healing.load(Ordering::SeqCst)).await;
+    assert_eq!(guard.lost().await, LossReason::MaxHold);
+    drop(guard);
+    assert!(redlock.close(5 * SECOND).await);
+    testkit::eventually(2 * SECOND, async || healed.load(Ordering::SeqCst)).await;
+    assert!(nodes[0].is_empty(), "the lease was brought back");
+}

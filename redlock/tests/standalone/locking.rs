@@ -1,0 +1,5 @@
+//! Taking a lock, and waiting for it.
+
+mod futures;
+mod handover;
+mod shared;

@@ -1,0 +1,6 @@
+//! Kinds of nodes, their connections and their failures.
+
+mod conformance;
+mod quarantine;
+mod slow_nodes;
+mod wrong_address;

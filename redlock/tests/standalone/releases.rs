@@ -1,0 +1,3 @@
+//! The end of a lock: no key stays behind.
+
+mod closing;

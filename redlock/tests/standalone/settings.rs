@@ -1,0 +1,172 @@
+//! Every mistake in the settings has its own error, with the invalid value.
+
+use std::time::Duration;
+
+use redlock::{Builder, ConfigError, LockError, RedisNode, Redlock, SimNode, TtlProblem};
+
+use crate::support::{SECOND, millis};
+
+fn one() -> Builder {
+    Redlock::builder().node(SimNode::new("one"))
+}
+
+fn refusal(builder: Builder) -> ConfigError {
+    builder.build().expect_err("it is refused")
+}
+
+#[test]
+fn no_nodes() {
+    assert_eq!(refusal(Redlock::builder()), ConfigError::NoNodes);
+    assert_eq!(
+        refusal(Redlock::builder().nodes(Vec::<String>::new())),
+        ConfigError::NoNodes
+    );
+}
+
+#[test]
+fn the_same_server_twice_names_both_also_with_different_users() {
+    let twice = [
+        "redis://10.0.0.1:7000",
+        "redis://10.0.0.2",
+        "redis://me:pw@10.0.0.1:7000/2",
+    ];
+    let error = refusal(Redlock::builder().nodes(twice));
+    let (first, second) = (
+        "redis://10.0.0.1:7000".to_owned(),
+        "redis://10.0.0.1:7000".to_owned(),
+    );
+    assert_eq!(error, ConfigError::DuplicateNode { first, second });
+    assert_eq!(
+        refusal(Redlock::builder().nodes([twice.join(",")])),
+        error,
+        "one text may have several URLs"
+    );
+    let error = refusal(one().node(SimNode::new("one")));
+    assert!(
+        matches!(error, ConfigError::DuplicateNode { .. }),
+        "{error}"
+    );
+}
+
+#[test]
+fn unreadable_urls_are_named_without_password() {
+    let error = refusal(Redlock::builder().nodes(["redis://me:s3cret@host:port"]));
+    assert!(matches!(&error, ConfigError::InvalidUrl { url, .. } if url.contains("host:port")));
+    assert!(
+        !format!("{error} {error:?}").contains("s3cret"),
+        "{error:?}"
+    );
+}
+
+#[test]
+fn ttls() {
+    let zero = refusal(one().ttl(Duration::ZERO));
+    let problem = TtlProblem::NotAboveDrift { drift: millis(2) };
+    assert_eq!(
+        zero,
+        ConfigError::InvalidTtl {
+            ttl: Duration::ZERO,
+            problem
+        }
+    );
+    let drift = refusal(one().ttl(millis(2)));
+    assert!(matches!(drift, ConfigError::InvalidTtl { ttl, .. } if ttl == millis(2)));
+    let below = refusal(one().ttl(10 * SECOND).max_ttl(9 * SECOND));
+    let (max_ttl, ttl) = (9 * SECOND, 10 * SECOND);
+    assert_eq!(below, ConfigError::MaxTtlBelowTtl { max_ttl, ttl });
+    let long = refusal(one().max_ttl(Duration::MAX));
+    assert!(matches!(long, ConfigError::MaxTtlTooLong { .. }), "{long}");
+}
+
+#[tokio::test]
+async fn a_longer_ttl_than_ten_seconds_needs_a_setting_that_the_error_names() {
+    let error = refusal(one().ttl(60 * SECOND)).to_string();
+    assert!(error.contains("Builder::max_ttl"), "{error}");
+    let error = one()
+        .build()
+        .unwrap()
+        .try_lock("job")
+        .ttl(60 * SECOND)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("Builder::max_ttl"), "{error}");
+    let _guard = one()
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap()
+        .try_lock("job")
+        .await
+        .unwrap();
+}
+
+#[test]
+fn the_rest() {
+    for factor in [-0.1, 0.6, f64::NAN, f64::INFINITY] {
+        let error = refusal(one().drift_factor(factor));
+        assert!(
+            matches!(error, ConfigError::InvalidDriftFactor { .. }),
+            "{error}"
+        );
+    }
+    let error = refusal(one().node_timeout(Duration::ZERO));
+    assert_eq!(
+        error,
+        ConfigError::InvalidNodeTimeout {
+            timeout: Duration::ZERO
+        }
+    );
+    for owner in ["line\nbreak", "é", &"x".repeat(129)] {
+        let error = refusal(one().owner(owner));
+        assert!(matches!(error, ConfigError::InvalidOwner { .. }), "{error}");
+    }
+    let error = refusal(one().key_prefix("redlock:fence:"));
+    assert!(
+        matches!(error, ConfigError::InvalidKeyPrefix { .. }),
+        "{error}"
+    );
+}
+
+#[test]
+fn building_needs_no_runtime_and_no_node() {
+    let redlock = Redlock::builder()
+        .nodes(["redis://me:s3cret@192.0.2.1:1"])
+        .build()
+        .unwrap();
+    assert!(!format!("{redlock:?}").contains("s3cret"));
+}
+
+#[tokio::test]
+async fn keys_of_the_crate_cannot_be_locked() {
+    let redlock = Redlock::builder()
+        .node(redlock::SimNode::new("one"))
+        .build()
+        .unwrap();
+    for name in ["redlock:max_ttl", "redlock:fence:{a}", "redlock:wanted:a"] {
+        let refused = redlock.try_lock(name).await;
+        assert!(
+            matches!(refused, Err(LockError::InvalidResource { .. })),
+            "{name}: {refused:?}"
+        );
+    }
+}
+
+#[test]
+fn a_whole_cluster_needs_the_restart_guard_to_be_off() {
+    let connect = || async {
+        redis::cluster::ClusterClient::new(vec!["redis://[::1]"])?
+            .get_async_connection()
+            .await
+    };
+    let error = Redlock::builder()
+        .node(RedisNode::from_cluster_factory("cluster", connect))
+        .build()
+        .unwrap_err();
+    assert_eq!(
+        error,
+        ConfigError::HiddenRestarts {
+            node: "cluster".to_owned()
+        }
+    );
+}

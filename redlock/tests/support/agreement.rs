@@ -1,0 +1,273 @@
+//! Sends the same requests to a real server and to simulated nodes, and compares the answers.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use proptest::prelude::*;
+use proptest::test_runner::TestRunner;
+use redlock::node::suite::ask;
+use redlock::node::{Claim, KeyState, NodeError, Reply, Request};
+use redlock::{Cause, FencingToken, RedisNode, SimNetwork, SimNode};
+use testkit::RedisServer;
+
+use crate::support::millis;
+
+const KEYS: [&str; 3] = ["a", "b", "c"];
+
+/// The longest time between the answers of the two nodes.
+const TOLERANCE: Duration = Duration::from_secs(5);
+
+/// Long enough that no key expires during a case, and further apart than the tolerance.
+const TTLS: [u64; 3] = [60, 120, 180];
+
+/// The kind of an operation, its keys (a bit each), and its owner.
+#[derive(Clone, Debug)]
+pub(crate) struct Operation {
+    pub(crate) verb: Verb,
+    pub(crate) keys: u8,
+    pub(crate) owner: u8,
+    /// Whether the owner is a reader.
+    pub(crate) reads: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Verb {
+    Acquire {
+        ttl: Duration,
+        proposal: u64,
+        span: u32,
+    },
+    Raise {
+        token: u64,
+    },
+    Extend {
+        ttl: Duration,
+        token: u64,
+    },
+    Heal {
+        ttl: Duration,
+        token: u64,
+    },
+    Release {
+        keep: Duration,
+    },
+    Inspect,
+}
+
+fn operations() -> impl Strategy<Value = Vec<Operation>> {
+    let ttl = || prop::sample::select(&TTLS[..]).prop_map(Duration::from_secs);
+    let small = || prop_oneof![30 => 0_u64..40, 1 => (1_u64 << 53) - 3..1 << 53];
+    let verb = prop_oneof![
+        4 => (ttl(), small(), 1..5_u32).prop_map(|(ttl, proposal, span)| Verb::Acquire { ttl, proposal, span }),
+        2 => small().prop_map(|token| Verb::Raise { token }),
+        2 => (ttl(), small()).prop_map(|(ttl, token)| Verb::Extend { ttl, token }),
+        2 => (ttl(), small()).prop_map(|(ttl, token)| Verb::Heal { ttl, token }),
+        3 => Just(Verb::Release { keep: Duration::ZERO }),
+        1 => ttl().prop_map(|keep| Verb::Release { keep }),
+        1 => Just(Verb::Inspect),
+    ];
+    let operation = (verb, 1_u8..1 << KEYS.len(), 0_u8..3, prop::bool::ANY);
+    let operation = operation.prop_map(|(verb, keys, owner, reads)| Operation {
+        verb,
+        keys,
+        owner,
+        reads,
+    });
+    prop::collection::vec(operation, 1..40)
+}
+
+impl Operation {
+    fn request(&self, case: u64) -> Request {
+        let chosen = KEYS
+            .iter()
+            .enumerate()
+            .filter(|(bit, _)| self.keys & (1 << bit) != 0);
+        let keys: Arc<[String]> = chosen.map(|(_, key)| format!("{case}:{key}")).collect();
+        let claim = Claim::new(Arc::clone(&keys), format!("owner {}", self.owner));
+        let claim = Arc::new(if self.reads { claim.shared() } else { claim });
+        let number = |number| FencingToken::new(number).unwrap();
+        match self.verb {
+            Verb::Acquire {
+                ttl,
+                proposal,
+                span,
+            } => Request::Acquire {
+                claim,
+                ttl,
+                proposal: number(proposal),
+                span,
+            },
+            Verb::Raise { token } => Request::Raise {
+                claim,
+                token: number(token),
+            },
+            Verb::Extend { ttl, token } => Request::Extend {
+                claim,
+                ttl,
+                token: number(token),
+            },
+            Verb::Heal { ttl, token } => Request::Heal {
+                claim,
+                ttl,
+                token: number(token),
+            },
+            Verb::Release { keep } => Request::Release {
+                claim,
+                notify: false,
+                keep,
+                ttl: Duration::from_secs(180),
+            },
+            Verb::Inspect => Request::Inspect { keys },
+        }
+    }
+}
+
+type Answer = Result<Reply, NodeError>;
+
+fn agree(one: &Answer, other: &Answer) -> bool {
+    match (one, other) {
+        (
+            Ok(Reply::Held {
+                value: a,
+                remaining: one,
+            }),
+            Ok(Reply::Held {
+                value: b,
+                remaining: other,
+            }),
+        ) => same_holders(a, b) && close(*one, *other),
+        (Ok(Reply::Keys(one)), Ok(Reply::Keys(other))) => {
+            one.len() == other.len()
+                && one
+                    .iter()
+                    .zip(other)
+                    .all(|(one, other)| same_state(one, other))
+        }
+        (Ok(one), Ok(other)) => one == other,
+        (Err(one), Err(other)) => one.cause() == other.cause() && *one.cause() == Cause::Protocol,
+        _ => false,
+    }
+}
+
+fn same_state(one: &KeyState, other: &KeyState) -> bool {
+    match (one, other) {
+        (
+            KeyState::Held {
+                value: a,
+                remaining: left,
+            },
+            KeyState::Held {
+                value: b,
+                remaining: right,
+            },
+        ) => same_holders(a, b) && close(*left, *right),
+        _ => one == other,
+    }
+}
+
+/// The remaining time of each reader differs, and is not compared.
+fn same_holders(one: &[u8], other: &[u8]) -> bool {
+    let lines = |value: &[u8]| -> Vec<Vec<u8>> {
+        let lines = value.split(|byte| *byte == b'\n');
+        lines
+            .filter(|line| !line.iter().all(u8::is_ascii_digit))
+            .map(<[u8]>::to_vec)
+            .collect()
+    };
+    lines(one) == lines(other)
+}
+
+fn close(one: Option<Duration>, other: Option<Duration>) -> bool {
+    one.zip(other)
+        .map_or(one == other, |(one, other)| one.abs_diff(other) < TOLERANCE)
+}
+
+/// A real node, and two simulated ones: one that answers at once, and one over a network.
+pub(crate) struct Nodes {
+    real: RedisNode,
+    near: SimNode,
+    far: SimNode,
+}
+
+impl Nodes {
+    pub(crate) async fn new(server: &RedisServer) -> Self {
+        let real = RedisNode::open(&server.url()).unwrap();
+        ask(&real, Request::Info { max_ttl: None }).await.unwrap();
+        let slow = SimNetwork::new().latency(millis(0)..=millis(1));
+        Self {
+            real,
+            near: SimNode::new("near"),
+            far: SimNode::new("far").over(slow, 3),
+        }
+    }
+
+    /// Sends the same operations to all nodes, with new keys. Returns the first difference.
+    pub(crate) async fn carry_out(
+        &self,
+        operations: &[Operation],
+        case: u64,
+    ) -> Result<(), String> {
+        for operation in operations {
+            let request = operation.request(case);
+            let answer = ask(&self.real, request.clone()).await;
+            for sim in [
+                ask(&self.near, request.clone()).await,
+                ask(&self.far, request).await,
+            ] {
+                if !agree(&answer, &sim) {
+                    return Err(format!("{operation:?}: {answer:?} but {sim:?}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends all requests before the first is answered, so that they travel together. Extensions are left out, because
+    /// they have their own queue.
+    async fn carry_out_together(&self, operations: &[Operation], case: u64) -> Result<(), String> {
+        let in_order = |operation: &&Operation| !matches!(operation.verb, Verb::Extend { .. });
+        let operations: Vec<_> = operations.iter().filter(in_order).collect();
+        let answers = join_all(
+            operations
+                .iter()
+                .map(|operation| ask(&self.real, operation.request(case))),
+        )
+        .await;
+        for (operation, answer) in operations.into_iter().zip(answers) {
+            let sim = ask(&self.near, operation.request(case)).await;
+            if !agree(&answer, &sim) {
+                return Err(format!("together, {operation:?}: {answer:?} but {sim:?}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Compares many random sequences. A failing one is shortened and printed.
+pub(crate) async fn compare(server: RedisServer) {
+    let nodes = Nodes::new(&server).await;
+    let runtime = tokio::runtime::Handle::current();
+    let cases = move || {
+        let fresh = AtomicU64::new(0);
+        let mut runner = TestRunner::new(ProptestConfig {
+            cases: 100,
+            failure_persistence: None,
+            ..Default::default()
+        });
+        runner.run(&operations(), |operations| {
+            // Each case has its own keys, because cases share a server.
+            let case = fresh.fetch_add(2, Ordering::Relaxed);
+            let both = async {
+                nodes.carry_out(&operations, case).await?;
+                nodes.carry_out_together(&operations, case + 1).await
+            };
+            runtime.block_on(both).map_err(TestCaseError::fail)
+        })
+    };
+    let done = tokio::task::spawn_blocking(cases).await.unwrap();
+    if let Err(failure) = done {
+        panic!("{failure}");
+    }
+}

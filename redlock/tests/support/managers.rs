@@ -1,0 +1,96 @@
+//! Lock managers for tests, and what they report.
+
+use redlock::{Builder, Cause, Guard, LockError, NodeFailure, Redlock, RestartGuard};
+use testkit::RedisServer;
+use tokio::task::JoinSet;
+
+use crate::support::{SECOND, millis};
+
+/// A builder without nodes and restart guard. The node timeout is long, because tests
+/// share the processor.
+pub(crate) fn unguarded() -> redlock::Builder {
+    Redlock::builder()
+        .node_timeout(2 * SECOND)
+        .restart_guard(RestartGuard::Off)
+}
+
+/// The failures of the nodes, as soon as they have answered.
+pub(crate) async fn failures(redlock: &Redlock) -> Vec<NodeFailure> {
+    for _ in 0..10 {
+        match redlock.try_lock("order:42").await {
+            Err(LockError::Unavailable { nodes, .. })
+                if nodes.iter().all(|node| node.cause != Cause::Timeout) =>
+            {
+                return nodes;
+            }
+            Err(LockError::Unavailable { .. }) => tokio::time::sleep(millis(500)).await,
+            other => panic!("{other:?}"),
+        }
+    }
+    panic!("no node says anything");
+}
+
+/// Takes this many locks at the same time, each on its own key.
+pub(crate) async fn take_many(redlock: &Redlock, leases: usize) -> Vec<Guard> {
+    let mut tasks = JoinSet::new();
+    (0..leases)
+        .for_each(|lease| drop(tasks.spawn(redlock.lock(format!("lease:{lease}")).into_future())));
+    tasks
+        .join_all()
+        .await
+        .into_iter()
+        .map(Result::unwrap)
+        .collect()
+}
+
+/// How many of the leases have ended.
+pub(crate) fn count_lost(guards: &[Guard]) -> usize {
+    guards.iter().filter(|guard| !guard.is_valid()).count()
+}
+
+/// A builder with `servers`. They have just started, so the restart guard is off. The node timeout is long, because
+/// tests share the processor. Tests that measure time use the default.
+pub(crate) fn over(servers: &[RedisServer]) -> Builder {
+    Redlock::builder()
+        .nodes(servers.iter().map(RedisServer::url))
+        .node_timeout(2 * SECOND)
+        .restart_guard(RestartGuard::Off)
+}
+
+/// A manager whose connections are open.
+pub(crate) async fn connected(servers: &[RedisServer]) -> Redlock {
+    warmed_up(over(servers)).await
+}
+
+/// The same with the default node timeout, for tests that measure time or need the timeout.
+pub(crate) async fn impatient(servers: &[RedisServer]) -> Redlock {
+    warmed_up(over(servers).node_timeout(millis(50))).await
+}
+
+async fn warmed_up(builder: Builder) -> Redlock {
+    let redlock = builder.build().unwrap();
+    warm_up(&redlock).await;
+    redlock
+}
+
+/// Waits until every node answers.
+pub(crate) async fn warm_up(redlock: &Redlock) {
+    testkit::eventually(5 * SECOND, || async {
+        let inspection = redlock.inspect("warm-up").await;
+        inspection
+            .nodes
+            .iter()
+            .all(|node| node.state == redlock::NodeState::Free)
+    })
+    .await;
+}
+
+/// The reason why the node called `name` does not vote, if there is one.
+pub(crate) fn status(redlock: &Redlock, name: &str) -> Option<Cause> {
+    let nodes = redlock.node_status();
+    nodes
+        .into_iter()
+        .find(|(node, _)| node == name)
+        .expect("a node of this manager")
+        .1
+}

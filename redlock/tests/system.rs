@@ -1,0 +1,5 @@
+//! Tests that need other programs, or wait for long outages.
+
+mod faketime;
+mod nodes;
+mod python;

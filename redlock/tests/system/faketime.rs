@@ -1,0 +1,3 @@
+//! Tests with servers whose clocks are wrong, through libfaketime.
+
+mod restart_guard;

@@ -1,0 +1,5 @@
+//! Kinds of nodes, their connections and their failures.
+
+mod long_outage;
+mod outage_logs;
+mod several_addresses;

@@ -1,0 +1,3 @@
+//! Tests with clients in Python.
+
+mod interop;

@@ -1,0 +1,7 @@
+//! Tests that need the machine for themselves. Only these may assert a wall-clock duration.
+
+mod cli;
+mod leases;
+mod locking;
+mod nodes;
+mod releases;

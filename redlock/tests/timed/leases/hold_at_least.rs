@@ -1,0 +1,65 @@
+//! A lock with a minimum time stays for that time, and no longer.
+
+use std::time::Instant;
+
+use testkit::RedisServer;
+
+use crate::support::{SECOND, connected, lock_keys, millis, over};
+
+#[tokio::test]
+async fn a_released_lock_stays_for_the_rest_of_its_time() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (one, other) = (connected(&servers).await, connected(&servers).await);
+    let asked = Instant::now();
+    let guard = one.lock("report").hold_at_least(2 * SECOND).await.unwrap();
+    // The lease is not handed to another task of the process either.
+    let next = tokio::spawn(one.lock("report"));
+    // Lets the task join the queue.
+    tokio::task::yield_now().await;
+    guard.release().await.unwrap();
+    drop(one);
+    let refused = other.try_lock("report").await.expect_err("it stays locked");
+    assert!(
+        refused.is_contended() && refused.retry_after().unwrap() <= 2 * SECOND,
+        "{refused:?}"
+    );
+
+    let next = next.await.unwrap().unwrap();
+    // Redis expires keys in whole milliseconds.
+    assert!(asked.elapsed() >= millis(1_990), "{:?}", asked.elapsed());
+    assert!(
+        asked.elapsed() < 8 * SECOND,
+        "not for the whole ttl of ten seconds: {:?}",
+        asked.elapsed()
+    );
+    drop(next);
+    assert!(other.close(5 * SECOND).await);
+    testkit::eventually(5 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_reader_can_keep_its_place_for_a_time() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    let start = Instant::now();
+    redlock
+        .lock_shared("catalog")
+        .hold_at_least(millis(300))
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    redlock
+        .lock("catalog")
+        .wait(5 * SECOND)
+        .await
+        .unwrap()
+        .release()
+        .await
+        .unwrap();
+    assert!(start.elapsed() >= millis(300));
+}

@@ -1,0 +1,26 @@
+//! A renewal that fails is tried again before the deadline.
+
+use std::time::Duration;
+
+use testkit::RedisServer;
+
+use crate::support::{SECOND, impatient, millis};
+
+#[tokio::test]
+async fn renewal_goes_on_over_a_short_outage() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = impatient(&servers).await;
+    let guard = redlock.lock("job").ttl(2 * SECOND).await.unwrap();
+    for server in &servers {
+        server.pause().await.unwrap();
+    }
+    tokio::time::sleep(millis(1_000)).await;
+    for server in &servers {
+        server.resume().await.unwrap();
+    }
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(
+        guard.is_valid(),
+        "a renewal that failed is tried again before the deadline"
+    );
+}

@@ -1,0 +1,6 @@
+//! Taking a lock, and waiting for it.
+
+mod fairness;
+mod handover;
+mod latency;
+mod waiting;

@@ -1,0 +1,199 @@
+//! Many tasks of several processes share one key, and none of them starves.
+
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use redlock::{Redlock, RestartGuard};
+use testkit::RedisServer;
+
+use crate::support::queue::assert_free;
+use crate::support::{SECOND, command, connected, lock_keys, millis, own_process};
+
+const PROCESSES: usize = 4;
+const TASKS: usize = 8;
+const TIME: Duration = Duration::from_secs(10);
+
+/// Tells a worker process its nodes.
+const NODES: &str = "FAIRNESS_NODES";
+
+/// A worker process: prints how often each of its tasks held the lock.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "started by the test below"]
+async fn worker() {
+    let Ok(nodes) = std::env::var(NODES) else {
+        return;
+    };
+    let redlock = Redlock::builder()
+        .nodes(nodes.split(','))
+        .restart_guard(RestartGuard::Off)
+        .wait(None)
+        .build()
+        .unwrap();
+    let until = Instant::now() + TIME;
+    let tasks: Vec<_> = (0..TASKS)
+        .map(|_| {
+            let redlock = redlock.clone();
+            tokio::spawn(async move {
+                let mut turns = 0_u32;
+                while Instant::now() < until {
+                    let guard = redlock.lock("order:42").await.unwrap();
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                    turns += 1;
+                    guard.release().await.unwrap();
+                }
+                turns
+            })
+        })
+        .collect();
+    for task in tasks {
+        println!("\nturns {}", task.await.unwrap());
+    }
+    assert!(redlock.close(5 * SECOND).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_task_of_four_processes_gets_its_share() {
+    let servers = RedisServer::fleet(5).await.unwrap();
+    let nodes = servers
+        .iter()
+        .map(RedisServer::url)
+        .collect::<Vec<_>>()
+        .join(",");
+    let start = || {
+        own_process(module_path!(), "worker")
+            .env(NODES, &nodes)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap()
+    };
+    let workers: Vec<_> = (0..PROCESSES).map(|_| start()).collect();
+    let finish = |worker: std::process::Child| worker.wait_with_output().unwrap();
+    let outputs =
+        tokio::task::spawn_blocking(move || workers.into_iter().map(finish).collect::<Vec<_>>());
+    let mut turns = Vec::new();
+    for output in outputs.await.unwrap() {
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stdout)
+        );
+        let told = String::from_utf8(output.stdout).unwrap();
+        turns.extend(
+            told.lines()
+                .filter_map(|line| line.strip_prefix("turns ")?.parse::<u32>().ok()),
+        );
+    }
+    assert_eq!(turns.len(), PROCESSES * TASKS);
+    let sum: u32 = turns.iter().sum();
+    let (mean, least) = (
+        f64::from(sum) / turns.len() as f64,
+        turns.iter().min().copied().unwrap(),
+    );
+    println!("{sum} turns, {mean:.1} a task, {least} the least served: {turns:?}");
+    assert!(f64::from(least) >= mean / 4.0, "{turns:?}");
+    testkit::eventually(15 * SECOND, || async {
+        lock_keys(&servers).await.is_empty()
+    })
+    .await;
+}
+
+/// A server that refuses RESP3 reports no releases, so a client cannot count the other processes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn processes_take_turns_without_release_notices() {
+    let server = RedisServer::start().await.unwrap();
+    command(&server, &["ACL", "SETUSER", "default", "-hello"]).await;
+    let manager = || {
+        Redlock::builder()
+            .nodes([server.url()])
+            .restart_guard(RestartGuard::Off)
+            .build()
+            .unwrap()
+    };
+    let (many, one) = (manager(), manager());
+    let busy: Vec<_> = (0..8)
+        .map(|_| tokio::spawn(keep_busy(many.clone(), "order:42")))
+        .collect();
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    let mut waits = Vec::new();
+    for _ in 0..10 {
+        let asked = Instant::now();
+        one.lock("order:42")
+            .wait(10 * SECOND)
+            .await
+            .unwrap()
+            .release()
+            .await
+            .unwrap();
+        waits.push(asked.elapsed());
+        // A process that asks again at once comes before the others.
+        tokio::time::sleep(Duration::from_millis(150)).await;
+    }
+    println!("waited {waits:?}");
+    assert!(waits.iter().sum::<Duration>() < 10 * SECOND, "{waits:?}");
+    busy.iter().for_each(tokio::task::JoinHandle::abort);
+}
+
+/// Sixteen tasks of one process take turns without a pause. A task of another process must get the lock too.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_process_gets_its_turn() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (redlock, other) = (connected(&servers).await, connected(&servers).await);
+    let busy: Vec<_> = (0..16)
+        .map(|_| {
+            let redlock = redlock.clone();
+            tokio::spawn(async move {
+                loop {
+                    let guard = redlock.lock("order:42").wait(None).await.unwrap();
+                    tokio::time::sleep(millis(1)).await;
+                    drop(guard);
+                }
+            })
+        })
+        .collect();
+    for _ in 0..20 {
+        let started = Instant::now();
+        let guard = other.lock("order:42").await.unwrap();
+        assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
+        guard.release().await.unwrap();
+    }
+    busy.iter().for_each(tokio::task::JoinHandle::abort);
+    for task in busy {
+        let _ = task.await;
+    }
+    assert_free(&redlock, &servers).await;
+}
+
+/// Eight tasks keep one key busy in this process. A client waits for this key together with another one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_waits_for_several_keys_gets_its_turn() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    let busy: Vec<_> = (0..8)
+        .map(|_| tokio::spawn(keep_busy(redlock.clone(), "a")))
+        .collect();
+    tokio::time::sleep(millis(200)).await;
+    for _ in 0..10 {
+        let asked = Instant::now();
+        let guard = redlock.lock(["a", "b"]).wait(5 * SECOND).await.unwrap();
+        let waited = asked.elapsed();
+        println!("waited {waited:?}");
+        assert!(waited < millis(500), "{waited:?}");
+        guard.release().await.unwrap();
+        // A task that asks again at once comes before the others.
+        tokio::time::sleep(millis(150)).await;
+    }
+    assert!(busy.iter().all(|task| !task.is_finished()));
+    busy.iter().for_each(tokio::task::JoinHandle::abort);
+    for task in busy {
+        let _ = task.await;
+    }
+    assert_free(&redlock, &servers).await;
+}
+
+async fn keep_busy(redlock: Redlock, resource: &'static str) {
+    loop {
+        let guard = redlock.lock(resource).await.unwrap();
+        tokio::time::sleep(millis(1)).await;
+        guard.release().await.unwrap();
+    }
+}

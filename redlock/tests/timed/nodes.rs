@@ -1,0 +1,4 @@
+//! Kinds of nodes, their connections and their failures.
+
+mod outage;
+mod refusals;

@@ -96,7 +96,7 @@ impl Host {
     pub(crate) async fn forget_data(&self) -> Result<(), FaultError> {
         match self {
             Self::Local(host) => host.forget_data()?,
-            Self::Container(host) => host.forget_data().await?,
+            Self::Container(host) => host.forget_data().await,
             Self::Elsewhere(addr) => return Err(FaultError::NotOurs { addr: *addr }),
         }
         Ok(())
@@ -117,7 +117,7 @@ impl Host {
         F: Future<Output = bool>,
     {
         let started = Instant::now();
-        // A container needs seconds to start, and each check of its state starts a program.
+        // A container needs seconds to start, and each check of its state is a request to the engine.
         let pause = Duration::from_millis(if self.is_in_container() { 200 } else { 4 });
         loop {
             if let Self::Local(host) = self {

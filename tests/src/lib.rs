@@ -5,9 +5,10 @@
 //! [`RedisServer::command`], [`SqlServer::query`]), so that a test does not depend on the client under test.
 //!
 //! Servers are child processes with a temporary folder if a program is installed (`redis-server` or `valkey-server`,
-//! `mariadbd` or `mysqld`). Otherwise they run in containers. Without either, a [`StartError`] says what to install. A
-//! server is stopped and removed when its value is dropped. If the test process is killed, a small shell, the reaper,
-//! does this.
+//! `mariadbd` or `mysqld`). Otherwise they run in containers, which `testcontainers` starts. That
+//! needs the feature `containers`. Without either, a [`StartError`] says what to install. A server is
+//! stopped and removed when its value is dropped. If the test process is killed, a small shell, the
+//! reaper, does this.
 
 pub mod documents;
 mod error;
@@ -35,8 +36,9 @@ pub use resp::{Reply, cli};
 pub use silent_host::SilentHost;
 pub use sql::{Row, SqlBuilder, SqlServer, shared_sql};
 
-/// Whether container tests can run: a container engine has the images `redis:7` and `mysql:9`, or can pull them. The
-/// result is found once in each process. The first call may take as long as a pull.
+/// Whether container tests can run: the feature `containers` is on, and a container engine has the
+/// images `redis:7` and `mysql:9`, or can pull them. The result is found once in each process. The
+/// first call may take as long as a pull.
 #[must_use]
 pub fn containers_available() -> bool {
     host::container::available()

@@ -78,7 +78,10 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     } else {
         for &engine in &arguments.engine {
             if engine == Engine::Mysql9 && !testkit::containers_available() {
-                eprintln!("MySQL 9 is not measured: there is no container engine, or no image");
+                eprintln!(
+                    "MySQL 9 is not measured: it needs a container engine, its image, and \
+                     `--features testkit/containers`"
+                );
                 continue;
             }
             let (_server, database) = start(engine).await?;

@@ -1,30 +1,34 @@
 //! A server in a container, on a published port that stays the same after restarts.
-//!
-//! Each action is one call of the `docker` command. A client library would add a minute to each first build.
 
-use std::io;
+#[cfg(feature = "containers")]
+mod engine;
+#[cfg(not(feature = "containers"))]
+mod no_engine;
+
 use std::net::SocketAddr;
-use std::process::{Output, Stdio};
+use std::process::Stdio;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use tokio::process::Command;
+use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 
 use crate::error::{FaultError, StartError};
 use crate::port::Port;
 use crate::reaper::Reaper;
+#[cfg(feature = "containers")]
+use engine::Container;
+#[cfg(not(feature = "containers"))]
+use no_engine::Container;
 
-/// Time limit for an action, which may have to pull an image.
-const DONE_WITHIN: Duration = Duration::from_secs(120);
-
-/// The network of containers by default.
-const NETWORK: &str = "bridge";
-
-/// The arguments that remove a container and its data.
-const REMOVE: [&str; 3] = ["rm", "--force", "--volumes"];
+/// Time limit for pulling an image.
+const PULLED_WITHIN: Duration = Duration::from_secs(120);
 
 /// The image and the settings of a container.
 #[derive(Debug)]
+#[cfg_attr(
+    not(feature = "containers"),
+    expect(dead_code, reason = "only the engine reads the settings")
+)]
 pub(crate) struct Recipe {
     /// The name of the image, with its tag.
     pub(crate) image: &'static str,
@@ -38,26 +42,45 @@ pub(crate) struct Recipe {
 /// A container, its published port, and its settings for another start.
 #[derive(Debug)]
 pub(crate) struct ContainerHost {
+    /// `None` from the removal of its data until the next start. NOTE: this must come before
+    /// `port`, so that the port stays reserved until the container is removed.
+    container: Mutex<Option<Container>>,
     recipe: Recipe,
     name: String,
     port: Port,
+}
+
+/// What the engine can do to a container.
+#[derive(Debug, Clone, Copy)]
+enum Action {
+    Start,
+    Kill,
+    Pause,
+    Resume,
+    Disconnect,
+    Connect,
 }
 
 impl ContainerHost {
     /// Creates and starts a container. Its server may not answer yet.
     pub(crate) async fn start(recipe: Recipe) -> Result<Self, StartError> {
         let port = Port::draw()?;
-        // While the port is ours, the name is unique on this machine. Afterwards the process id keeps it unique.
+        // While the port is ours, the name is unique on this machine. Afterwards the process id
+        // keeps it unique.
         let name = format!("testkit-{}-{}", std::process::id(), port.number());
-        // The reaper gets the name first, because the process may die while the container is created.
+        // The reaper gets the name first, because the process may die while the container is
+        // created. The name stays on its list, because a cancelled creation can succeed later.
         Reaper::get()?.watch_container(&name)?;
-        let host = Self { recipe, name, port };
-        let refused = |error: FaultError| StartError::Container {
+        let host = Self {
+            container: Mutex::new(None),
+            recipe,
+            name,
+            port,
+        };
+        host.launch().await.map_err(|error| StartError::Container {
             image: host.image(),
             reason: error.to_string(),
-        };
-        host.create().await.map_err(refused)?;
-        host.launch().await.map_err(refused)?;
+        })?;
         Ok(host)
     }
 
@@ -68,13 +91,8 @@ impl ContainerHost {
 
     /// The address inside of the container network. The published port goes through a proxy.
     pub(crate) async fn direct_addr(&self) -> Result<SocketAddr, FaultError> {
-        let text = self
-            .inspect("{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}")
-            .await?;
-        let address = text
-            .parse()
-            .map_err(|_| FaultError::Container(format!("{} has no address", self.name)))?;
-        Ok(SocketAddr::new(address, self.recipe.port))
+        let ip = self.container().await?.ip().await?;
+        Ok(SocketAddr::new(ip, self.recipe.port))
     }
 
     /// The image, for messages.
@@ -84,28 +102,31 @@ impl ContainerHost {
 
     /// Whether the server has ended. False if the engine does not answer.
     pub(crate) async fn has_ended(&self) -> bool {
-        self.inspect("{{.State.Status}}")
-            .await
-            .is_ok_and(|status| status != "running" && status != "paused")
+        let Ok(container) = self.container().await else {
+            return true;
+        };
+        matches!(container.is_running().await, Ok(false))
     }
 
     /// The end of the server's log.
     pub(crate) async fn log(&self) -> String {
-        let output = output(&["logs", "--tail", "20", &self.name]).await;
-        output.map_or_else(
-            |error| error.to_string(),
-            |output| text(&[output.stdout, output.stderr].concat()),
-        )
+        let log = async { self.container().await?.log().await };
+        log.await.unwrap_or_else(|error| error.to_string())
     }
 
-    /// Starts the container, after its creation or a kill.
+    /// Starts a killed container again, or a new one if there is none.
     pub(crate) async fn launch(&self) -> Result<(), FaultError> {
-        self.act(&["start"]).await
+        let mut container = self.container.lock().await;
+        if let Some(killed) = &*container {
+            return killed.act(Action::Start).await;
+        }
+        *container = Some(Container::start(&self.recipe, &self.name, self.addr()).await?);
+        Ok(())
     }
 
     /// Kills the server, even if it is paused. Another call does nothing.
     pub(crate) async fn kill(&self) -> Result<(), FaultError> {
-        match self.act_on_running("kill").await {
+        match self.act_on_running(Action::Kill).await {
             Err(FaultError::NotRunning) => Ok(()),
             killed => killed,
         }
@@ -113,65 +134,46 @@ impl ContainerHost {
 
     /// Pauses every process in the container.
     pub(crate) async fn pause(&self) -> Result<(), FaultError> {
-        self.act_on_running("pause").await
+        self.act_on_running(Action::Pause).await
     }
 
     /// Resumes every process in the container.
     pub(crate) async fn resume(&self) -> Result<(), FaultError> {
-        self.act_on_running("unpause").await
+        self.act_on_running(Action::Resume).await
     }
 
     /// Disconnects the container from its network. Its connections break.
     pub(crate) async fn disconnect(&self) -> Result<(), FaultError> {
-        self.act(&["network", "disconnect", NETWORK]).await
+        self.act(Action::Disconnect).await
     }
 
     /// Connects the container to its network again, with the same published port.
     pub(crate) async fn connect(&self) -> Result<(), FaultError> {
-        self.act(&["network", "connect", NETWORK]).await
+        self.act(Action::Connect).await
     }
 
-    /// Replaces the container and its volumes with new ones.
-    pub(crate) async fn forget_data(&self) -> Result<(), FaultError> {
-        self.act(&REMOVE).await?;
-        self.create().await
+    /// Removes the container and its volumes. The next start creates new ones.
+    pub(crate) async fn forget_data(&self) {
+        let container = self.container.lock().await.take();
+        // The drop blocks until the engine has removed the container. If that fails, the next
+        // start reports that the name is in use.
+        let _ = tokio::task::spawn_blocking(move || drop(container)).await;
     }
 
-    async fn create(&self) -> Result<(), FaultError> {
-        let Recipe {
-            image,
-            port,
-            env,
-            command,
-        } = &self.recipe;
-        let ports = format!("{}:{port}", self.addr());
-        let mut args = vec!["create", "--name", &self.name, "--publish", &ports];
-        args.extend(env.iter().flat_map(|variable| ["--env", variable]));
-        args.push(image);
-        args.extend(command.iter().map(String::as_str));
-        docker(&args).await.map(drop)
+    async fn container(&self) -> Result<MappedMutexGuard<'_, Container>, FaultError> {
+        MutexGuard::try_map(self.container.lock().await, Option::as_mut)
+            .map_err(|_| FaultError::NotRunning)
     }
 
-    async fn act(&self, action: &[&str]) -> Result<(), FaultError> {
-        docker(&[action, &[&self.name]].concat()).await.map(drop)
+    async fn act(&self, action: Action) -> Result<(), FaultError> {
+        self.container().await?.act(action).await
     }
 
-    async fn act_on_running(&self, action: &str) -> Result<(), FaultError> {
-        match self.act(&[action]).await {
+    async fn act_on_running(&self, action: Action) -> Result<(), FaultError> {
+        match self.act(action).await {
             Err(_) if self.has_ended().await => Err(FaultError::NotRunning),
             done => done,
         }
-    }
-
-    async fn inspect(&self, template: &str) -> Result<String, FaultError> {
-        docker(&["inspect", "--format", template, &self.name]).await
-    }
-}
-
-impl Drop for ContainerHost {
-    fn drop(&mut self) {
-        // The name stays on the reaper's list, because a cancelled creation can still succeed later.
-        succeeds(&[&REMOVE[..], &[&self.name]].concat(), DONE_WITHIN);
     }
 }
 
@@ -181,12 +183,15 @@ pub(crate) fn available() -> bool {
     *AVAILABLE.get_or_init(|| has_image("redis:7") && has_image("mysql:9"))
 }
 
-/// Whether a container engine has this image, or can pull it.
+/// Whether this build can start containers, and the engine has this image or can pull it. The
+/// library cannot tell without a runtime, so this asks the `docker` command, which the reaper needs
+/// too.
 pub(crate) fn has_image(image: &str) -> bool {
     let quick = Duration::from_secs(10);
-    succeeds(&["info"], quick)
+    cfg!(feature = "containers")
+        && succeeds(&["info"], quick)
         && (succeeds(&["image", "inspect", image], quick)
-            || succeeds(&["pull", "--quiet", image], DONE_WITHIN))
+            || succeeds(&["pull", "--quiet", image], PULLED_WITHIN))
 }
 
 /// Whether `docker` succeeds in time. Blocks the thread.
@@ -211,35 +216,4 @@ fn succeeds(args: &[&str], within: Duration) -> bool {
     let _ = child.kill();
     let _ = child.wait();
     false
-}
-
-/// Runs `docker`, and returns its output.
-async fn docker(args: &[&str]) -> Result<String, FaultError> {
-    let output = output(args).await?;
-    if output.status.success() {
-        Ok(text(&output.stdout))
-    } else {
-        Err(FaultError::Container(text(&output.stderr)))
-    }
-}
-
-async fn output(args: &[&str]) -> io::Result<Output> {
-    let output = Command::new("docker")
-        .args(args)
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .output();
-    let late = |_| {
-        io::Error::other(format!(
-            "`docker {}` did not end within {DONE_WITHIN:?}",
-            args.join(" ")
-        ))
-    };
-    tokio::time::timeout(DONE_WITHIN, output)
-        .await
-        .map_err(late)?
-}
-
-fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).trim().to_owned()
 }

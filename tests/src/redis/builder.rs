@@ -105,7 +105,8 @@ impl RedisBuilder {
                 host.launch().await?;
                 Host::Local(host)
             }
-            None => self.container_host().await?,
+            None if has_image(self.image.0) => self.container_host().await?,
+            None => return Err(not_installed()),
         };
         self.ready(host).await
     }
@@ -164,9 +165,6 @@ impl RedisBuilder {
 
     async fn container_host(&self) -> Result<Host, StartError> {
         let (image, program) = self.image;
-        if !has_image(image) {
-            return Err(not_installed());
-        }
         let mut command = vec![program.to_owned()];
         command.extend(self.common_args());
         Ok(Host::Container(
@@ -183,7 +181,8 @@ impl RedisBuilder {
 
 fn not_installed() -> StartError {
     let advice = "install redis-server or valkey-server (Debian, Ubuntu: apt-get install redis-server; macOS: brew \
-                  install redis), or a container engine that has or can pull redis:7";
+                  install redis), or run a container engine that has or can pull redis:7 \
+                  and build with `--features testkit/containers`";
     StartError::NotInstalled {
         what: "Redis server",
         advice: advice.to_owned(),

@@ -2,8 +2,6 @@
 
 use std::process::Command;
 
-use crate::support::command;
-
 /// A command that starts this program again, and runs only the function `test` of `module`.
 /// The caller passes its `module_path!()`.
 pub(crate) fn own_process(module: &str, test: &str) -> Command {

@@ -1,6 +1,6 @@
 //! No output shows a password, with any characters.
 
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 
 use crate::support::secrets::{ENDS, encoded, printed};
 

@@ -39,7 +39,7 @@ fn a_guard_is_renewed_when_the_runtime_of_another_ends() {
             .unwrap()
             .release()
             .await
-            .unwrap()
+            .unwrap();
     });
     let guard = second
         .block_on(redlock.lock("second").ttl(SECOND).into_future())

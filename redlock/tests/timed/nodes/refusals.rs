@@ -5,7 +5,7 @@ use std::time::Instant;
 use redlock::{Cause, LockError, NodeFailure, Redlock, RestartGuard};
 use testkit::{Port, RedisServer};
 
-use crate::support::{SECOND, command, over};
+use crate::support::{SECOND, command};
 
 /// The failed nodes in the error of a lock that does not wait.
 async fn given_up(redlock: &Redlock, resource: &[&str]) -> Vec<NodeFailure> {

@@ -24,7 +24,7 @@ const LOG_LINES: usize = 20;
 #[derive(Debug)]
 pub(super) struct Container {
     /// `None` only during the drop.
-    inner: Option<ContainerAsync<GenericImage>>,
+    inner: Option<Box<ContainerAsync<GenericImage>>>,
 }
 
 impl Container {
@@ -48,7 +48,7 @@ impl Container {
             let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
             request = request.with_env_var(name, value);
         }
-        let inner = Some(request.start().await.map_err(failed)?);
+        let inner = Some(Box::new(request.start().await.map_err(failed)?));
         Ok(Self { inner })
     }
 

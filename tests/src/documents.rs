@@ -14,8 +14,11 @@ pub use self::generated::{assert_current, commands, flag_cells, flags, table};
 const ELSEWHERE: [(&str, &str); 4] = [
     ("UPDATE_DOCUMENTS=1 cargo ", "the tests `generated_…`"),
     ("cargo ", "xtask/tests/commands.rs"),
-    ("docker compose ", "stock/tests/compose.rs"),
-    ("(set -a; . ./.env.sample;", "stock/tests/compose.rs"),
+    ("docker compose ", "stock/tests/containers/compose.rs"),
+    (
+        "(set -a; . ./.env.sample;",
+        "stock/tests/containers/compose.rs",
+    ),
 ];
 
 /// A bash command that removes the user's own settings, so that no test reaches the user's servers.

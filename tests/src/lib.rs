@@ -34,7 +34,7 @@ pub use proxy::{Mode, Proxy};
 pub use redis::{RedisBuilder, RedisServer, Restart, shared_redis};
 pub use resp::{Reply, cli};
 pub use silent_host::SilentHost;
-pub use sql::{Row, SqlBuilder, SqlServer, shared_sql};
+pub use sql::{Row, SqlBuilder, SqlDatabase, SqlServer, shared_mysql9, shared_sql};
 
 /// Whether container tests can run: the feature `containers` is on, and a container engine has the
 /// images `redis:7` and `mysql:9`, or can pull them. The result is found once in each process. The

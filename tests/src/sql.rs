@@ -3,6 +3,7 @@
 
 mod builder;
 mod client;
+mod database;
 mod install;
 mod shared;
 
@@ -11,7 +12,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 pub use builder::SqlBuilder;
-pub use shared::shared_sql;
+pub use database::SqlDatabase;
+pub use shared::{shared_mysql9, shared_sql};
 
 use crate::error::{FaultError, StartError};
 use crate::host::Host;

@@ -36,10 +36,7 @@ enum Requirement {
 const THREADS: &str = "NEXTEST_TEST_THREADS";
 
 /// The crates that `--quick` knows, each with the programs that its tests are in.
-const QUICK: [(&str, &[&str]); 2] = [
-    ("redlock", &["redlock-tests"]),
-    ("stock", &["suites", "service"]),
-];
+const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", &["stock-tests"])];
 
 /// Runs the chosen tests.
 ///

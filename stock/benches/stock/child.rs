@@ -35,7 +35,7 @@ impl Instance {
         let mut command = Command::new(std::env::current_exe()?);
         // These arguments make the test runner start the test that is an instance.
         command
-            .args(["--exact", "bench_runs::instance", "--nocapture"])
+            .args(["--exact", "system::bench::instance", "--nocapture"])
             .env(INSTANCE, "1")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -18,7 +18,7 @@
     allow(
         dead_code,
         unused_imports,
-        reason = "its own tests run in tests/bench_runs.rs"
+        reason = "its own tests run in tests/system/bench.rs"
     )
 )]
 

@@ -269,5 +269,6 @@ async fn prepare(connection: &mut MySqlConnection, access: Access) -> Result<(),
     Ok(())
 }
 
-#[cfg(test)]
-mod tests;
+// These tests need a server, and private items.
+#[cfg(all(test, feature = "server-tests"))]
+mod servers;

@@ -1,6 +1,7 @@
 //! Stores and locks for tests: a SQLite file, a real MariaDB, real Redis servers.
 
-#![allow(dead_code, reason = "each suite uses a part of it")]
+#[cfg(feature = "server-tests")]
+mod servers;
 
 use std::sync::Arc;
 
@@ -9,9 +10,12 @@ use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Connection, Row};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::settings::LEASE;
-use stock::store::{self, Access, DatabaseUrl, Store, Writers};
+use stock::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
 use tempfile::TempDir;
-use testkit::{RedisServer, SqlServer};
+use testkit::SqlDatabase;
+
+#[cfg(feature = "server-tests")]
+pub(crate) use self::servers::locks;
 
 /// A database with its tables. It is removed when this value is dropped.
 pub(crate) struct Backend {
@@ -20,8 +24,12 @@ pub(crate) struct Backend {
     /// The store for writers with leases. With SQLite it is the same, because a process has only one writer.
     pub(crate) leased: Arc<Store>,
     pub(crate) url: String,
-    _folder: Option<TempDir>,
-    server: Option<SqlServer>,
+    place: Place,
+}
+
+enum Place {
+    File { _folder: TempDir },
+    Server(Box<SqlDatabase>),
 }
 
 impl Backend {
@@ -34,44 +42,13 @@ impl Backend {
             leased: store.clone(),
             store,
             url,
-            _folder: Some(folder),
-            server: None,
+            place: Place::File { _folder: folder },
         }
-    }
-
-    /// A shared MariaDB or MySQL server: that of the environment, or a new one. Tests must not stop it.
-    pub(crate) async fn shared() -> Self {
-        Self::on(testkit::shared_sql().await.unwrap()).await
-    }
-
-    /// A separate MariaDB or MySQL server.
-    pub(crate) async fn mariadb() -> Self {
-        Self::on(SqlServer::start().await.unwrap()).await
-    }
-
-    /// A new database on this server.
-    pub(crate) async fn on(server: SqlServer) -> Self {
-        let name = format!("stock_{:x}", rand::random::<u64>());
-        server.create_database(&name).await.unwrap();
-        let url = server.url(&name);
-        let store = migrated(&url).await;
-        Self {
-            leased: leased(&url).await,
-            store,
-            url,
-            _folder: None,
-            server: Some(server),
-        }
-    }
-
-    /// The server of the database.
-    pub(crate) fn server(&self) -> &SqlServer {
-        self.server.as_ref().unwrap()
     }
 
     /// Runs a statement without the store. Returns the first column of its rows.
     pub(crate) async fn by_hand(&self, sql: &str) -> Vec<Option<i64>> {
-        let Some(server) = &self.server else {
+        let Place::Server(database) = &self.place else {
             let mut connection = SqliteConnection::connect(&self.url).await.unwrap();
             let rows = sqlx::query(AssertSqlSafe(sql))
                 .fetch_all(&mut connection)
@@ -79,8 +56,7 @@ impl Backend {
                 .unwrap();
             return rows.iter().map(|row| row.get(0)).collect();
         };
-        let database = self.url.rsplit('/').next().unwrap();
-        let rows = server.query(database, sql).await.unwrap();
+        let rows = database.query(sql).await.unwrap();
         rows.iter()
             .map(|row| row[0].as_ref().map(|number| number.parse().unwrap()))
             .collect()
@@ -149,8 +125,7 @@ pub(crate) fn sim_locks() -> Redlock {
     locks_on(&sim_nodes())
 }
 
-/// A lock manager on these servers, which have just started.
-pub(crate) fn locks(nodes: &[RedisServer]) -> Redlock {
-    let builder = Redlock::builder().nodes(nodes.iter().map(RedisServer::url));
-    builder.restart_guard(RestartGuard::Off).build().unwrap()
+/// Opens a database without migrating it.
+pub(crate) async fn open(url: &str) -> Result<Arc<Store>, StoreError> {
+    store::open(&url.parse::<DatabaseUrl>().unwrap()).await
 }

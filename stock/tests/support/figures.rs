@@ -1,8 +1,11 @@
 //! The metrics of the repositories in this process.
 
+use crate::support::own_process::assert_own;
+
 /// A metric by its name and labels, as Prometheus shows it. Zero if it was never reported. The test must call
 /// `stock::metrics::install` first.
 pub(crate) fn figure(name: &str) -> u64 {
+    assert_own();
     let text = stock::metrics::rendered();
     let value = text
         .lines()

@@ -1,7 +1,5 @@
 //! Runs the program `stock` with settings of the test.
 
-#![allow(dead_code, reason = "each suite uses a part of it")]
-
 use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -11,7 +9,7 @@ use testkit::SilentHost;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
-use crate::http::http_client;
+use crate::support::http::http_client;
 
 /// A running `stock serve`. It is killed when dropped.
 pub(crate) struct Service {

@@ -1,8 +1,6 @@
-//! A process with the resident repository. It sells a record until it is stopped, and reports the answers. The process
-//! is this test program, started again with only the test `process`.
+//! A process with the resident repository. It sells a record until it is stopped, and reports the
+//! answers. The process is this test program, started again with only the test `process`.
 
-use crate::backends::leased_with;
-use crate::suite;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -20,12 +18,17 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::task::JoinHandle;
 
+use crate::support::backends::leased_with;
+use crate::support::records;
+
 /// Variables of the process: the database and the Redis.
 const DATABASE: &str = "STOCK_SELLER_DATABASE";
+
 const REDIS: &str = "STOCK_SELLER_REDIS";
 
 /// The prefixes of lines for the test.
 const READY: &str = "seller: ready";
+
 const ANSWERED: &str = "seller: answered ";
 
 /// The lease time. It is short, so that tests need not wait long for its end.
@@ -83,7 +86,7 @@ pub(crate) struct Seller {
 impl Seller {
     pub(crate) async fn start(place: &Place) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "seller::process", "--nocapture"]);
+        command.args(["--exact", "support::seller::process", "--nocapture"]);
         command
             .env(DATABASE, &place.database)
             .env(REDIS, &place.redis);
@@ -216,7 +219,7 @@ async fn buy(resident: Arc<Resident>, key: StockKey, is_over: Arc<AtomicBool>) {
     while !is_over.load(Ordering::SeqCst) {
         let id = RequestId::make();
         let request =
-            Request::one(Change::new(key, Operation::Lock, suite::quantity(1))).id(id.clone());
+            Request::one(Change::new(key, Operation::Lock, records::quantity(1))).id(id.clone());
         // The database ends the connections of a paused process, so some requests must be repeated.
         while resident.apply(request.clone()).await.is_err() {
             tokio::time::sleep(Duration::from_millis(2)).await;

@@ -1,5 +1,5 @@
-//! The resident repository with the answers of the log: each request is written before it is answered. Otherwise,
-//! answers to locks have an older version.
+//! The resident repository with the answers of the log: each request is written before it is
+//! answered. Otherwise, answers to locks have an older version.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use stock::unit_of_work::Answer;
 pub(crate) struct Settled(pub(crate) Arc<Resident>);
 
 impl Settled {
-    async fn carry_out(&self, request: Request) -> Result<Answer, RepositoryError> {
+    pub(crate) async fn carry_out(&self, request: Request) -> Result<Answer, RepositoryError> {
         let Answer { replayed, .. } = self.0.apply(request.clone()).await?;
         self.0.settle(Duration::from_secs(30)).await?;
         let logged = self.0.apply(request).await?;

@@ -1,10 +1,6 @@
-//! A process with a repository, which pauses itself (SIGSTOP) at a given point. The process is this test program,
-//! started again with only the test `process`.
+//! A process with a repository, which pauses itself (SIGSTOP) at a given point. The process is this
+//! test program, started again with only the test `process`.
 
-#![allow(dead_code, reason = "each suite uses a part of it")]
-
-use crate::backends::leased_with;
-use crate::suite;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,9 +17,14 @@ use testkit::RedisServer;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 
+use crate::support::backends::leased_with;
+use crate::support::records;
+
 /// Variables of the process: the database, the lock nodes (none for row locks), and the planted bug, if any.
 const DATABASE: &str = "STOCK_WORKER_DATABASE";
+
 const NODES: &str = "STOCK_WORKER_NODES";
+
 const PLANTED: &str = "STOCK_WORKER_PLANTED";
 
 /// The prefix of lines for the test.
@@ -75,7 +76,7 @@ impl Worker {
     pub(crate) async fn start(database: &str, nodes: &str, planted: Option<&str>) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command
-            .args(["--exact", "worker::process", "--nocapture"])
+            .args(["--exact", "support::worker::process", "--nocapture"])
             .env(DATABASE, database)
             .env(NODES, nodes);
         planted.iter().for_each(|planted| {
@@ -170,7 +171,7 @@ pub(crate) async fn work() {
             .split(',')
             .map(|variant| StockKey::new(variant.parse().unwrap(), 0).unwrap());
         let changes: Vec<_> = keys
-            .map(|key| Change::new(key, Operation::Lock, suite::quantity(1)))
+            .map(|key| Change::new(key, Operation::Lock, records::quantity(1)))
             .collect();
         let stopped = stop_once_at(words[1]);
         let (mut locked, most) = (0, words[2].parse::<u64>().unwrap());

@@ -8,22 +8,43 @@ use crate::error::StartError;
 use crate::host::Host;
 use crate::sql::SqlServer;
 
-const VARIABLE: &str = "TEST_DATABASE_URL";
-
-/// The server in `TEST_DATABASE_URL` if it is set, else a new one. A named server cannot be stopped. A test must use
-/// its own database name there.
+/// The server in `TEST_DATABASE_URL` if it is set, else a new one. A named server cannot be stopped.
+/// A test must use its own database there: see [`SqlDatabase`](crate::SqlDatabase).
 ///
 /// # Errors
 ///
 /// As [`SqlServer::start`] and [`SqlServer::named`].
 pub async fn shared_sql() -> Result<SqlServer, StartError> {
-    match std::env::var(VARIABLE) {
-        Ok(text) if !text.trim().is_empty() => SqlServer::named(text.trim()),
-        _ => SqlServer::start().await,
+    match url_in("TEST_DATABASE_URL") {
+        Some(url) => SqlServer::named(&url),
+        None => SqlServer::start().await,
     }
 }
 
+/// The MySQL server in `TEST_MYSQL_URL` if it is set, else MySQL 9 in a new container.
+///
+/// # Errors
+///
+/// As [`SqlServer::container_mysql9`] and [`SqlServer::named`].
+pub async fn shared_mysql9() -> Result<SqlServer, StartError> {
+    match url_in("TEST_MYSQL_URL") {
+        Some(url) => SqlServer::named(&url),
+        None => SqlServer::container_mysql9().await,
+    }
+}
+
+fn url_in(variable: &str) -> Option<String> {
+    let url = std::env::var(variable).ok()?.trim().to_owned();
+    (!url.is_empty()).then_some(url)
+}
+
 impl SqlServer {
+    /// Whether the server belongs to the environment, so that other tests may use it too.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.named.is_some()
+    }
+
     /// A server that does not belong to the tests. They can use it, but not stop it.
     ///
     /// # Errors

@@ -2,24 +2,20 @@
 
 use std::sync::Arc;
 
-use super::{explained, fresh_key, fresh_order, make, quantity};
 use stock::error::RepositoryError;
 use stock::operation::{Operation, StockKey};
 use stock::repository::StockRepository;
 use stock::request::{Change, MAX_CHANGES, Request, RequestId};
-use stock::store::{PageSize, Store};
+use stock::store::PageSize;
+
+use super::{PATIENCE, Subject};
+use crate::support::records::{explained, fresh_key, fresh_order, make, quantity};
 
 use Operation::{Add, Lock, Reserve, Unlock};
 
 /// A batch is carried out completely, in the given order, or not at all. It may change a record several times.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn a_batch_is_done_whole_or_not_at_all(
-    repository: &dyn StockRepository,
-    store: &Store,
-) {
+pub(crate) async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (first, second) = (make(repository, 5).await, make(repository, 5).await);
     let order = fresh_order();
     let lock = |key, units| Change::new(key, Lock, quantity(units)).order(order.clone());
@@ -83,14 +79,8 @@ pub(crate) async fn a_batch_is_done_whole_or_not_at_all(
 }
 
 /// Batches with the same records in opposite orders must not deadlock.
-///
-/// # Panics
-///
-/// If one of them fails, or a unit is lost.
-pub(crate) async fn opposite_batches_do_not_lock_each_other_out(
-    repositories: &[Arc<dyn StockRepository>],
-    store: &Store,
-) {
+pub(crate) async fn opposite_batches_do_not_lock_each_other_out(subject: &Subject) {
+    let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let mut keys = Vec::new();
     for _ in 0..4 {
         keys.push(make(repositories[0].as_ref(), 1_000).await);
@@ -104,7 +94,7 @@ pub(crate) async fn opposite_batches_do_not_lock_each_other_out(
         }
         tasks.spawn(lock_in_this_order(repository.clone(), keys));
     }
-    tokio::time::timeout(super::PATIENCE, tasks.join_all())
+    tokio::time::timeout(PATIENCE, tasks.join_all())
         .await
         .expect("in time");
     for key in keys {
@@ -124,14 +114,8 @@ async fn lock_in_this_order(repository: Arc<dyn StockRepository>, keys: Vec<Stoc
 }
 
 /// The largest allowed number of changes succeeds, and one more is refused.
-///
-/// # Panics
-///
-/// If the first is refused or the second is not.
-pub(crate) async fn a_request_has_a_bounded_number_of_changes(
-    repository: &dyn StockRepository,
-    store: &Store,
-) {
+pub(crate) async fn a_request_has_a_bounded_number_of_changes(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 1).await;
     let add = Change::new(key, Add, quantity(1));
     let answer = repository

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use super::{explained, fresh_order, make, quantity, seconds};
 use stock::hold::{Held, Hold, HoldState};
 use stock::operation::Operation;
 use stock::repository::StockRepository;
 use stock::request::{Change, OrderId};
 use stock::store::{PageSize, Store};
+
+use super::Subject;
+use crate::support::records::{explained, fresh_order, make, quantity, seconds};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 
@@ -21,11 +23,8 @@ type Step<'a> = (
 );
 
 /// An order moves only the units that it holds, and other operations cannot take them.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepository, store: &Store) {
+pub(crate) async fn an_order_moves_what_it_holds(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 20).await;
     let (mine, other) = (fresh_order(), fresh_order());
     // Five units without an order, of which two are paid.
@@ -109,14 +108,8 @@ pub(crate) async fn an_order_moves_what_it_holds(repository: &dyn StockRepositor
 
 /// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one is refused.
 /// Unlocking it again, or after it has changed, does nothing.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn a_hold_lives_until_it_is_ended(
-    repository: &dyn StockRepository,
-    store: &Store,
-) {
+pub(crate) async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     let (paid, late, prolonged) = (fresh_order(), fresh_order(), fresh_order());
     let lock = |order: &OrderId, expiry| {
@@ -124,7 +117,7 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(
             .order(order.clone())
             .expires_in(expiry)
     };
-    let began = std::time::Instant::now();
+
     for order in [&paid, &late, &prolonged] {
         repository
             .change(lock(order, seconds(1)))
@@ -136,11 +129,7 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(
         .change(unpaid)
         .await
         .expect("locked, for as long as it takes");
-    let is_over = !expired(store, &[&paid]).await.is_empty();
-    assert!(
-        !is_over || began.elapsed() >= Duration::from_secs(1),
-        "a second is not over"
-    );
+
     let (ended, until) = (
         tokio::time::Duration::from_millis(20),
         std::time::Instant::now() + Duration::from_secs(10),
@@ -153,6 +142,16 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(
         assert!(std::time::Instant::now() < until, "{listed:?}");
         tokio::time::sleep(ended).await;
     };
+    // The record was created before the holds. Both times are from the clock of the database.
+    let log = store
+        .logs(key, None, PageSize::default())
+        .await
+        .expect("listed");
+    let earliest = log.items.last().expect("its creation").created_at + Duration::from_secs(1);
+    assert!(
+        listed.iter().all(|hold| hold.ends_at() >= Some(earliest)),
+        "a second is not over: {listed:?}"
+    );
     repository
         .change(Change::new(key, Reserve, quantity(2)).order(paid.clone()))
         .await
@@ -192,14 +191,8 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(
 
 /// An order has paid for some of its locked units, and the rest has expired. The order keeps the paid units. For the
 /// others it gets the error that they have expired, until it locks again.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(
-    repository: &dyn StockRepository,
-    store: &Store,
-) {
+pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, order) = (make(repository, 10).await, fresh_order());
     let change =
         |operation, units| Change::new(key, operation, quantity(units)).order(order.clone());
@@ -282,11 +275,8 @@ pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(
 }
 
 /// Lists an order's holds of several records, newest first.
-///
-/// # Panics
-///
-/// If one is missing.
-pub(crate) async fn the_holds_of_an_order_are_listed(repository: &dyn StockRepository) {
+pub(crate) async fn the_holds_of_an_order_are_listed(subject: &Subject) {
+    let repository = subject.repository();
     let (order, size) = (fresh_order(), PageSize::clamped(2));
     let mut keys = Vec::new();
     for _ in 0..3 {

@@ -1,26 +1,19 @@
 //! Repeated requests.
 
-use std::sync::Arc;
-
-use super::{explained, make, quantity};
 use stock::operation::{Operation, StockKey};
-use stock::repository::StockRepository;
 use stock::request::{Change, OrderId, Request, RequestId};
-use stock::store::{PageSize, Store};
+use stock::store::PageSize;
 use stock::unit_of_work::Answer;
+
+use super::Subject;
+use crate::support::records::{explained, fresh_key, fresh_order, make, quantity, seconds};
 
 use Operation::{Add, Lock, Unlock};
 
 /// A repeated request changes nothing and gets its first answer, even if the levels would not allow it any more.
 /// Another request with the same id is a conflict.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(
-    repository: &dyn StockRepository,
-    store: &Store,
-) {
+pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(subject: &Subject) {
+    let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, other) = (make(repository, 10).await, make(repository, 10).await);
     let id = RequestId::make();
     let change = Change::new(key, Lock, quantity(10)).order(order());
@@ -48,7 +41,7 @@ pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(
         |change, _| change.operation = Unlock,
         |change, _| change.quantity = quantity(9),
         |change, _| change.order_id = None,
-        |change, _| change.expires_in = Some(super::seconds(60)),
+        |change, _| change.expires_in = Some(seconds(60)),
     ];
     others.extend(differences.map(|differ| {
         let mut change = change.clone();
@@ -67,11 +60,8 @@ pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(
 }
 
 /// A refused request is not remembered. If it is possible later, it succeeds.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn a_refused_request_is_decided_anew(repository: &dyn StockRepository) {
+pub(crate) async fn a_refused_request_is_decided_anew(subject: &Subject) {
+    let repository = subject.repository();
     let key = make(repository, 1).await;
     let request = Request::one(Change::new(key, Lock, quantity(2))).id(RequestId::make());
     let refused = repository
@@ -94,14 +84,8 @@ pub(crate) async fn a_refused_request_is_decided_anew(repository: &dyn StockRepo
 }
 
 /// A request that several repositories get at the same time is carried out once, and all callers get the same answer.
-///
-/// # Panics
-///
-/// If it is not so.
-pub(crate) async fn a_request_sent_at_once_is_carried_out_once(
-    repositories: &[Arc<dyn StockRepository>],
-    store: &Store,
-) {
+pub(crate) async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject) {
+    let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let keys = [
         make(repositories[0].as_ref(), 10).await,
         make(repositories[0].as_ref(), 10).await,
@@ -133,16 +117,13 @@ pub(crate) async fn a_request_sent_at_once_is_carried_out_once(
 }
 
 /// The log has the requests, their orders and their sequence. Ids made by the service work like those of clients.
-///
-/// # Panics
-///
-/// If it does not.
-pub(crate) async fn the_log_tells_what_was_asked_for(repository: &dyn StockRepository) {
+pub(crate) async fn the_log_tells_what_was_asked_for(subject: &Subject) {
+    let repository = subject.repository();
     let key = make(repository, 10).await;
     let order = order();
     let lock = Change::new(key, Lock, quantity(3))
         .order(order.clone())
-        .expires_in(super::seconds(60));
+        .expires_in(seconds(60));
     let made = repository
         .apply(Request::one(lock.clone()))
         .await
@@ -212,7 +193,7 @@ pub(crate) async fn the_log_tells_what_was_asked_for(repository: &dyn StockRepos
         .await
         .expect("answered");
     assert_eq!(again.records, made.records);
-    let nobodys: StockKey = super::fresh_key();
+    let nobodys: StockKey = fresh_key();
     assert!(
         repository
             .store()
@@ -225,5 +206,5 @@ pub(crate) async fn the_log_tells_what_was_asked_for(repository: &dyn StockRepos
 }
 
 fn order() -> OrderId {
-    super::fresh_order()
+    fresh_order()
 }

@@ -12,8 +12,9 @@ use tokio::sync::Mutex;
 
 use crate::redis_connection::{self, Failures};
 
-#[cfg(test)]
-mod tests;
+// These tests need a server, and private items.
+#[cfg(all(test, feature = "server-tests"))]
+mod servers;
 
 /// How long the client waits for an answer.
 const ANSWER: Duration = Duration::from_secs(2);

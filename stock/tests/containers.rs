@@ -1,0 +1,6 @@
+//! Tests that need a container engine. They share one MySQL 9, unless they stop the server.
+
+mod compose;
+mod every_database;
+mod scenarios;
+mod suite;

@@ -1,0 +1,28 @@
+//! All tests of the crate. They are one program, because it links only once.
+//!
+//! Each tier is a folder, and the first lines of its module say what it needs. `cargo test` runs
+//! `standalone`. `cargo xtask test` runs the others too, each test in a process of its own.
+
+#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+
+#[cfg_attr(
+    not(feature = "server-tests"),
+    allow(dead_code, reason = "the other tiers use the rest")
+)]
+mod support;
+
+#[cfg(feature = "server-tests")]
+mod containers;
+#[cfg(feature = "server-tests")]
+mod servers;
+mod standalone;
+#[cfg(feature = "server-tests")]
+mod system;
+#[cfg(feature = "server-tests")]
+mod timed;
+
+/// Names the command for the other tiers in the output of `cargo test`.
+#[cfg(not(feature = "server-tests"))]
+#[test]
+#[ignore = "run `cargo xtask test` for the tests that need Redis, MariaDB or other programs"]
+fn tests_with_servers() {}

@@ -1,0 +1,11 @@
+//! Tests that need Redis and MariaDB, and take seconds. They share one MariaDB, unless they stop
+//! the server or use its global state.
+
+pub(crate) mod cache;
+mod every_database;
+mod expiry;
+mod program;
+pub(crate) mod repository;
+pub(crate) mod resident;
+pub(crate) mod service;
+pub(crate) mod store;

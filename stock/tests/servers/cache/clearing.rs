@@ -1,0 +1,90 @@
+//! The cache is cleared, for example after a restore of the database.
+
+use stock::cache::{self, Settings};
+use testkit::{Mode, RedisServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::cache::{Instance, SOON, settings, version_in};
+use crate::support::records::make;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_restore_clearing_forgets_newer_versions() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let (first, second) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
+    let key = make(&first.cached, 10).await;
+    first.lock(key).await;
+    first.lock(key).await;
+    eventually(SOON, || async {
+        second.read(key).await.record.version == 2
+    })
+    .await;
+
+    // Restores the earlier state of the database.
+    let variant = key.variant_id;
+    backend
+        .by_hand(&format!(
+            "DELETE FROM product_stock_logs WHERE variant_id = {variant}"
+        ))
+        .await;
+    let before = "available_stock = 10, locked_stock = 0, version = 0";
+    backend
+        .by_hand(&format!(
+            "UPDATE product_stocks SET {before} WHERE variant_id = {variant}"
+        ))
+        .await;
+    assert_eq!(
+        first.read(key).await.record.version,
+        2,
+        "no message has come"
+    );
+
+    let place = settings(&redis).redis.unwrap();
+    let (generation, removed) = cache::clear(&place).await.unwrap();
+    assert!(generation == 1 && removed >= 1, "{generation}, {removed}");
+    for instance in [&first, &second] {
+        eventually(SOON, || async {
+            instance.read(key).await.record.version == 0
+        })
+        .await;
+    }
+    let later = Instance::connected(&backend, &redis).await;
+    assert_eq!(later.lock(key).await.version, 1);
+    for instance in [&first, &second] {
+        eventually(SOON, || async {
+            instance.read(key).await.record.version == 1
+        })
+        .await;
+    }
+    let name = format!("product_stock:g1:{}:0", key.variant_id);
+    eventually(SOON, || async {
+        version_in(&redis, &name).await == Some(1)
+    })
+    .await;
+    assert_eq!(
+        redis.keys("product_stock:[0-9]*:0").await,
+        Vec::<String>::new()
+    );
+}
+
+/// The instance learns of the new generation only after its commit.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_just_after_a_clearing_reaches_other_instances() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    cache::clear(&settings(&redis).redis.unwrap())
+        .await
+        .unwrap();
+    let reader = Instance::connected(&backend, &redis).await;
+    let key = make(&reader.cached, 10).await;
+    assert!(reader.cached.flush(SOON).await);
+    let (writer, proxy) = Instance::cut_off(&backend, &redis, Settings::default().ttl).await;
+    writer.lock(key).await;
+    proxy.set(Mode::Forward);
+    eventually(SOON, || async {
+        reader.read(key).await.record.version == 1
+    })
+    .await;
+}

@@ -1,0 +1,133 @@
+//! The program with a Redis that is shared, or has an unusual password.
+
+use testkit::{RedisServer, eventually};
+
+use crate::support::cache::SOON;
+use crate::support::program::{Service, run};
+
+/// A part of a password with all printable characters. It looks the same in a URL and in quotes.
+const SECRET: &str = "ABCDEFGHIJKLM";
+
+/// The log message about a Redis that cannot be used.
+pub(crate) const UNUSABLE: &str = "Redis cannot be used";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_with_the_records_of_another_database_is_named() {
+    let redis = RedisServer::start().await.unwrap();
+    let port = redis.port().to_string();
+    let start = async |database: &'static str, db: &'static str, repository: &'static str| {
+        let redis = [
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &*port),
+            ("REDIS_DB", db),
+        ];
+        let own = [
+            ("DATABASE_URL", database),
+            ("STOCK_REPOSITORY", repository),
+            ("RUST_LOG", "info"),
+        ];
+        let service = Service::start(&[redis, own].concat()).await;
+        if repository != "resident" {
+            eventually(SOON, async || {
+                service.figure("stock_cache_connected").await > 0.5
+            })
+            .await;
+        }
+        service
+    };
+    let warning = "the records of another database";
+    for (database, db, repository) in [
+        ("sqlite:production.db", "0", "redlock"),
+        ("sqlite:production.db", "0", "resident"),
+        ("sqlite:staging.db", "1", "redlock"),
+    ] {
+        let said = start(database, db, repository).await.said();
+        assert!(!said.contains(warning), "{said}");
+    }
+    for repository in ["redlock", "resident"] {
+        let service = start("sqlite:staging.db", "0", repository).await;
+        eventually(SOON, async || service.said().contains(warning)).await;
+        let said = service.said();
+        assert!(
+            said.contains("sqlite:production.db") && said.contains("sqlite:staging.db"),
+            "{said}"
+        );
+    }
+    // The database has moved to another address.
+    let settings = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &*port)];
+    assert!(run(&["cache", "clear"], &settings).await.status.success());
+    assert!(
+        !start("sqlite:staging.db", "0", "redlock")
+            .await
+            .said()
+            .contains(warning)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
+    let redis = RedisServer::start().await.unwrap();
+    let password: String = (' '..='~').chain("%41%zz+ä€😀".chars()).collect();
+    redis
+        .command(&["CONFIG", "SET", "requirepass", &password])
+        .await
+        .unwrap();
+    let (port, wrong, folder) = (
+        redis.port().to_string(),
+        format!("{password}!"),
+        tempfile::tempdir().unwrap(),
+    );
+    let database = format!("sqlite:{}/stock.db", folder.path().display());
+    let settings = |password| {
+        let place = [("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &*port)];
+        [
+            place,
+            [("REDIS_PASSWORD", password), ("DATABASE_URL", &*database)],
+        ]
+        .concat()
+    };
+    let mut said = Vec::new();
+    for (repository, password) in [
+        ("redlock", &password),
+        ("resident", &password),
+        ("redlock", &wrong),
+    ] {
+        let own = vec![
+            ("STOCK_REPOSITORY", repository),
+            ("RUST_LOG", "trace"),
+            ("STOCK_LOG_FORMAT", "json"),
+        ];
+        let service = Service::start(&[settings(password), own].concat()).await;
+        match (repository, password == &wrong) {
+            (_, true) => eventually(SOON, async || service.said().contains(UNUSABLE)).await,
+            ("redlock", _) => {
+                eventually(SOON, async || {
+                    service.figure("stock_cache_connected").await > 0.5
+                })
+                .await;
+            }
+            _ => eventually(SOON, async || service.get("/readyz").await.status() == 200).await,
+        }
+        said.push(service.said());
+    }
+    for (args, password, status) in [
+        (&["config"][..], &password, 0),
+        (&["config", "--json"], &password, 0),
+        (&["cache", "clear"], &password, 0),
+        (&["cache", "clear"], &wrong, 1),
+        (
+            &["serve", "--bind", "127.0.0.1:0", "--repository", "resident"],
+            &wrong,
+            1,
+        ),
+        (&["serve", "--redis-tls", "perhaps"], &password, 2),
+    ] {
+        let output = run(args, &settings(password)).await;
+        said.push(format!("{args:?}: {output:?}"));
+        assert_eq!(output.status.code(), Some(status), "{args:?}");
+    }
+    assert!(
+        password.contains(SECRET) && !said.iter().any(|said| said.contains(SECRET)),
+        "{said:?}"
+    );
+}

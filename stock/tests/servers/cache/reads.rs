@@ -1,0 +1,249 @@
+//! Reads through the cache: which level answers, and that no old version comes back.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use metrics_exporter_prometheus::PrometheusBuilder;
+use stock::cache::Warmed;
+use stock::operation::{Id, Operation};
+use stock::repository::{Level, StockRepository};
+use stock::request::{Change, Request, RequestId};
+use testkit::{RedisServer, Reply, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::cache::{Instance, SOON, hash, name, reads, settings, version_in};
+use crate::support::own_process::own_process;
+use crate::support::records::{fresh_key, make, quantity};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_level_answers_and_says_so() {
+    own_process!();
+    let figures = PrometheusBuilder::new().install_recorder().unwrap();
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let (first, second) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    let before = ["local", "redis", "database"].map(|level| reads(&figures, level));
+    assert_eq!(first.read(key).await.level, Level::Database);
+    assert_eq!(first.read(key).await.level, Level::Local);
+    eventually(SOON, || async {
+        version_in(&redis, &name(key)).await == Some(0)
+    })
+    .await;
+    assert_eq!(second.read(key).await.level, Level::Redis);
+    assert_eq!(second.read(key).await.level, Level::Local);
+    let after = ["local", "redis", "database"].map(|level| reads(&figures, level));
+    assert_eq!(
+        std::array::from_fn(|level| after[level] - before[level]),
+        [2, 1, 1]
+    );
+
+    let record = first.lock(key).await;
+    eventually(SOON, || async {
+        version_in(&redis, &name(key)).await == Some(1)
+    })
+    .await;
+    let expected = [
+        ("id", record.id.to_string()),
+        ("product_id", "1".into()),
+        ("stock", "10".into()),
+        ("available_stock", "9".into()),
+        ("locked_stock", "1".into()),
+        ("reserved_stock", "0".into()),
+        ("version", "1".into()),
+    ];
+    assert_eq!(
+        hash(&redis, &name(key)).await,
+        expected.map(|(field, value)| (field.to_owned(), value))
+    );
+    let Reply::Int(ttl) = redis.command(&["PTTL", &name(key)]).await.unwrap() else {
+        panic!("no time to live")
+    };
+    assert!((200_000..=300_000).contains(&ttl), "{ttl} ms");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_reader_does_not_bring_back_what_it_read() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let (slow, quick) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    slow.repository.close();
+    let (reads, cached) = (slow.repository.reads(), slow.cached.clone());
+    let reading = tokio::spawn(async move { cached.read(key).await.unwrap() });
+    eventually(SOON, || async { slow.repository.reads() > reads }).await;
+
+    // The slow instance has read version 0, and has not received it yet.
+    quick.lock(key).await;
+    eventually(SOON, || async {
+        version_in(&redis, &name(key)).await == Some(1)
+    })
+    .await;
+    slow.repository.open();
+    assert_eq!(
+        reading.await.unwrap().record.version,
+        0,
+        "it began before the change"
+    );
+
+    // This message comes after all others of the instance.
+    let other = slow.lock(make(&slow.cached, 1).await).await;
+    eventually(SOON, || async {
+        version_in(&redis, &name(other.key)).await == Some(1)
+    })
+    .await;
+    assert_eq!(version_in(&redis, &name(key)).await, Some(1));
+    eventually(SOON, || async { slow.read(key).await.record.version == 1 }).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_reader_goes_to_the_database_for_all() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let instance = Instance::connected(&backend, &redis).await;
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    let before = instance.repository.reads();
+    instance.repository.close();
+    let mut readers = tokio::task::JoinSet::new();
+    let started = Arc::new(AtomicU64::new(0));
+    for _ in 0..50 {
+        let (cached, started) = (instance.cached.clone(), started.clone());
+        readers.spawn(async move {
+            started.fetch_add(1, Ordering::SeqCst);
+            cached.read(key).await.unwrap()
+        });
+    }
+    eventually(SOON, || async {
+        started.load(Ordering::SeqCst) == 50 && instance.repository.reads() > before
+    })
+    .await;
+    // When the reading caller is cancelled, another one reads instead.
+    instance.repository.open();
+    for read in readers.join_all().await {
+        assert_eq!(read.record.version, 0);
+    }
+    assert_eq!(instance.repository.reads() - before, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_elsewhere_are_heard_of() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let (first, second) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
+    let key = make(&first.cached, 10).await;
+    for version in 1..=5 {
+        first.read(key).await;
+        assert_eq!(first.read(key).await.level, Level::Local);
+        let reads = first.repository.reads();
+        second.lock(key).await;
+        eventually(SOON, || async {
+            first.read(key).await.record.version == version
+        })
+        .await;
+        assert_eq!(first.repository.reads(), reads, "Redis had it");
+    }
+}
+
+/// Messages go to all clients of a Redis, no matter which database they use.
+#[tokio::test(flavor = "multi_thread")]
+async fn another_environment_on_the_same_redis_does_not_empty_the_cache() {
+    let redis = RedisServer::start().await.unwrap();
+    let (production, staging) = tokio::join!(Backend::sqlite(), Backend::sqlite());
+    let mut other = settings(&redis);
+    other.redis.as_mut().unwrap().db = 1;
+    let (first, writer, reader) = (
+        Instance::new(&production, &settings(&redis)),
+        Instance::new(&staging, &other),
+        Instance::new(&staging, &other),
+    );
+    tokio::join!(first.hears(), writer.hears(), reader.hears());
+    let key = make(&first.cached, 10).await;
+    staging
+        .store
+        .create(Id::new(1).unwrap(), key, quantity(10))
+        .await
+        .unwrap();
+    first.read(key).await;
+    reader.read(key).await;
+    writer.lock(key).await;
+    eventually(SOON, || async {
+        reader.read(key).await.record.version == 1
+    })
+    .await;
+    assert_eq!(first.read(key).await.level, Level::Local);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_given_again_is_not_news() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    let request =
+        Request::one(Change::new(key, Operation::Lock, quantity(1))).id(RequestId::make());
+    backend.row_lock().apply(request.clone()).await.unwrap();
+    backend
+        .row_lock()
+        .change(Change::new(key, Operation::Lock, quantity(1)))
+        .await
+        .unwrap();
+    let instance = Instance::connected(&backend, &redis).await;
+    let answer = instance.cached.apply(request).await.unwrap();
+    assert!(
+        answer.replayed && answer.records[0].version == 1,
+        "{answer:?}"
+    );
+    assert_eq!(instance.read(key).await.record.version, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn warm_records_are_at_hand() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let (first, second) = tokio::join!(
+        Instance::connected(&backend, &redis),
+        Instance::connected(&backend, &redis)
+    );
+    let mut keys = Vec::new();
+    for _ in 0..20 {
+        keys.push(make(backend.row_lock().as_ref(), 10).await);
+    }
+    let mut wanted = keys.clone();
+    wanted.push(fresh_key());
+    let reads = (first.repository.reads(), second.repository.reads());
+    assert_eq!(
+        first.cached.warm(&wanted).await.unwrap(),
+        Warmed {
+            redis: 0,
+            database: 20,
+            missing: 1
+        }
+    );
+    for key in &keys {
+        eventually(SOON, async || {
+            version_in(&redis, &name(*key)).await == Some(0)
+        })
+        .await;
+    }
+    assert_eq!(
+        second.cached.warm(&wanted).await.unwrap(),
+        Warmed {
+            redis: 20,
+            database: 0,
+            missing: 1
+        }
+    );
+    for key in keys {
+        assert_eq!(first.read(key).await.level, Level::Local);
+        assert_eq!(second.read(key).await.level, Level::Local);
+    }
+    assert_eq!((first.repository.reads(), second.repository.reads()), reads);
+}

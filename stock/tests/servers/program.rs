@@ -1,0 +1,6 @@
+//! The program `stock` as a process.
+
+mod commands;
+mod demo;
+mod secrets;
+mod warnings;

@@ -1,0 +1,223 @@
+//! Commands of the program that need Redis.
+
+use std::time::Duration;
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use testkit::{RedisServer, Reply, Restart};
+
+use crate::support::command::{Program, run};
+use crate::support::service::READY;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
+    let folder = TempDir::new().unwrap();
+    let redis = RedisServer::start().await.unwrap();
+    let (port, database) = (redis.port().to_string(), "sqlite:stock.db");
+    let variables = [
+        ("STOCK_REPOSITORY", "resident"),
+        ("STOCK_RESIDENT_LAG", "600"),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+        ("DATABASE_URL", database),
+    ];
+    let program = Program::start(&folder, &variables).await;
+    program.client.make(1, 50).await;
+    for _ in 0..20 {
+        program
+            .client
+            .change(1, "lock", json!({"quantity": 1, "order_id": "o"}))
+            .await
+            .ok();
+    }
+    assert_eq!(
+        program.client.get("/v1/stocks/1/0").await.ok()["locked_stock"],
+        20
+    );
+    for _ in 0..20 {
+        program.client.until_readyz_contains(READY).await.ok();
+    }
+    let waiting = redis
+        .command(&["XLEN", "product_stock:resident:orders"])
+        .await
+        .unwrap();
+    assert_eq!(waiting, Reply::Int(20), "a look at it writes nothing");
+    program.signal(Signal::TERM);
+    assert_eq!(program.ended().await, Some(0));
+
+    let reconciled = run(&folder, &["reconcile"], &variables).await;
+    let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();
+    assert_eq!(
+        (reconciled.status.code(), said.trim()),
+        (Some(0), "1 resident records agree, 0 do not"),
+        "{reconciled:?}"
+    );
+    redis
+        .command(&[
+            "HSET",
+            "product_stock:resident:1:0",
+            "available_stock",
+            "31",
+        ])
+        .await
+        .unwrap();
+    let reconciled = run(&folder, &["reconcile"], &variables).await;
+    assert_eq!(reconciled.status.code(), Some(1), "{reconciled:?}");
+    redis
+        .command(&[
+            "HSET",
+            "product_stock:resident:1:0",
+            "available_stock",
+            "30",
+        ])
+        .await
+        .unwrap();
+    redis
+        .command(&["RENAME", "product_stock:resident:1:0", "elsewhere"])
+        .await
+        .unwrap();
+    let reconciled = run(&folder, &["reconcile"], &variables).await;
+    let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();
+    assert!(
+        reconciled.status.code() == Some(1) && said.contains("Redis does not have this record"),
+        "{reconciled:?}"
+    );
+    redis
+        .command(&["RENAME", "elsewhere", "product_stock:resident:1:0"])
+        .await
+        .unwrap();
+
+    let refused = [
+        "XADD",
+        "product_stock:resident:refused",
+        "*",
+        "request",
+        "r-1",
+        "order",
+        "[]",
+        "reason",
+        "planted",
+    ];
+    redis.command(&refused).await.unwrap();
+    let reconciled = run(&folder, &["reconcile"], &variables).await;
+    let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();
+    assert!(
+        reconciled.status.code() == Some(1) && said.contains("request r-1, []: planted"),
+        "{reconciled:?}"
+    );
+    redis
+        .command(&["DEL", "product_stock:resident:refused"])
+        .await
+        .unwrap();
+
+    let program = Program::start(&folder, &variables).await;
+    program
+        .client
+        .change(1, "add", json!({"quantity": 1}))
+        .await
+        .ok();
+    program.signal(Signal::TERM);
+    assert_eq!(program.ended().await, Some(0));
+    let released = run(&folder, &["residents", "release", "1/0"], &variables).await;
+    assert_eq!(
+        String::from_utf8_lossy(&released.stdout).trim(),
+        "1 records released",
+        "{released:?}"
+    );
+    let program = Program::start(&folder, &[("STOCK_REPOSITORY", "row-lock")]).await;
+    assert_eq!(
+        program
+            .client
+            .change(1, "unlock", json!({"quantity": 20, "order_id": "o"}))
+            .await
+            .ok()["locked_stock"],
+        0
+    );
+}
+
+/// `stock health` finds the instance with the same settings.
+#[tokio::test]
+async fn health_is_asked_where_the_instance_listens() {
+    let folder = TempDir::new().unwrap();
+    let nodes = RedisServer::fleet(1).await.unwrap();
+    let url = nodes[0].url();
+    let variables = [
+        ("REDLOCK_NODES", &*url),
+        ("REDLOCK_RESTART_GUARD", "off"),
+        ("STOCK_API_TOKEN", "hush"),
+    ];
+    nodes[0].kill().await.unwrap();
+    let program = Program::start(&folder, &variables).await;
+    let (_, port) = program.client.url().rsplit_once(':').unwrap();
+    let ask = async |bind: &str, flags: &[&str]| {
+        let output = run(&folder, &[&["health", "--bind", bind], flags].concat(), &[]).await;
+        let said = [&output.stdout, &output.stderr]
+            .map(|said| String::from_utf8_lossy(said).trim().to_owned());
+        (output.status.code(), said)
+    };
+    let here = format!("127.0.0.1:{port}");
+    let (status, [out, err]) = ask(&here, &[]).await;
+    assert!(
+        status == Some(1) && out.is_empty() && err.contains("not_ready"),
+        "no lock node has voted yet: {err}"
+    );
+    nodes[0].restart(Restart::Empty).await.unwrap();
+    // In a container, the service listens on every address.
+    for bind in [&*format!("127.0.0.1:{port}"), &*format!("0.0.0.0:{port}")] {
+        let is_ready = async || {
+            let (status, [out, _]) = ask(bind, &[]).await;
+            status == Some(0) && serde_json::from_str::<Value>(&out).unwrap()["status"] == "ready"
+        };
+        testkit::eventually(Duration::from_secs(10), is_ready).await;
+    }
+    nodes[0].kill().await.unwrap();
+    let is_degraded = async || {
+        let (status, [out, _]) = ask(&here, &[]).await;
+        status == Some(0) && out.contains("degraded")
+    };
+    testkit::eventually(Duration::from_secs(10), is_degraded).await;
+    let (status, [out, _]) = ask(&here, &["--live"]).await;
+    assert_eq!((status, &*out), (Some(0), "{\"status\":\"ok\"}"));
+    program.signal(Signal::STOP);
+    let (status, [_, err]) = ask(&here, &["--live", "--timeout", "1"]).await;
+    assert!(
+        status == Some(1) && err.contains("does not answer within 1 s"),
+        "{err}"
+    );
+    program.signal(Signal::CONT);
+    program.signal(Signal::TERM);
+    assert_eq!(program.ended().await, Some(0));
+    let (status, [_, err]) = ask(&here, &[]).await;
+    assert!(
+        status == Some(1) && err.contains(&here) && err.contains("refused"),
+        "{err}"
+    );
+}
+
+#[tokio::test]
+async fn lock_nodes_are_adopted_by_hand() {
+    let folder = TempDir::new().unwrap();
+    let nodes = RedisServer::fleet(1).await.unwrap();
+    let url = nodes[0].url();
+    let program = Program::start(&folder, &[]).await;
+    program.signal(Signal::TERM);
+    assert_eq!(program.ended().await, Some(0));
+    let variables = [("REDLOCK_NODES", &*url), ("REDLOCK_RESTART_GUARD", "off")];
+    let refused = run(&folder, &["serve", "--bind", "127.0.0.1:0"], &variables).await;
+    assert_eq!(refused.status.code(), Some(2), "{refused:?}");
+    let adopted = run(&folder, &["locks", "adopt"], &variables).await;
+    assert!(adopted.status.success(), "{adopted:?}");
+    let unset = run(&folder, &["serve", "--bind", "127.0.0.1:0"], &[]).await;
+    assert!(
+        String::from_utf8_lossy(&unset.stderr).contains("REDLOCK_NODES is not set"),
+        "{unset:?}"
+    );
+    let program = Program::start(&folder, &variables).await;
+    program.client.make(1, 1).await;
+    program
+        .client
+        .change(1, "lock", json!({"quantity": 1}))
+        .await
+        .ok();
+}

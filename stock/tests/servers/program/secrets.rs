@@ -1,0 +1,183 @@
+//! No output shows a secret: passwords and the token, with any characters.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use reqwest::Method;
+use serde_json::json;
+use testkit::{RedisServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::http::http_client;
+use crate::support::program::{Service, run};
+use crate::support::secrets::{PART, assert_hidden, encoded, password};
+
+const SOON: Duration = Duration::from_secs(20);
+
+/// Checks all kinds of answers and all log lines, also after the database and the lock nodes were stopped.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
+    let (password, token) = (password(), password().trim().to_owned());
+    let (backend, nodes, redis) = tokio::join!(
+        Backend::own_server(),
+        RedisServer::fleet(3),
+        RedisServer::start()
+    );
+    let (nodes, redis) = (nodes.unwrap(), redis.unwrap());
+    let quoted = password.replace('\\', "\\\\").replace('\'', "''");
+    backend
+        .server()
+        .query(
+            "",
+            &format!("CREATE USER clerk@'%' IDENTIFIED BY '{quoted}'"),
+        )
+        .await
+        .unwrap();
+    backend
+        .server()
+        .query("", "GRANT ALL ON *.* TO clerk@'%'")
+        .await
+        .unwrap();
+    for server in nodes.iter().chain([&redis]) {
+        server
+            .command(&["CONFIG", "SET", "requirepass", &password])
+            .await
+            .unwrap();
+    }
+    let urls: Vec<_> = nodes
+        .iter()
+        .map(|node| format!("redis://:{}@{}", encoded(&password), node.addr()))
+        .collect();
+    let settings = [
+        (
+            "DATABASE_URL",
+            &*backend
+                .url
+                .replace("root@", &format!("clerk:{}@", encoded(&password))),
+        ),
+        ("REDLOCK_NODES", &urls.join(",")),
+        ("REDLOCK_RESTART_GUARD", "off"),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &redis.port().to_string()),
+        ("REDIS_PASSWORD", &password),
+        ("STOCK_API_TOKEN", &token),
+        ("RUST_LOG", "trace"),
+        ("RUST_BACKTRACE", "1"),
+    ];
+    let service = Service::start(&settings).await;
+    eventually(SOON, async || service.get("/readyz").await.status() == 200).await;
+    let http = http_client();
+    let ask = async |method: &Method, path: &str, token: &str| {
+        let request = http
+            .request(method.clone(), format!("{}{path}", service.url()))
+            .bearer_auth(token);
+        let request = request.header("idempotency-key", "once");
+        let body = json!({"product_id": 7, "stock": 5, "quantity": 1})
+            .as_object()
+            .unwrap()
+            .clone();
+        let wanted = if *method == Method::PUT {
+            &["product_id", "stock"][..]
+        } else {
+            &["quantity"]
+        };
+        let body = body
+            .into_iter()
+            .filter(|(name, _)| wanted.contains(&name.as_str()))
+            .collect::<serde_json::Map<_, _>>();
+        let mut answer = if *method == Method::GET {
+            request
+        } else {
+            request.json(&body)
+        }
+        .send()
+        .await
+        .unwrap();
+        let mut text = format!("{:?}\n", answer.headers());
+        // The stream never ends.
+        while let Some(piece) = answer.chunk().await.unwrap() {
+            text += &String::from_utf8_lossy(&piece);
+            if path.ends_with("stream") {
+                break;
+            }
+        }
+        assert_hidden(&text, path);
+        answer.status().as_u16()
+    };
+    let get = Method::GET;
+    let requests = [
+        (&Method::PUT, "/v1/stocks/1/0"),
+        (&Method::POST, "/v1/stocks/1/0/lock"),
+        (&Method::POST, "/v1/operations"),
+        (&get, "/v1/stocks/1/0"),
+        (&get, "/v1/stocks?variant_id=1"),
+        (&get, "/v1/stocks/1/0/logs"),
+        (&get, "/v1/orders/1/holds"),
+        (&get, "/v1/requests/once"),
+        (&get, "/v1/room"),
+        (&get, "/v1/room/stream"),
+        (&get, "/healthz"),
+        (&get, "/readyz"),
+        (&get, "/metrics"),
+        (&get, "/openapi.json"),
+        (&get, "/docs/"),
+        (&get, "/"),
+        (&get, "/nowhere"),
+    ];
+    let wrong = format!("{token}!");
+    let mut statuses = Vec::new();
+    for (method, path) in &requests {
+        statuses.push(ask(method, path, &token).await);
+        ask(method, path, &wrong).await;
+    }
+    backend.server().kill().await.unwrap();
+    for server in nodes.iter().chain([&redis]) {
+        server.kill().await.unwrap();
+    }
+    statuses.extend(
+        join_all(
+            requests
+                .iter()
+                .map(|(method, path)| ask(method, path, &token)),
+        )
+        .await,
+    );
+    assert!(
+        [200, 201, 404, 422, 503]
+            .iter()
+            .all(|status| statuses.contains(status)),
+        "{statuses:?}"
+    );
+    let log = service.said();
+    assert!(
+        log.contains("DEBUG") && log.contains("cannot connect"),
+        "{log}"
+    );
+    assert_hidden(&log, "log");
+}
+
+/// Such a server repeats the login in its answer.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_that_does_not_know_the_login_shows_no_password() {
+    let redis = RedisServer::builder()
+        .arg("--rename-command")
+        .arg("HELLO")
+        .arg("HI")
+        .start()
+        .await
+        .unwrap();
+    let (port, password) = (redis.port().to_string(), PART);
+    let settings = [
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+        ("REDIS_PASSWORD", password),
+    ];
+    let service = Service::start(&settings).await;
+    eventually(SOON, async || {
+        service.said().contains("unknown command 'HELLO'")
+    })
+    .await;
+    assert_hidden(&service.said(), "log");
+    let output = run(&["cache", "clear"], &settings).await;
+    assert_hidden(&format!("{output:?}"), "cache clear");
+}

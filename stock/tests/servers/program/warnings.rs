@@ -1,0 +1,43 @@
+//! Warnings at the start, about a database that can lose commits.
+
+use std::time::Duration;
+
+use testkit::{SqlServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::program::Service;
+
+const SOON: Duration = Duration::from_secs(20);
+
+/// The service warns loudly of a database that answers commits before they are on disk, and not of a durable one.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_forgets_is_told_at_the_start() {
+    for (setting, is_forgetful) in [(1, false), (2, true)] {
+        let arg = format!("--innodb-flush-log-at-trx-commit={setting}");
+        let backend = Backend::on(SqlServer::builder().arg(arg).start().await.unwrap()).await;
+        let service = Service::start(&[
+            ("DATABASE_URL", &backend.url),
+            ("STOCK_REPOSITORY", "row-lock"),
+        ])
+        .await;
+        let warns = async || {
+            let said = service.said();
+            said.contains("COMMITS ARE NOT DURABLE")
+                && said.contains("innodb_flush_log_at_trx_commit is 2")
+        };
+        // The log and the line `listening on` come through different pipes.
+        if is_forgetful {
+            eventually(SOON, warns).await;
+        }
+        assert_eq!(warns().await, is_forgetful);
+    }
+}
+
+/// The same for the binary log, which replicas and restores need.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_binary_log_that_is_written_later_is_told() {
+    let builder = SqlServer::builder().arg("--log-bin").arg("--sync-binlog=0");
+    let backend = Backend::on(builder.start().await.unwrap()).await;
+    let settings = backend.store.durability_warnings().await.unwrap();
+    assert_eq!(settings, ["sync_binlog is 0, but durable commits need 1"]);
+}

@@ -1,0 +1,10 @@
+//! The repositories that write to the database: row locks and leases.
+
+pub(crate) mod baskets;
+pub(crate) mod combining;
+mod connection_loss;
+mod lock_nodes;
+pub(crate) mod lost_commits;
+pub(crate) mod stale_writers;
+pub(crate) mod stuck_rows;
+pub(crate) mod suite;

@@ -1,0 +1,103 @@
+//! Requests over several records, from several instances at once: each is carried out completely or
+//! not at all.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use rand::seq::IndexedRandom as _;
+use stock::operation::StockKey;
+use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::request::RequestId;
+use tokio::task::JoinSet;
+
+use crate::support::backends::{Backend, leased, locks_on, sim_nodes};
+use crate::support::records::{self, basket, make_many};
+
+/// How long a request may wait in these tests.
+const WAIT: Duration = Duration::from_secs(5);
+
+/// The number of records, and the units of each.
+const RECORDS: usize = 12;
+
+const UNITS: u64 = 60;
+
+/// Buys baskets of one to five random records until all records are sold out.
+async fn buy_out(
+    repository: Arc<dyn StockRepository>,
+    keys: Vec<StockKey>,
+    sold: Arc<Mutex<Vec<(RequestId, usize)>>>,
+) {
+    let mut left = keys;
+    while !left.is_empty() {
+        let lines = rand::random_range(1..=5);
+        let keys: Vec<_> = left.sample(&mut rand::rng(), lines).copied().collect();
+        let request = basket(&keys);
+        let id = request.request_id.clone();
+        match repository.apply(request).await {
+            Ok(answer) => {
+                assert_eq!((answer.records.len(), answer.replayed), (keys.len(), false));
+                sold.lock().unwrap().push((id, keys.len()));
+            }
+            // A smaller basket may still succeed.
+            Err(error) if error.code() == "insufficient_stock" && keys.len() > 1 => {}
+            Err(error) if error.code() == "insufficient_stock" => {
+                left.retain(|key| *key != keys[0]);
+            }
+            Err(error) => panic!("{error:?}"),
+        }
+    }
+}
+
+/// Several instances sell the same records until nothing is left.
+pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool) {
+    let nodes = sim_nodes();
+    let keys = make_many(backend.row_lock().as_ref(), RECORDS, UNITS).await;
+    let mut instances: Vec<Arc<dyn StockRepository>> = Vec::new();
+    for _ in 0..2 {
+        instances.push(Arc::new(
+            Redlocked::new(leased(&backend.url).await, locks_on(&nodes)).wait(WAIT),
+        ));
+    }
+    if beside_row_lock {
+        instances.push(Arc::new(RowLock::new(backend.store.clone())));
+    }
+    let (sold, mut buyers) = (Arc::new(Mutex::new(Vec::new())), JoinSet::new());
+    for instance in instances.iter().cycle().take(8 * instances.len()) {
+        buyers.spawn(buy_out(instance.clone(), keys.clone(), sold.clone()));
+    }
+    while let Some(buyer) = buyers.join_next().await {
+        buyer.unwrap();
+    }
+    for key in keys {
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        let levels = audit.record.levels;
+        assert_eq!(
+            (levels.available(), levels.locked(), audit.log.entries),
+            (0, UNITS, UNITS),
+            "all of it was sold"
+        );
+    }
+    let sold = std::mem::take(&mut *sold.lock().unwrap());
+    assert_eq!(
+        sold.iter().map(|(_, lines)| *lines as u64).sum::<u64>(),
+        RECORDS as u64 * UNITS
+    );
+    for (id, lines) in sold {
+        let entries = backend.store.find_requests(&[id]).await.unwrap();
+        assert_eq!(
+            entries.len(),
+            lines,
+            "an answered basket is in the log completely"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn instances_sell_out_on_mariadb() {
+    instances_sell_out(&Backend::mariadb().await, false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn instances_sell_out_beside_row_locks_on_mariadb() {
+    instances_sell_out(&Backend::mariadb().await, true).await;
+}

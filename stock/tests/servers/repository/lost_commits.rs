@@ -1,0 +1,202 @@
+//! The answer to COMMIT is lost. Each request is carried out once, or its outcome is unknown and
+//! the request can be repeated.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use stock::operation::{Operation, StockKey};
+use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::request::{Change, Request, RequestId};
+use stock::store;
+use stock::unit_of_work::Answer;
+use testkit::{Mode, Proxy, eventually};
+
+use crate::support::backends::{Backend, leased, sim_locks};
+use crate::support::failpoints::once_at;
+use crate::support::own_process::own_process;
+use crate::support::records;
+
+const SOON: Duration = Duration::from_secs(30);
+
+/// The rows are written, and COMMIT is about to be sent.
+pub(crate) const ROW_LOCK: &str = "row-lock-written";
+
+pub(crate) const REDLOCK: &str = "redlocked-before-commit";
+
+/// A repository that reaches its database through a proxy.
+pub(crate) struct Apart {
+    pub(crate) backend: Backend,
+    pub(crate) proxy: Arc<Proxy>,
+    pub(crate) repository: Arc<dyn StockRepository>,
+    pub(crate) moment: &'static str,
+}
+
+impl Apart {
+    pub(crate) async fn new(backend: Backend, moment: &'static str) -> Self {
+        let (proxy, url) = backend.proxy().await;
+        let proxy = Arc::new(proxy);
+        let repository: Arc<dyn StockRepository> = match moment {
+            ROW_LOCK => Arc::new(RowLock::new(
+                store::open(&url.parse().unwrap()).await.unwrap(),
+            )),
+            _ => Arc::new(Redlocked::new(leased(&url).await, sim_locks())),
+        };
+        Self {
+            backend,
+            proxy,
+            repository,
+            moment,
+        }
+    }
+
+    /// Changes the mode of the proxy when COMMIT is sent.
+    pub(crate) fn at_commit(&self, mode: Mode) -> Arc<AtomicBool> {
+        let proxy = self.proxy.clone();
+        once_at(self.moment, move || proxy.set(mode))
+    }
+
+    /// Breaks all connections. New ones work.
+    pub(crate) fn cut(&self) {
+        self.proxy.reset_connections();
+        self.proxy.set(Mode::Forward);
+    }
+
+    pub(crate) async fn entries(&self, key: StockKey) -> u64 {
+        // The test's own connections were broken too.
+        eventually(SOON, async || self.backend.store.read(key).await.is_ok()).await;
+        records::explained(self.backend.store.as_ref(), key)
+            .await
+            .log
+            .entries
+    }
+}
+
+/// The answer to COMMIT is lost, and another writer has one of the rows locked. Any other row shows the outcome.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_row_does_not_hide_the_outcome() {
+    own_process!();
+    let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
+    let mut keys = [
+        records::make(apart.repository.as_ref(), 10).await,
+        records::make(apart.repository.as_ref(), 10).await,
+    ];
+    keys.sort_unstable();
+    for (round, held) in (1..).zip(keys) {
+        let changes = keys.map(|key| Change::new(key, Operation::Lock, records::quantity(1)));
+        let come = apart.at_commit(Mode::BlackHoleReplies);
+        let asked = tokio::spawn({
+            let repository = apart.repository.clone();
+            async move { repository.apply(Request::batch(changes.into())).await }
+        });
+        eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+        fail::remove(apart.moment);
+        eventually(SOON, async || apart.entries(held).await == round).await;
+        let mut holder = apart.backend.store.begin().await.unwrap();
+        holder.lock_rows(&[held]).await.unwrap();
+        apart.cut();
+        let answer = asked.await.unwrap().unwrap();
+        assert!(!answer.replayed);
+        holder.rollback().await;
+        for key in keys {
+            assert_eq!(apart.entries(key).await, round);
+        }
+    }
+}
+
+/// A transaction is rolled back at COMMIT. Before its instance looks for the outcome, another instance carries out one
+/// of its requests, and writes the same log entries. With a single thread, both requests share the transaction.
+#[tokio::test]
+async fn a_request_that_was_repeated_elsewhere_does_not_prove_the_commit_of_others() {
+    own_process!();
+    let apart = Apart::new(Backend::mariadb().await, REDLOCK).await;
+    let mut keys = Vec::new();
+    for _ in 0..4 {
+        keys.push(records::make(apart.repository.as_ref(), 10).await);
+    }
+    keys.sort_unstable();
+    let lock = |key: &StockKey| Change::new(*key, Operation::Lock, records::quantity(1));
+    let [repeated, other] =
+        [&keys[..2], &keys[2..]].map(|keys| Request::batch(keys.iter().map(lock).collect()));
+    let come = apart.at_commit(Mode::BlackHole);
+    let repeat = async {
+        eventually(SOON, async || come.load(Ordering::SeqCst)).await;
+        apart.proxy.reset_connections();
+        apart
+            .backend
+            .row_lock()
+            .apply(repeated.clone())
+            .await
+            .unwrap();
+        apart.cut();
+    };
+    let (first, second, ()) = tokio::join!(
+        apart.repository.apply(repeated.clone()),
+        apart.repository.apply(other.clone()),
+        repeat
+    );
+    // On a busy machine, the search for the outcome may end before the proxy forwards again.
+    for (outcome, request) in [(first, repeated), (second, other)] {
+        if let Err(error) = outcome {
+            assert_eq!(error.code(), "outcome_unknown", "{error:?}");
+            apart.backend.row_lock().apply(request).await.unwrap();
+        }
+    }
+    for key in keys {
+        assert_eq!(apart.entries(key).await, 1, "{key}");
+    }
+}
+
+/// InnoDB shows a commit to other sessions a moment before it is on disk. So the answer to a repeated request waits for
+/// another commit, which reaches the disk later.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeat_is_answered_after_a_commit_of_its_own() {
+    let backend = Backend::own_server().await;
+    for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
+        let key = records::make(repository.as_ref(), 10).await;
+        let request = Request::one(Change::new(key, Operation::Lock, records::quantity(1)))
+            .id(RequestId::make());
+        let first = repository.apply(request.clone()).await.unwrap();
+        let commits = commits(&backend).await;
+        let updated = updated_at(&backend, key).await;
+        let again = repository.apply(request).await.unwrap();
+        assert_eq!(
+            again,
+            Answer {
+                replayed: true,
+                ..first
+            }
+        );
+        assert!(
+            self::commits(&backend).await > commits,
+            "nothing was committed"
+        );
+        assert!(
+            updated_at(&backend, key).await > updated,
+            "what was committed was nothing"
+        );
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        assert_eq!((audit.record.version, audit.log.entries), (1, 1));
+        // A refusal does not depend on any commit.
+        let commits = self::commits(&backend).await;
+        repository
+            .change(Change::new(key, Operation::Lock, records::quantity(10)))
+            .await
+            .unwrap_err();
+        assert_eq!(self::commits(&backend).await, commits);
+    }
+}
+
+async fn commits(backend: &Backend) -> u64 {
+    let rows = backend
+        .server()
+        .query("", "SHOW GLOBAL STATUS LIKE 'Com_commit'")
+        .await
+        .unwrap();
+    rows[0][1].as_ref().unwrap().parse().unwrap()
+}
+
+async fn updated_at(backend: &Backend, key: StockKey) -> i64 {
+    let sql = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) FROM product_stocks WHERE variant_id = ";
+    backend.by_hand(&format!("{sql}{}", key.variant_id)).await[0].unwrap()
+}

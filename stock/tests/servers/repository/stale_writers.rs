@@ -1,0 +1,54 @@
+//! A process is paused until its lease is over, and then tries to write under it.
+
+use std::time::Duration;
+
+use stock::log::Discrepancy;
+use stock::store;
+use testkit::RedisServer;
+
+use crate::support::backends::Backend;
+use crate::support::failpoints::{CLAIMED, NEXT_BATCH};
+use crate::support::records;
+use crate::support::worker::{Worker, urls};
+
+/// The older holder writes between the newer one's read and its write.
+pub(crate) async fn the_older_comes_between(
+    backend: &Backend,
+    planted: Option<&str>,
+) -> Result<(), Discrepancy> {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    let nodes = urls(&nodes);
+    let key = records::make(backend.row_lock().as_ref(), 1_000).await;
+    let mut older = Worker::start(&backend.url, &nodes, planted).await;
+    let mut newer = Worker::start(&backend.url, &nodes, planted).await;
+    older.lock(&[key], NEXT_BATCH, 500).await;
+    older.stopped().await;
+    newer.lock(&[key], CLAIMED, 500).await;
+    newer.stopped().await;
+
+    older.resume();
+    // Without the bug, the older holder waits longer than this for the row.
+    let patience = Duration::from_secs(if planted.is_some() { 30 } else { 1 });
+    let early = tokio::time::timeout(patience, older.locked()).await;
+    assert_eq!(early.is_ok(), planted.is_some(), "{early:?}");
+    newer.resume();
+    let second = newer.locked().await;
+    let first = match early {
+        Ok(first) => first,
+        Err(_) => older.locked().await,
+    };
+    let audit = store::audit(backend.store.as_ref(), key)
+        .await
+        .unwrap()
+        .unwrap();
+    audit.reconcile()?;
+    assert_eq!(audit.record.levels.locked(), first + second);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_holder_between_reading_and_writing_is_turned_away() {
+    the_older_comes_between(&Backend::mariadb().await, None)
+        .await
+        .unwrap();
+}

@@ -1,0 +1,13 @@
+//! The resident repository, which sells from Redis.
+
+mod cached_copies;
+mod epochs;
+mod lag;
+pub(crate) mod lease;
+mod lost_answers;
+mod refused_orders;
+mod release;
+mod restarts;
+mod rules;
+pub(crate) mod suite;
+mod sync;

@@ -1,0 +1,63 @@
+//! Other kinds of instances may cache a resident record. Their copies are never older than the
+//! database.
+
+use std::time::Duration;
+
+use stock::cache::{Cached, Settings};
+use stock::redis_address::RedisAddress;
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Level, Resident, StockRepository};
+use testkit::{RedisServer, eventually};
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::records::{self, lock};
+use crate::support::resident::SOON;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_of_a_resident_record_is_not_older_than_the_database() {
+    check(0).await;
+}
+
+/// Messages between instances use a channel for each database of Redis.
+#[tokio::test(flavor = "multi_thread")]
+async fn copies_are_kept_up_to_date_in_every_database_of_redis() {
+    check(1).await;
+}
+
+async fn check(db: u16) {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let place = RedisAddress {
+        host: "127.0.0.1".into(),
+        port: redis.port(),
+        password: None,
+        db,
+        tls: false,
+    };
+    let settings = Settings {
+        redis: Some(place.clone()),
+        patience: Duration::from_secs(2),
+        ..Settings::default()
+    };
+    let cached = Cached::new(backend.row_lock(), &settings);
+    assert!(cached.connected(SOON).await);
+    let resident = Resident::open(
+        backend.leased.clone(),
+        sim_locks(),
+        ResidentConfig::new(place),
+    )
+    .await
+    .unwrap();
+    let key = records::make(&cached, 10).await;
+    for round in 1..=3 {
+        resident.change(lock(key, 1)).await.unwrap();
+        resident.settle(SOON).await.unwrap();
+        // The message updates the copy, long before the copy would expire.
+        eventually(Duration::from_secs(5), async || {
+            cached.get(key).await.unwrap().version == round
+        })
+        .await;
+        let is_near = async || cached.read(key).await.unwrap().level == Level::Local;
+        eventually(SOON, is_near).await;
+        assert_eq!(cached.get(key).await.unwrap().levels.locked(), round);
+    }
+}

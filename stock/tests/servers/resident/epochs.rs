@@ -1,0 +1,269 @@
+//! Epochs of a record are kept apart, and a record waits only for its own orders.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Resident, StockRepository};
+use stock::store::PageSize;
+use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
+use tokio::sync::Notify;
+
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::own_process::own_process;
+use crate::support::records::{self, lock};
+use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
+
+/// The load of a record was rolled back, and reaches Redis late. Nothing may be sold from it.
+#[tokio::test(flavor = "multi_thread")]
+async fn levels_of_a_load_that_was_rolled_back_are_not_served() {
+    own_process!();
+    let (backend, redis, nodes) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
+    let config = ResidentConfig {
+        patience: Duration::from_millis(100),
+        ..ResidentConfig::new(redis.url())
+    };
+    let hasty = Resident::open(backend.leased.clone(), locks_on(&nodes), config)
+        .await
+        .unwrap();
+    let key = records::make(&hasty, 10).await;
+    fail::cfg("resident-loaded", "return").unwrap();
+    hasty.change(lock(key, 1)).await.unwrap_err();
+    fail::remove("resident-loaded");
+    let late = fields(&redis, &hash(key)).await;
+
+    let resident = open(&backend, &redis, &locks_on(&nodes)).await;
+    resident.change(lock(key, 4)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    let mut put = vec!["HSET".to_owned(), hash(key)];
+    put.extend(late);
+    redis.command(&["DEL", &hash(key)]).await.unwrap();
+    redis
+        .command(&put.iter().map(String::as_str).collect::<Vec<_>>())
+        .await
+        .unwrap();
+
+    let after = resident.change(lock(key, 6)).await.unwrap();
+    assert_eq!(after.levels.available(), 0, "it goes on from what was sold");
+    resident.settle(SOON).await.unwrap();
+    assert_eq!(
+        records::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .levels,
+        after.levels
+    );
+}
+
+/// Two instances get the first orders of a record at the same time. A second load would begin while the first epoch
+/// still takes orders, and their units would be sold again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_that_another_instance_has_just_loaded_is_not_loaded_again() {
+    let (backend, redis, nodes) = (
+        Backend::sqlite().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
+    let proxy = Proxy::start(redis.addr()).await;
+    let config = ResidentConfig::new(format!("redis://{}", proxy.addr()));
+    let slow = Resident::open(backend.leased.clone(), locks_on(&nodes), config)
+        .await
+        .unwrap();
+    let fast = open(&backend, &redis, &locks_on(&nodes)).await;
+    let key = records::make(&slow, 10).await;
+    let epoch = async || {
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .resident_epoch
+            .unwrap()
+    };
+
+    proxy.set(Mode::BlackHoleReplies);
+    let overtake = async {
+        let commands = async || redis.command(&["INFO", "commandstats"]).await.unwrap();
+        eventually(SOON, async || {
+            commands().await.text().unwrap().contains("hmget")
+        })
+        .await;
+        fast.change(lock(key, 1)).await.unwrap();
+        let first = epoch().await;
+        proxy.set(Mode::Forward);
+        first
+    };
+    let (after, first) = tokio::join!(slow.change(lock(key, 2)), overtake);
+    assert_eq!(epoch().await, first);
+    after.unwrap();
+}
+
+/// The sync task has read an order, and hangs. Redis loses the order, and sells its units to another buyer. The lost
+/// order must not be written.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_redis_has_lost_is_not_written_in_a_later_epoch() {
+    own_process!();
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let (writer, seller) = (
+        open(&backend, &redis, &sim_locks()).await,
+        open(&backend, &redis, &sim_stopped()).await,
+    );
+    let key = records::make(writer.as_ref(), 10).await;
+    let (hangs, resumes) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
+    let hang = {
+        let (hangs, resumes) = (hangs.clone(), resumes.clone());
+        move || {
+            hangs.notify_one();
+            tokio::task::block_in_place(|| resumes.wait());
+        }
+    };
+    fail::cfg_callback("resident-kept-out", hang).unwrap();
+    seller.change(lock(key, 6)).await.unwrap();
+    tokio::time::timeout(SOON, hangs.notified()).await.unwrap();
+    let restarted = redis.restart(Restart::Empty).await;
+    let sold = seller.change(lock(key, 10)).await;
+    // Before anything can fail, because a runtime cannot end while a thread hangs.
+    resumes.set(()).unwrap();
+    restarted.unwrap();
+
+    writer.settle(SOON).await.unwrap();
+    assert_eq!(writer.refused().await.unwrap(), []);
+    assert_eq!(
+        records::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .levels,
+        sold.unwrap().levels
+    );
+}
+
+/// A load that was rolled back has replaced the hash, and with it the count of pending units.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_writes_orders_that_redis_does_not_count() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let key = records::make(&resident, 10).await;
+    resident.change(lock(key, 6)).await.unwrap();
+    redis
+        .command(&["HSET", &hash(key), "epoch", "1", "pending", "0"])
+        .await
+        .unwrap();
+    assert!(resident.release(key).await.unwrap());
+    assert_eq!(
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .levels
+            .locked(),
+        6
+    );
+}
+
+/// A load ends with a conflict, as if another instance had loaded the record first.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_goes_on_after_a_conflict_with_another_load() {
+    own_process!();
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let key = records::make(resident.as_ref(), 10).await;
+    resident.change(lock(key, 6)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    redis.command(&["DEL", &hash(key)]).await.unwrap();
+    fail::cfg("resident-loaded", "1*return").unwrap();
+    assert_eq!(resident.get(key).await.unwrap().levels.locked(), 6);
+}
+
+/// Many orders of one record wait to be written. A new record need not wait for them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_without_orders_waits_for_no_other() {
+    own_process!();
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let (busy, cold) = (
+        records::make(resident.as_ref(), 10).await,
+        records::make(resident.as_ref(), 10).await,
+    );
+    let kept_out = sync_kept_out(&redis).await;
+    resident.change(lock(busy, 1)).await.unwrap();
+    // The order of the busy record is not written before these calls have ended.
+    tokio::time::timeout(SOON, resident.change(lock(cold, 1)))
+        .await
+        .unwrap()
+        .unwrap();
+    tokio::time::timeout(SOON, resident.write_back(&[records::fresh_key()]))
+        .await
+        .unwrap()
+        .unwrap();
+    drop(kept_out);
+    resident.settle(SOON).await.unwrap();
+}
+
+/// An instance that has never sold a record, and writes no orders, must wait for those of another instance.
+#[tokio::test(flavor = "multi_thread")]
+async fn logs_and_holds_have_the_orders_of_other_instances() {
+    let (backend, redis, nodes) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+        sim_nodes(),
+    );
+    let seller = open(&backend, &redis, &locks_on(&nodes)).await;
+    let asker = open(&backend, &redis, &sim_stopped()).await;
+    let (key, order) = (
+        records::make(seller.as_ref(), 100).await,
+        records::fresh_order(),
+    );
+    for number in 1..=20 {
+        seller
+            .change(lock(key, 1).order(order.clone()))
+            .await
+            .unwrap();
+        asker.write_back(&[key]).await.unwrap();
+        let newest = asker
+            .store()
+            .logs(key, None, PageSize::clamped(1))
+            .await
+            .unwrap()
+            .items
+            .remove(0);
+        assert_eq!(newest.entry.version, number);
+        let hold = asker
+            .store()
+            .holds(&order, None, PageSize::default())
+            .await
+            .unwrap()
+            .items
+            .remove(0);
+        assert_eq!(hold.held.locked, number);
+    }
+    let asker: Arc<dyn StockRepository> = asker;
+    assert_eq!(
+        asker.get(key).await.unwrap(),
+        seller.get(key).await.unwrap()
+    );
+}
+
+/// A lock manager whose nodes are stopped.
+fn sim_stopped() -> redlock::Redlock {
+    let nodes = sim_nodes();
+    nodes.iter().for_each(redlock::SimNode::stop);
+    locks_on(&nodes)
+}
+
+async fn fields(redis: &RedisServer, key: &str) -> Vec<String> {
+    match redis.command(&["HGETALL", key]).await.unwrap() {
+        Reply::List(items) => items
+            .iter()
+            .filter_map(|item| item.text().map(str::to_owned))
+            .collect(),
+        other => panic!("{other:?}"),
+    }
+}

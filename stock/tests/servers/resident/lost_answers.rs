@@ -1,0 +1,160 @@
+//! Lost answers of Redis: the repository finds the outcome, or reports it as unknown. Requests that
+//! were never sent are refused.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use stock::operation::StockKey;
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Resident, StockRepository};
+use stock::request::{Request, RequestId};
+use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::records::{self, lock};
+use crate::support::resident::SOON;
+
+/// A repository that reaches Redis through a proxy, with a short timeout.
+struct Scene {
+    backend: Backend,
+    redis: RedisServer,
+    proxy: Proxy,
+    resident: Arc<Resident>,
+    key: StockKey,
+}
+
+impl Scene {
+    async fn new(backend: Backend, patience: Duration) -> Self {
+        let redis = RedisServer::start().await.unwrap();
+        let proxy = Proxy::start(redis.addr()).await;
+        let config = ResidentConfig {
+            patience,
+            ..ResidentConfig::new(format!("redis://{}", proxy.addr()))
+        };
+        let resident = Resident::open(backend.store.clone(), sim_locks(), config)
+            .await
+            .unwrap();
+        let key = records::make(&resident, 10).await;
+        resident.change(lock(key, 1)).await.unwrap();
+        Self {
+            backend,
+            redis,
+            proxy,
+            resident: Arc::new(resident),
+            key,
+        }
+    }
+
+    /// Sends an order that Redis accepts, but whose answer is lost.
+    async fn unanswered(&self, request: &Request) -> tokio::task::JoinHandle<Outcome> {
+        self.proxy.set(Mode::BlackHoleReplies);
+        let (resident, request) = (self.resident.clone(), request.clone());
+        let id = request.request_id.clone();
+        let asked = tokio::spawn(async move { resident.apply(request).await });
+        let known = ["ZSCORE", "product_stock:resident:requests", id.as_str()];
+        eventually(SOON, async || {
+            matches!(self.redis.command(&known).await, Ok(Reply::Text(_)))
+        })
+        .await;
+        asked
+    }
+
+    fn request(&self) -> Request {
+        Request::one(lock(self.key, 2)).id(RequestId::make())
+    }
+}
+
+type Outcome = Result<stock::unit_of_work::Answer, stock::error::RepositoryError>;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_that_was_lost_is_found_out() {
+    let scene = Scene::new(Backend::sqlite().await, SOON).await;
+    let request = scene.request();
+    let asked = scene.unanswered(&request).await;
+    scene.proxy.reset_connections();
+    scene.proxy.set(Mode::Forward);
+    let answer = asked.await.unwrap().unwrap();
+    assert_eq!(
+        (answer.records[0].levels.locked(), answer.replayed),
+        (3, false),
+        "it is the first answer"
+    );
+    assert!(scene.resident.apply(request).await.unwrap().replayed);
+    scene.resident.settle(SOON).await.unwrap();
+    let audit = records::explained(scene.backend.store.as_ref(), scene.key).await;
+    assert_eq!((audit.record.version, audit.record.levels.locked()), (2, 3));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_cannot_be_found_out_is_unknown() {
+    let scene = Scene::new(Backend::sqlite().await, Duration::from_secs(1)).await;
+    let request = scene.request();
+    let error = scene.unanswered(&request).await.await.unwrap().unwrap_err();
+    assert_eq!(error.code(), "outcome_unknown", "{error:?}");
+    assert!(
+        error.to_string().contains(request.request_id.as_str()),
+        "{error}"
+    );
+    scene.proxy.set(Mode::Forward);
+    scene.proxy.reset_connections();
+    assert!(scene.resident.apply(request).await.unwrap().replayed);
+    assert_eq!(
+        scene.resident.get(scene.key).await.unwrap().levels.locked(),
+        3
+    );
+}
+
+/// The answer of Redis is lost, and the database does not answer either.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_is_away_does_not_make_it_a_refusal() {
+    let scene = Scene::new(Backend::own_server().await, Duration::from_secs(1)).await;
+    let asked = scene.unanswered(&scene.request()).await;
+    scene.backend.server().kill().await.unwrap();
+    scene.proxy.reset_connections();
+    scene.proxy.set(Mode::Forward);
+    let error = asked.await.unwrap().unwrap_err();
+    assert_eq!(error.code(), "outcome_unknown", "{error:?}");
+}
+
+/// Nothing was sent, so nothing is unknown.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_that_is_gone_is_a_refusal() {
+    let scene = Scene::new(Backend::sqlite().await, Duration::from_millis(300)).await;
+    scene.redis.kill().await.unwrap();
+    // By then, the client has noticed the end of its connection.
+    eventually(SOON, async || scene.resident.get(scene.key).await.is_err()).await;
+    let error = scene.resident.apply(scene.request()).await.unwrap_err();
+    assert_eq!(error.code(), "resident_unavailable", "{error:?}");
+}
+
+/// Each request tries for its whole time, but the server gets few logins.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_with_a_new_password_gets_few_logins() {
+    let scene = Scene::new(Backend::sqlite().await, Duration::from_secs(1)).await;
+    let early = redis::Client::open(scene.redis.url()).unwrap();
+    let mut early = early.get_multiplexed_async_connection().await.unwrap();
+    let connections = async |early: &mut redis::aio::MultiplexedConnection| {
+        let info: String = redis::cmd("INFO")
+            .arg("stats")
+            .query_async(early)
+            .await
+            .unwrap();
+        let count = info
+            .lines()
+            .find_map(|line| line.strip_prefix("total_connections_received:"))
+            .unwrap();
+        count.trim().parse::<u64>().unwrap()
+    };
+    scene
+        .redis
+        .command(&["CONFIG", "SET", "requirepass", "new"])
+        .await
+        .unwrap();
+    let before = connections(&mut early).await;
+    scene.proxy.reset_connections();
+    eventually(SOON, async || scene.resident.get(scene.key).await.is_err()).await;
+    let error = scene.resident.apply(scene.request()).await.unwrap_err();
+    assert_eq!(error.code(), "resident_unavailable", "{error:?}");
+    let logins = connections(&mut early).await - before;
+    assert!((1..10).contains(&logins), "{logins}");
+}

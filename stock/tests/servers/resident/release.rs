@@ -1,0 +1,140 @@
+//! Records move between Redis and the database.
+
+use stock::error::RepositoryError;
+use stock::operation::Operation;
+use stock::repository::StockRepository;
+use stock::request::{Change, Request, RequestId};
+use testkit::RedisServer;
+
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::records::{self, lock};
+use crate::support::resident::{SOON, hash, open};
+
+/// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
+#[tokio::test(flavor = "multi_thread")]
+async fn others_refuse_a_resident_record_until_it_is_released() {
+    for backend in [Backend::sqlite().await, Backend::mariadb().await] {
+        let redis = RedisServer::start().await.unwrap();
+        let resident = open(&backend, &redis, &sim_locks()).await;
+        let key = records::make(resident.as_ref(), 10).await;
+        let before = Request::one(lock(key, 1)).id(RequestId::make());
+        backend.row_lock().apply(before.clone()).await.unwrap();
+        resident.change(lock(key, 3)).await.unwrap();
+        for other in [backend.row_lock(), backend.redlocked(&sim_locks())] {
+            // An earlier request still gets its first answer.
+            assert!(other.apply(before.clone()).await.unwrap().replayed);
+            let error = other.change(lock(key, 1)).await.unwrap_err();
+            assert_eq!(error.code(), "resident", "{error:?}");
+            assert!(error.to_string().contains("release"), "{error}");
+        }
+        assert!(resident.release(key).await.unwrap());
+        assert!(!resident.release(key).await.unwrap());
+        assert!(redis.keys(&hash(key)).await.is_empty());
+        for other in [backend.row_lock(), backend.redlocked(&sim_locks())] {
+            other.change(lock(key, 1)).await.unwrap();
+        }
+        // The record can become resident again, in a new epoch.
+        let after = resident.change(lock(key, 1)).await.unwrap();
+        assert_eq!(
+            (after.version, after.levels.locked()),
+            (4, 7),
+            "the version is the one that was written last"
+        );
+        assert_eq!(resident.release_all().await.unwrap(), 1);
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        assert_eq!(
+            (audit.record.version, audit.record.levels),
+            (5, after.levels)
+        );
+    }
+}
+
+/// The record is released again and again while two instances sell it. No order is lost or carried out twice.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_may_move_while_it_is_sold() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let nodes = sim_nodes();
+    let both = [
+        open(&backend, &redis, &locks_on(&nodes)).await,
+        open(&backend, &redis, &locks_on(&nodes)).await,
+    ];
+    let key = records::make(both[0].as_ref(), 1_000).await;
+    let mut buyers = tokio::task::JoinSet::new();
+    for number in 0..8 {
+        let resident = both[number % 2].clone();
+        buyers.spawn(async move {
+            for _ in 0..40 {
+                let request = Request::one(lock(key, 1)).id(RequestId::make());
+                resident.apply(request.clone()).await.unwrap();
+                assert!(resident.apply(request).await.unwrap().replayed);
+            }
+        });
+    }
+    for round in 0..10 {
+        // A buyer on the other instance may make the record resident again first.
+        if let Err(error) = both[round % 2].release(key).await {
+            assert!(
+                matches!(
+                    error,
+                    RepositoryError::Store(_) | RepositoryError::Overloaded
+                ),
+                "{error:?}"
+            );
+        }
+    }
+    buyers.join_all().await;
+    both[0].settle(SOON).await.unwrap();
+    let audit = records::explained(backend.store.as_ref(), key).await;
+    assert_eq!(
+        (audit.record.version, audit.record.levels.locked()),
+        (320, 320)
+    );
+}
+
+/// A stock-take and mixed baskets release a record while two instances sell it.
+#[tokio::test(flavor = "multi_thread")]
+async fn records_are_counted_and_mixed_while_they_are_sold() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let nodes = sim_nodes();
+    let both = [
+        open(&backend, &redis, &locks_on(&nodes)).await,
+        open(&backend, &redis, &locks_on(&nodes)).await,
+    ];
+    let key = records::make(both[0].as_ref(), 1_000).await;
+    let mut buyers = tokio::task::JoinSet::new();
+    for number in 0..8 {
+        let resident = both[number % 2].clone();
+        buyers.spawn(async move {
+            for _ in 0..40 {
+                resident.change(lock(key, 1)).await.unwrap();
+            }
+        });
+    }
+    let change = |operation, units| Change::new(key, operation, records::quantity(units));
+    for round in 0..10 {
+        both[round % 2]
+            .change(change(Operation::Reset, 1_000))
+            .await
+            .unwrap();
+        let basket = vec![
+            lock(key, 2),
+            change(Operation::Reserve, 2),
+            change(Operation::Release, 2),
+        ];
+        both[round % 2].apply(Request::batch(basket)).await.unwrap();
+    }
+    buyers.join_all().await;
+    both[0].settle(SOON).await.unwrap();
+    let audit = records::explained(backend.store.as_ref(), key).await;
+    assert_eq!(
+        (audit.record.levels.locked(), audit.record.levels.stock()),
+        (320, 1_000)
+    );
+    assert!(both[0].refused().await.unwrap().is_empty());
+}

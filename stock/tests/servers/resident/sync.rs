@@ -1,0 +1,274 @@
+//! The sync task, and differences between Redis and the database.
+
+use stock::operation::Operation;
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Resident, StockRepository};
+use stock::request::{Change, Request, RequestId};
+use testkit::{RedisServer, Reply, eventually};
+
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::own_process::own_process;
+use crate::support::records::{self, lock};
+use crate::support::resident::{ORDERS, SOON, hash, open, sync_kept_out};
+
+/// The sync task dies after the database got an order, and before Redis knows it. The next task must not write it
+/// again.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sync_task_that_ends_too_early_writes_nothing_twice() {
+    own_process!();
+    for backend in [Backend::sqlite().await, Backend::mariadb().await] {
+        let (redis, nodes) = (RedisServer::start().await.unwrap(), sim_nodes());
+        let first = open(&backend, &redis, &locks_on(&nodes)).await;
+        let key = records::make(first.as_ref(), 100).await;
+        fail::cfg("resident-before-removal", "return").unwrap();
+        for _ in 0..20 {
+            first
+                .change(lock(key, 1).order(records::fresh_order()))
+                .await
+                .unwrap();
+        }
+        eventually(SOON, async || {
+            backend
+                .store
+                .read(key)
+                .await
+                .unwrap()
+                .unwrap()
+                .record
+                .version
+                > 0
+        })
+        .await;
+        assert!(!redis.keys(ORDERS).await.is_empty());
+        drop(first);
+        fail::remove("resident-before-removal");
+        let second = open(&backend, &redis, &locks_on(&nodes)).await;
+        let after = second.change(lock(key, 1)).await.unwrap();
+        assert_eq!(after.levels.locked(), 21);
+        second.settle(SOON).await.unwrap();
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        assert_eq!(
+            (
+                audit.record.version,
+                audit.record.levels,
+                audit.holds.locked
+            ),
+            (21, after.levels, 20)
+        );
+        assert!(second.reconcile(key).await.unwrap().unwrap().agrees());
+    }
+}
+
+/// A repeated request gets its first answer from every instance, and another request with its id is a conflict. If
+/// Redis has forgotten the id, the database recognises it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_is_known_wherever_it_is() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let nodes = sim_nodes();
+    let both = [
+        open(&backend, &redis, &locks_on(&nodes)).await,
+        open(&backend, &redis, &locks_on(&nodes)).await,
+    ];
+    let key = records::make(both[0].as_ref(), 10).await;
+    both[0].change(lock(key, 1)).await.unwrap();
+    let request = Request::one(lock(key, 5).order(records::fresh_order())).id(RequestId::make());
+    let answer = both[0].apply(request.clone()).await.unwrap();
+    for resident in [&both[0], &both[1]] {
+        let again = resident.apply(request.clone()).await.unwrap();
+        assert_eq!(
+            (again.replayed, again.records[0].levels),
+            (true, answer.records[0].levels)
+        );
+        let different = Request::one(lock(key, 1)).id(request.request_id.clone());
+        assert_eq!(
+            resident.apply(different).await.unwrap_err().code(),
+            "request_conflict"
+        );
+    }
+    redis
+        .command(&["DEL", "product_stock:resident:requests"])
+        .await
+        .unwrap();
+    // Only four units are left, so the order could not be placed again.
+    assert!(both[1].apply(request).await.unwrap().replayed);
+    let small = Request::one(lock(key, 1)).id(RequestId::make());
+    both[0].apply(small.clone()).await.unwrap();
+    both[0].settle(SOON).await.unwrap();
+    redis
+        .command(&["DEL", "product_stock:resident:requests"])
+        .await
+        .unwrap();
+    both[1].apply(small).await.unwrap();
+    both[1].settle(SOON).await.unwrap();
+    let record = records::explained(backend.store.as_ref(), key).await.record;
+    assert_eq!((record.version, record.levels.locked()), (3, 7));
+    assert_eq!(
+        both[0].get(key).await.unwrap(),
+        record,
+        "its units are available again"
+    );
+}
+
+/// An instance dies after it has changed the database, and before Redis knows it. Another instance can still sell these
+/// units.
+#[tokio::test(flavor = "multi_thread")]
+async fn units_that_redis_does_not_know_of_are_sold() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let key = records::make(resident.as_ref(), 10).await;
+    resident.change(lock(key, 10)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    let before = redis
+        .command(&[
+            "HMGET",
+            &hash(key),
+            "version",
+            "available_stock",
+            "locked_stock",
+        ])
+        .await
+        .unwrap();
+    resident
+        .change(Change::new(key, Operation::Unlock, records::quantity(4)))
+        .await
+        .unwrap();
+    let Reply::List(before) = before else {
+        panic!("{before:?}")
+    };
+    let [version, available, locked] = [0, 1, 2].map(|n| before[n].text().unwrap());
+    let old = [
+        "HSET",
+        &hash(key),
+        "version",
+        version,
+        "available_stock",
+        available,
+        "locked_stock",
+        locked,
+    ];
+    redis.command(&old).await.unwrap();
+    assert_eq!(resident.get(key).await.unwrap().levels.available(), 0);
+    assert_eq!(
+        resident.change(lock(key, 4)).await.unwrap().levels.locked(),
+        10
+    );
+    let error = resident.change(lock(key, 1)).await.unwrap_err();
+    assert_eq!(error.code(), "insufficient_stock", "{error:?}");
+}
+
+/// Finds values that were changed by hand in Redis or in the database.
+#[tokio::test(flavor = "multi_thread")]
+async fn reconcile_finds_what_was_planted() {
+    own_process!();
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let key = records::make(resident.as_ref(), 10).await;
+    assert_eq!(
+        resident.reconcile(key).await.unwrap(),
+        None,
+        "not resident yet"
+    );
+    resident.change(lock(key, 2)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    let kept_out = sync_kept_out(&redis).await;
+    resident.change(lock(key, 1)).await.unwrap();
+    let agrees = async || {
+        let both = resident.reconcile(key).await.unwrap().unwrap();
+        (both.agrees(), format!("{both:?}"))
+    };
+    let both = resident.reconcile(key).await.unwrap().unwrap();
+    assert!(
+        both.agrees() && (both.pending, both.ordered) == (1, 1),
+        "{both:?}"
+    );
+    for (field, value) in [
+        ("available_stock", "9"),
+        ("version", "3"),
+        ("pending", "0"),
+        ("epoch", "1"),
+    ] {
+        let before = redis.command(&["HGET", &hash(key), field]).await.unwrap();
+        redis
+            .command(&["HSET", &hash(key), field, value])
+            .await
+            .unwrap();
+        let (agrees, both) = agrees().await;
+        assert!(!agrees, "{field}: {both}");
+        redis
+            .command(&["HSET", &hash(key), field, before.text().unwrap()])
+            .await
+            .unwrap();
+    }
+    let by_hand = async |units: &str| {
+        let set = format!("stock = stock {units}, available_stock = available_stock {units}");
+        backend
+            .by_hand(&format!(
+                "UPDATE product_stocks SET {set} WHERE variant_id = {}",
+                key.variant_id
+            ))
+            .await;
+    };
+    by_hand("+ 1").await;
+    assert!(!agrees().await.0);
+    by_hand("- 1").await;
+    assert!(agrees().await.0);
+    drop(kept_out);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_that_evicts_is_refused() {
+    let backend = Backend::sqlite().await;
+    let evicting = RedisServer::builder().arg("--maxmemory").arg("100mb");
+    let redis = evicting
+        .arg("--maxmemory-policy")
+        .arg("allkeys-lru")
+        .start()
+        .await
+        .unwrap();
+    let config = ResidentConfig::new(redis.url());
+    let error = Resident::open(backend.store.clone(), sim_locks(), config)
+        .await
+        .unwrap_err();
+    assert_eq!(error.code(), "resident_unavailable");
+    let why = std::error::Error::source(&error).unwrap().to_string();
+    assert!(
+        why.contains("allkeys-lru") && why.contains("noeviction"),
+        "{why}"
+    );
+}
+
+/// Only a limited number of orders may wait, and closing writes them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_stream_is_overloaded_and_closing_empties_it() {
+    own_process!();
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let config = ResidentConfig {
+        backlog: 10,
+        ..ResidentConfig::new(redis.url())
+    };
+    let resident = Resident::open(backend.store.clone(), sim_locks(), config)
+        .await
+        .unwrap();
+    let key = records::make(&resident, 100).await;
+    let kept_out = sync_kept_out(&redis).await;
+    for _ in 0..10 {
+        resident.change(lock(key, 1)).await.unwrap();
+    }
+    let error = resident.change(lock(key, 1)).await.unwrap_err();
+    assert_eq!(error.code(), "overloaded", "{error:?}");
+    drop(kept_out);
+    resident.close(SOON).await.unwrap();
+    assert_eq!(
+        records::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
+        10
+    );
+}

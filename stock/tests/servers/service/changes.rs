@@ -1,0 +1,74 @@
+//! The change feed on a database server.
+
+use std::time::Duration;
+
+use stock::operation::{Operation, Quantity, StockKey};
+use stock::request::Change;
+use stock::settings::RepositoryKind;
+use testkit::{Mode, SqlServer};
+
+use crate::support::backends::Backend;
+use crate::support::changes::{after, changes};
+use crate::support::service::Running;
+
+/// The database is far away, so each read of the log finds new changes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_consumer_gets_its_cursor_during_a_sale() {
+    let backend = Backend::mariadb().await;
+    let (proxy, url) = backend.proxy().await;
+    let running = Running::with(|settings| {
+        settings.database_url = Some(url.into());
+        settings.repository = RepositoryKind::RowLock;
+    });
+    let running = running.await;
+    running.client.make(1, 5).await;
+    proxy.set(Mode::Delay(Duration::from_millis(50)));
+    let sale = async {
+        let change = Change::new(
+            StockKey::new(1, 0).unwrap(),
+            Operation::Add,
+            Quantity::new(1).unwrap(),
+        );
+        loop {
+            backend.row_lock().change(change.clone()).await.unwrap();
+        }
+    };
+    tokio::select! {
+        () = sale => {}
+        answer = tokio::time::timeout(Duration::from_secs(20), running.client.get("/v1/changes")) => {
+            assert_eq!(changes(&answer.expect("the answer does not wait for the end of the sale").ok()), []);
+        }
+    }
+}
+
+/// Many waiting consumers cost the database as much as one.
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_consumers_share_their_reads() {
+    let server = SqlServer::start().await.unwrap();
+    let url = server.url("test");
+    let running = Running::with(|settings| {
+        settings.database_url = Some(url.into());
+        settings.repository = RepositoryKind::RowLock;
+    });
+    let running = running.await;
+    running.client.make(1, 5).await;
+    let path = format!(
+        "{}&wait=2",
+        after(&running.client.get("/v1/changes").await.ok())
+    );
+    let statements = async || {
+        let rows = server
+            .query("", "SHOW GLOBAL STATUS LIKE 'Com_stmt_execute'")
+            .await
+            .unwrap();
+        rows[0][1].as_ref().unwrap().parse::<u64>().unwrap()
+    };
+    let before = statements().await;
+    let waiting = (0..50).map(|_| running.client.get(&path));
+    for answer in futures_util::future::join_all(waiting).await {
+        assert_eq!(changes(&answer.ok()), []);
+    }
+    let read = statements().await - before;
+    println!("50 consumers have waited for 2 s: {read} statements");
+    assert!((5..120).contains(&read), "{read} statements");
+}

@@ -1,0 +1,141 @@
+//! Readiness while lock nodes and the database fail.
+
+use std::time::Duration;
+
+use serde_json::json;
+use testkit::{RedisServer, SqlServer, eventually};
+
+use crate::support::service::{Client, READY, Running, config, open};
+
+/// Starts a service with these lock nodes and this restart guard.
+pub(crate) async fn start_with_nodes(nodes: &[RedisServer], restart_guard: &str) -> Running {
+    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
+    let locks = config(&[
+        ("REDLOCK_NODES", &urls.join(",")),
+        ("REDLOCK_RESTART_GUARD", restart_guard),
+    ]);
+    Running::with(|settings| {
+        settings.redlock_nodes = locks.redlock_nodes;
+        settings.redlock_restart_guard = locks.redlock_restart_guard;
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_do_not_work() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    assert_eq!(client.until_readyz_contains(READY).await.ok()["quorum"], 2);
+    nodes[0].pause().await.unwrap();
+    client.until_readyz_contains(r#""voting":2"#).await;
+    nodes[1].kill().await.unwrap();
+    let problem = r#""problems":["writes do not work: 1 of 3 lock nodes vote, the quorum is 2"#;
+    assert_eq!(
+        client.until_readyz_contains(problem).await.ok()["status"],
+        "degraded"
+    );
+    nodes[0].resume().await.unwrap();
+    client.until_readyz_contains(READY).await;
+}
+
+/// The only node that answers has the key of another instance's readiness check.
+#[tokio::test(flavor = "multi_thread")]
+async fn contention_on_one_lock_node_of_three_does_not_make_an_instance_ready() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    nodes[0].pause().await.unwrap();
+    nodes[1].kill().await.unwrap();
+    nodes[2]
+        .command(&[
+            "SET",
+            "lock:product_stock:readiness",
+            "other",
+            "PX",
+            "60000",
+        ])
+        .await
+        .unwrap();
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    client.get("/readyz").await.is_problem(503, "not_ready");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_in_quarantine_keep_it_from_being_ready_and_it_says_for_how_long() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    let Running { client, .. } = &start_with_nodes(&nodes, "max-ttl").await;
+    let unready = client.until_readyz_contains("enough will vote in").await;
+    unready.is_problem(503, "not_ready");
+    let after: u64 = unready.headers["retry-after"]
+        .to_str()
+        .unwrap()
+        .parse()
+        .unwrap();
+    assert!((2..=12).contains(&after), "{after}");
+}
+
+/// The nodes answer, and refuse every lock.
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_nodes_without_memory_do_not_look_healthy() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    let limit_memory = async |bytes| {
+        for node in &nodes[..2] {
+            node.command(&["CONFIG", "SET", "maxmemory", bytes])
+                .await
+                .unwrap();
+        }
+    };
+    limit_memory("1").await;
+    let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
+    let unready = client
+        .until_readyz_contains("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0")
+        .await;
+    unready.is_problem(503, "not_ready");
+    limit_memory("0").await;
+    client.until_readyz_contains(READY).await;
+    limit_memory("1").await;
+    let degraded = client
+        .until_readyz_contains(r#""problems":["writes do not work: 1 of 3 lock nodes vote"#)
+        .await;
+    assert_eq!(degraded.ok()["status"], "degraded");
+}
+
+/// Readiness needs no token, so it shows no addresses and no errors.
+#[tokio::test(flavor = "multi_thread")]
+async fn readiness_names_parts_and_states_and_nothing_else() {
+    let server = SqlServer::start().await.unwrap();
+    let nodes = RedisServer::fleet(1).await.unwrap();
+    let (database, node) = (server.url("test"), nodes[0].url());
+    let settings = [
+        ("DATABASE_URL", &*database),
+        ("REDLOCK_NODES", &*node),
+        ("REDLOCK_RESTART_GUARD", "off"),
+        ("STOCK_BIND", "127.0.0.1:0"),
+        ("STOCK_API_TOKEN", "hush-hush"),
+    ];
+    let (service, _instance) = open(&config(&settings), stock::instance::Mode::Service).await;
+    let client = Client::new(service.url());
+    let ready = client.until_readyz_contains(READY).await.ok();
+    assert_eq!(
+        ready,
+        json!({"status": "ready", "database": "up", "voting": 1, "quorum": 1})
+    );
+    server
+        .query("test", "DELETE FROM _sqlx_migrations WHERE version = 5")
+        .await
+        .unwrap();
+    client
+        .until_readyz_contains(r#""detail":"database: store_schema""#)
+        .await
+        .is_problem(503, "not_ready");
+    server.kill().await.unwrap();
+    nodes[0].kill().await.unwrap();
+    let locks =
+        "; writes do not work: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";
+    // The error for a dead server depends on whether a connection was open.
+    let expected =
+        ["store_unavailable", "no answer"].map(|state| json!(format!("database: {state}{locks}")));
+    let detail = async || client.get("/readyz").await.body["detail"].clone();
+    eventually(Duration::from_secs(20), async || {
+        expected.contains(&detail().await)
+    })
+    .await;
+}

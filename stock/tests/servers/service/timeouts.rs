@@ -1,0 +1,104 @@
+//! Requests that a lock or the database delays beyond their timeout.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use testkit::{RedisServer, SqlServer, eventually};
+
+use crate::support::backends::{Backend, locks};
+use crate::support::program::Service;
+use crate::support::records;
+use crate::support::service::{Client, config, open};
+use crate::support::worker::urls;
+
+/// A service with row locks on `server`, with one record. It ends when the second value is dropped.
+async fn on_rows_of(server: &SqlServer, request_timeout: Duration) -> (Client, impl Sized) {
+    let database = server.url("test");
+    let settings = [
+        ("DATABASE_URL", &*database),
+        ("STOCK_REPOSITORY", "row-lock"),
+        ("STOCK_BIND", "127.0.0.1:0"),
+    ];
+    let mut config = config(&settings);
+    config.request_timeout = request_timeout;
+    let running = open(&config, stock::instance::Mode::Service).await;
+    let client = Client::new(running.0.url());
+    client.make(1, 5).await;
+    (client, running)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_takes_too_long_is_unknown_and_goes_on() {
+    let server = SqlServer::start().await.unwrap();
+    let (client, _running) = on_rows_of(&server, Duration::from_secs(3)).await;
+    server.pause().await.unwrap();
+    let unknown = client.change(1, "lock", json!({"quantity": 2})).await;
+    server.resume().await.unwrap();
+    unknown.is_problem(503, "outcome_unknown");
+    let id = unknown.body["request_id"].as_str().unwrap().to_owned();
+    eventually(Duration::from_secs(10), async || {
+        client.get("/v1/stocks/1/0").await.body["locked_stock"] == 2
+    })
+    .await;
+    let again = client
+        .change(1, "lock", json!({"quantity": 2, "request_id": id}))
+        .await;
+    assert_eq!(
+        again.headers["stock-replayed"], "true",
+        "it can be found under the id that was told"
+    );
+}
+
+/// A slow read has changed nothing, so its failure is definite.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_look_that_takes_too_long_is_given_up() {
+    let server = SqlServer::start().await.unwrap();
+    let (client, _running) = on_rows_of(&server, Duration::from_secs(3)).await;
+    server.pause().await.unwrap();
+    client
+        .get("/v1/stocks?variant_id=1")
+        .await
+        .is_problem(503, "timeout");
+    server.resume().await.unwrap();
+    client.get("/v1/stocks?variant_id=1").await.ok();
+}
+
+/// Another client holds the lock. The refusal comes before the timeout of the request, which would
+/// answer `outcome_unknown`. Nothing changes when the lock is free later.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_timed_out_is_never_carried_out() {
+    let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
+    let nodes = nodes.unwrap();
+    let (key, urls) = (
+        records::make(backend.row_lock().as_ref(), 10).await,
+        urls(&nodes),
+    );
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDLOCK_NODES", &*urls),
+        ("REDLOCK_RESTART_GUARD", "off"),
+    ];
+    let service =
+        Service::start(&[&settings[..], &[("STOCK_REQUEST_TIMEOUT", "2")]].concat()).await;
+    let other = locks(&nodes).lock(key.lock_key()).await.unwrap();
+
+    let (path, body) = (
+        format!("/v1/stocks/{}/0/lock", key.variant_id),
+        json!({"quantity": 1, "request_id": "one"}),
+    );
+    let answer = service.post(&path, &body).await;
+    assert_eq!(answer.status(), 503);
+    assert_eq!(
+        answer.json::<Value>().await.unwrap()["code"],
+        "lock_contended"
+    );
+
+    other.release().await.unwrap();
+    let answer: Value = service
+        .post(&path, &json!({"quantity": 1, "request_id": "two"}))
+        .await
+        .json()
+        .await
+        .unwrap();
+    assert_eq!(answer["version"], 1, "nothing was done before: {answer}");
+}

@@ -1,0 +1,8 @@
+//! The database, below the repositories.
+
+mod backups;
+mod full_disk;
+mod read_only;
+pub(crate) mod row_locks;
+mod schema;
+pub(crate) mod server_settings;

@@ -1,0 +1,39 @@
+//! A full MariaDB, with each repository: errors say so, and no request is done in part.
+
+use std::sync::Arc;
+
+use stock::repository::StockRepository;
+use testkit::SqlServer;
+
+use crate::standalone::store::full_disk::fill;
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::records;
+
+/// The disk fills up during a rush. No request is done in part, and the database has every answered one.
+async fn fills_up_on_mariadb(over: impl Fn(&Backend) -> Arc<dyn StockRepository>) {
+    let server = SqlServer::builder()
+        .arg("--innodb-file-per-table=0")
+        .arg("--innodb-data-file-path=ibdata1:12M:autoextend:max:16M")
+        .start()
+        .await
+        .unwrap();
+    let backend = Backend::on(server).await;
+    let repository = over(&backend);
+    let key = records::make(repository.as_ref(), 100_000).await;
+    let answered = fill(repository.as_ref(), key, 200).await;
+    let audit = records::explained(backend.store.as_ref(), key).await;
+    assert_eq!(
+        (audit.record.version, audit.record.levels.locked()),
+        (answered, answered)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn row_lock_on_a_full_mariadb() {
+    fills_up_on_mariadb(Backend::row_lock).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn redlock_on_a_full_mariadb() {
+    fills_up_on_mariadb(|backend| backend.redlocked(&sim_locks())).await;
+}

@@ -1,0 +1,65 @@
+//! A server that refuses writes.
+
+use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::store;
+
+use crate::support::backends::{Backend, leased, open, sim_locks};
+use crate::support::records::{self, fresh_key, lock, quantity};
+
+#[tokio::test]
+async fn a_read_only_server_is_told_from_a_broken_one() {
+    let backend = Backend::own_server().await;
+    // Root may write to a read-only server. An ordinary user may not.
+    for sql in [
+        "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",
+        "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'",
+        "SET GLOBAL read_only = 1",
+    ] {
+        backend.server().query("", sql).await.unwrap();
+    }
+    let url = backend.url.replace("root@", "clerk:hush@");
+    let repository = RowLock::new(open(&url).await.unwrap());
+    let product = stock::operation::Id::new(1).unwrap();
+    let error = repository
+        .create(product, fresh_key(), quantity(1))
+        .await
+        .unwrap_err();
+    assert_eq!(error.code(), "store_read_only", "{error:?}");
+    assert!(!format!("{error:?} {error}").contains("hush"));
+}
+
+/// A server becomes read-only during a sale.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_turns_read_only_is_named() {
+    let backend = Backend::own_server().await;
+    for sql in [
+        "CREATE USER clerk@'%' IDENTIFIED BY 'hush'",
+        "GRANT SELECT, INSERT, UPDATE ON *.* TO clerk@'%'",
+    ] {
+        backend.server().query("", sql).await.unwrap();
+    }
+    let url = backend.url.replace("root@", "clerk:hush@");
+    let row_lock = RowLock::new(store::open(&url.parse().unwrap()).await.unwrap());
+    let redlocked = Redlocked::new(leased(&url).await, sim_locks());
+    let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
+    let key = records::make(&row_lock, 10).await;
+    for repository in repositories {
+        repository.change(lock(key, 1)).await.unwrap();
+    }
+    backend
+        .server()
+        .query("", "SET GLOBAL read_only = 1")
+        .await
+        .unwrap();
+    for repository in repositories {
+        let error = repository.change(lock(key, 1)).await.unwrap_err();
+        assert_eq!(error.code(), "store_read_only", "{error:?}");
+    }
+    assert_eq!(
+        records::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
+        2
+    );
+}

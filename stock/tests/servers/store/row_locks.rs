@@ -1,0 +1,100 @@
+//! The rows that a transaction locks, and those that it leaves free.
+
+use stock::operation::{Id, Operation};
+use stock::request::{Change, RequestId};
+use stock::store::StoreError;
+
+use crate::support::backends::{Backend, migrated};
+use crate::support::records::{self, fresh_key, make, quantity};
+
+/// A paused writer keeps its row locked. Other writers get a conflict after some time.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_is_held_for_long_is_a_conflict() {
+    let backend = Backend::mariadb().await;
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    let mut holder = backend.store.begin().await.unwrap();
+    let held = holder.lock_rows(&[key]).await.unwrap()[0];
+
+    let mut other = backend.store.begin().await.unwrap();
+    let error = other.lock_rows(&[key]).await.unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    other.rollback().await;
+    holder.rollback().await;
+    assert_eq!(backend.store.read(key).await.unwrap(), Some(held));
+}
+
+/// With MySQL's default isolation, reading a missing record would lock the gap around its key, and block all new
+/// records there.
+#[tokio::test(flavor = "multi_thread")]
+async fn looking_for_a_missing_record_locks_nothing() {
+    let backend = Backend::mariadb().await;
+    let key = fresh_key();
+    let mut looking = backend.store.begin().await.unwrap();
+    assert_eq!(looking.lock_rows(&[key]).await.unwrap(), []);
+    let product = stock::operation::Id::new(1).unwrap();
+    // A wait for the open transaction would end with a conflict.
+    backend
+        .store
+        .create(product, key, quantity(1))
+        .await
+        .unwrap();
+    looking.rollback().await;
+}
+
+/// By default servers also lock the gaps between rows, so other clients cannot create records there.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_for_a_record_that_is_not_there_delays_no_new_record() {
+    let backend = Backend::mariadb().await;
+    let mut open = backend.store.begin().await.unwrap();
+    assert_eq!(open.lock_rows(&[records::fresh_key()]).await.unwrap(), []);
+    backend
+        .store
+        .create(
+            Id::new(1).unwrap(),
+            records::fresh_key(),
+            records::quantity(1),
+        )
+        .await
+        .unwrap();
+    open.rollback().await;
+}
+
+/// Rows that another writer has locked are left out, and the others are returned at once.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_row_does_not_block_the_others() {
+    check_skipping(&Backend::mariadb().await).await;
+}
+
+pub(crate) async fn check_skipping(backend: &Backend) {
+    let other = migrated(&backend.url).await;
+    let mut keys = Vec::new();
+    for _ in 0..3 {
+        keys.push(records::make(backend.row_lock().as_ref(), 10).await);
+    }
+    keys.sort_unstable();
+    let mut holder = backend.store.begin().await.unwrap();
+    assert_eq!(holder.lock_rows(&keys[1..2]).await.unwrap().len(), 1);
+
+    let mut skipping = other.begin().await.unwrap();
+    let free = skipping.lock_free_rows(&keys).await.unwrap();
+    assert_eq!(
+        free.iter().map(|row| row.record.key).collect::<Vec<_>>(),
+        [keys[0], keys[2]]
+    );
+    skipping.rollback().await;
+    // Rows are found by an index, so only the requested ones are locked.
+    let mut waiting = other.begin().await.unwrap();
+    let claim = [keys[0], keys[2]];
+    let rows = waiting
+        .lock_rows(&claim)
+        .await
+        .expect("these rows are free");
+    let change = Change::new(keys[0], Operation::Lock, records::quantity(1));
+    let changed = rows[0]
+        .change(&change, None, None, (&RequestId::make(), 0))
+        .unwrap();
+    let write = [stock::record::RowWrite::new(&rows[0], changed.row)];
+    waiting.write(&write).await.expect("the row is free");
+    waiting.rollback().await;
+    holder.rollback().await;
+}

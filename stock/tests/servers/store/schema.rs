@@ -1,0 +1,129 @@
+//! Migrations and constraints on MariaDB.
+
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
+use stock::store::{self, StoreError};
+use testkit::SqlDatabase;
+
+use crate::standalone::store::sqlite::migrate_four_times_at_once;
+use crate::support::backends::{Backend, open};
+use crate::support::every_database::schema::both;
+use crate::support::records::{self, fresh_key, lock, make};
+
+#[tokio::test]
+async fn a_schema_that_needs_a_newer_version_is_refused() {
+    let backend = Backend::mariadb().await;
+
+    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, \
+                 execution_time) VALUES (9999, 'breaking later', TRUE, '', 0)";
+    backend.database().query(newer).await.unwrap();
+    let error = backend.store.migrate().await.unwrap_err();
+    assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+}
+
+/// A long transaction, such as a backup, keeps the table from being changed.
+#[tokio::test]
+async fn a_migration_that_the_server_has_refused_is_made_at_the_next_start() {
+    let backend = Backend::mariadb().await;
+    backend
+        .by_hand("ALTER TABLE stock_holds DROP COLUMN lapsed")
+        .await;
+    backend
+        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 5")
+        .await;
+    let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
+    backup
+        .execute("BEGIN; SELECT COUNT(*) FROM stock_holds")
+        .await
+        .unwrap();
+    backend.store.migrate().await.unwrap_err();
+    backup.close().await.unwrap();
+    backend.store.migrate().await.unwrap();
+    backend.by_hand("SELECT lapsed FROM stock_holds").await;
+}
+
+#[tokio::test]
+async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
+    let backend = Backend::mariadb().await;
+    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+                 VALUES (9999, 'later', FALSE, '', -1)";
+    backend.by_hand(newer).await;
+    backend.store.migrate().await.unwrap();
+    backend
+        .by_hand("UPDATE _sqlx_migrations SET success = FALSE WHERE version = 5")
+        .await;
+    let error = backend.store.check_schema().await.unwrap_err();
+    assert!(
+        matches!(error, StoreError::OlderSchema { missing: 5 }),
+        "{error:?}"
+    );
+    backend.store.migrate().await.unwrap_err();
+}
+
+#[tokio::test]
+async fn the_tables_refuse_levels_that_cannot_be() {
+    let backend = Backend::mariadb().await;
+
+    let key = make(backend.row_lock().as_ref(), 10).await;
+    for wrong in [
+        "stock = 11",
+        "available_stock = -1, locked_stock = 11",
+        "available_stock = 11, locked_stock = -1",
+        "available_stock = 11, reserved_stock = -1",
+        "available_stock = 9007199254740992, stock = 9007199254740992",
+        "version = -1",
+    ] {
+        let sql = format!(
+            "UPDATE product_stocks SET {wrong} WHERE variant_id = {}",
+            key.variant_id
+        );
+        let refused = backend
+            .database()
+            .query(&sql)
+            .await
+            .unwrap_err()
+            .to_string();
+        assert!(refused.contains("CONSTRAINT"), "{wrong}: {refused}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_processes_that_start_at_once_migrate_once() {
+    let database = SqlDatabase::shared().await.unwrap();
+    migrate_four_times_at_once(&database.url()).await;
+}
+
+#[tokio::test]
+async fn a_database_without_tables_is_told_from_one_that_is_down() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let store = open(&database.url()).await.unwrap();
+    let error = store.read(fresh_key()).await.unwrap_err();
+    assert!(matches!(error, StoreError::MissingTable(_)), "{error:?}");
+}
+
+/// A database is dropped during a sale. Old and new connections get the same error.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_was_dropped_is_named() {
+    let backend = Backend::mariadb().await;
+    let (repositories, key) = (
+        both(&backend),
+        records::make(backend.row_lock().as_ref(), 10).await,
+    );
+    for repository in &repositories {
+        repository.change(lock(key, 1)).await.unwrap();
+    }
+    let name = backend.database().name();
+    backend
+        .database()
+        .query(&format!("DROP DATABASE {name}"))
+        .await
+        .unwrap();
+    for repository in &repositories {
+        let error = repository.change(lock(key, 1)).await.unwrap_err();
+        assert_eq!(error.code(), "store_schema", "{error:?}");
+    }
+    let error = store::open(&backend.url.parse().unwrap())
+        .await
+        .unwrap_err();
+    assert!(matches!(error, StoreError::MissingDatabase(_)), "{error:?}");
+    assert!(error.to_string().contains("does not exist"), "{error}");
+}

@@ -1,0 +1,19 @@
+//! Invalid parts of requests.
+
+use stock::operation::{Id, Quantity};
+use stock::request::{OrderId, RequestId};
+
+/// Invalid quantities and ids are refused without asking the database. The message quotes only a few characters of
+/// them.
+#[test]
+fn what_cannot_be_asked_for_is_named() {
+    assert!(Quantity::new(1 << 53).is_err() && Id::new(1 << 53).is_err());
+    let large = "x".repeat(100_000);
+    for error in [
+        RequestId::new(&large).unwrap_err(),
+        OrderId::new(&large).unwrap_err(),
+    ] {
+        assert_eq!(error.code(), "invalid_request");
+        assert!(format!("{error} {error:?}").len() < 300);
+    }
+}

@@ -1,0 +1,5 @@
+//! The program `stock` as a process.
+
+mod commands;
+mod demo;
+mod settings;

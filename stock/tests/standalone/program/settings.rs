@@ -1,0 +1,86 @@
+//! Variables that the program ignores, and secrets that it never shows.
+
+use crate::support::program::run;
+use crate::support::secrets::{assert_hidden, encoded, password};
+
+/// Kubernetes sets these variables for services that are called redis, stock, database and redlock.
+#[tokio::test]
+async fn variables_that_an_orchestrator_sets_by_itself_do_not_count() {
+    let mut variables = vec![("REDIS_HOST".to_owned(), "tcp://10.0.0.1:6379")];
+    for service in ["REDIS", "STOCK", "DATABASE", "REDLOCK"] {
+        for (name, value) in [
+            ("SERVICE_HOST", "10.0.0.1"),
+            ("SERVICE_PORT", "6379"),
+            ("PORT", "tcp://10.0.0.1:6379"),
+            ("PORT_6379_TCP", "tcp://10.0.0.1:6379"),
+            ("PORT_6379_TCP_PROTO", "tcp"),
+            ("PORT_6379_TCP_PORT", "6379"),
+            ("PORT_6379_TCP_ADDR", "10.0.0.1"),
+        ] {
+            variables.push((format!("{service}_{name}"), value));
+        }
+    }
+    let variables: Vec<_> = variables
+        .iter()
+        .map(|(name, value)| (name.as_str(), *value))
+        .collect();
+    let output = run(&["config", "--json"], &variables).await;
+    assert!(output.status.success(), "{output:?}");
+    let settings: Vec<serde_json::Value> = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(
+        settings
+            .iter()
+            .all(|setting| setting["source"] == "default"),
+        "{settings:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_command_shows_a_secret() {
+    let (password, token) = (password(), password().trim().to_owned());
+    let database = format!("mysql://me:{}@127.0.0.1:1/d", encoded(&password));
+    let nodes = format!("redis://me:{}@127.0.0.1:1", encoded(&password));
+    let settings = [
+        ("DATABASE_URL", &*database),
+        ("DATABASE_PASSWORD", &password),
+        ("REDLOCK_NODES", &nodes),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", "1"),
+        ("REDIS_PASSWORD", &password),
+        ("STOCK_API_TOKEN", &token),
+        ("RUST_LOG", "trace"),
+        ("RUST_BACKTRACE", "1"),
+    ];
+    for (args, status) in [
+        (&["--help"][..], 0),
+        (&["serve", "--help"], 0),
+        (&["config"], 0),
+        (&["config", "--json"], 0),
+        (&["serve", "--bind", "127.0.0.1:0"], 1),
+        (
+            &["serve", "--bind", "127.0.0.1:0", "--repository", "resident"],
+            1,
+        ),
+        (&["demo", "--seconds", "1"], 1),
+        (&["migrate"], 1),
+        (&["cache", "clear"], 1),
+        (&["locks", "adopt"], 1),
+        (&["logs", "prune", "--before", "1d"], 1),
+        (&["reconcile"], 1),
+        (&["residents", "release"], 1),
+        (&["health", "--bind", "127.0.0.1:1"], 1),
+        (&["serve", "--queue", "0"], 2),
+        // An argument in the wrong place.
+        (&["serve", &database], 2),
+        (&["serve", "--database", &nodes], 2),
+        (&["serve", &format!("--no-migrate={database}")], 2),
+        (&["serve", &format!("--redis-pasword={password}")], 2),
+    ] {
+        let output = run(args, &settings).await;
+        let text = [output.stdout, output.stderr]
+            .map(|text| String::from_utf8_lossy(&text).into_owned())
+            .concat();
+        assert_hidden(&text, &format!("{args:?}"));
+        assert_eq!(output.status.code(), Some(status), "{args:?}: {text}");
+    }
+}

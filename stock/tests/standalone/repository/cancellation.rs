@@ -1,0 +1,65 @@
+//! A request whose caller is gone is cancelled, unless it has begun.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use stock::repository::{Redlocked, StockRepository};
+use tokio::sync::Notify;
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::own_process::own_process;
+use crate::support::records::{self, basket, lock};
+
+/// Another client holds the lock of the record. A request whose caller has given up must not be carried out later.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_was_given_up_is_never_carried_out() {
+    let (backend, redlock) = (Backend::sqlite().await, sim_locks());
+    let repository =
+        Redlocked::new(backend.leased.clone(), redlock.clone()).wait(Duration::from_millis(600));
+    let key = records::make(&repository, 10).await;
+    let other = redlock.lock(key.lock_key()).await.unwrap();
+    let dropped =
+        tokio::time::timeout(Duration::from_millis(200), repository.apply(basket(&[key])));
+    assert!(dropped.await.is_err(), "another client has the lock");
+    let error = repository.apply(basket(&[key])).await.unwrap_err();
+    assert_eq!(error.code(), "lock_contended", "{error:?}");
+    other.release().await.unwrap();
+    // Requests are carried out in the order of their arrival.
+    let answer = repository.apply(basket(&[key])).await.unwrap();
+    assert_eq!(answer.records[0].version, 1, "nothing was done before");
+}
+
+/// A request that has not begun is cancelled with its caller. One that has begun is not.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_that_has_begun_goes_on_when_its_caller_is_gone() {
+    own_process!();
+    let backend = Backend::sqlite().await;
+    let repository = Redlocked::new(backend.leased.clone(), sim_locks());
+    let key = records::make(&repository, 10).await;
+    let (begun, gone) = (Arc::new(Notify::new()), Arc::new(OnceLock::new()));
+    let pause = {
+        let (begun, gone) = (begun.clone(), gone.clone());
+        move || {
+            begun.notify_one();
+            gone.wait();
+        }
+    };
+    fail::cfg_callback("redlocked-claimed", pause).unwrap();
+    tokio::select! {
+        answer = repository.change(lock(key, 1)) => panic!("the transaction has not paused: {answer:?}"),
+        () = begun.notified() => {}
+    }
+    gone.set(()).unwrap();
+    let is_done = async || {
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .version
+            == 1
+    };
+    testkit::eventually(Duration::from_secs(5), is_done).await;
+}

@@ -1,0 +1,122 @@
+//! When leases are taken, refused and released.
+
+use std::time::Duration;
+
+use stock::operation::{MAX_INTEGER, Operation};
+use stock::repository::{Redlocked, StockRepository};
+use stock::request::Change;
+
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::every_database::fences::set_fence;
+use crate::support::figures::figure;
+use crate::support::own_process::own_process;
+use crate::support::records::{self, basket, lock};
+
+/// A lock for an unknown record would leave a token counter on each lock node.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_record_gets_no_lease() {
+    let (backend, nodes) = (Backend::sqlite().await, sim_nodes());
+    let repository = backend.redlocked(&locks_on(&nodes));
+    let error = repository
+        .apply(basket(&[records::fresh_key()]))
+        .await
+        .unwrap_err();
+    assert_eq!(error.code(), "not_found", "{error:?}");
+    assert!(
+        nodes.iter().all(|node| node.counts().grants == 0),
+        "its name was sent to the lock nodes"
+    );
+}
+
+const SOON: Duration = Duration::from_secs(2);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_held_by_another_client_is_contention() {
+    let backend = Backend::sqlite().await;
+    let redlock = sim_locks();
+    let repository = Redlocked::new(backend.leased.clone(), redlock.clone()).wait(SOON);
+    let key = records::make(&repository, 10).await;
+    let held = redlock.lock(key.lock_key()).await.unwrap();
+    let error = repository
+        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+        .await
+        .unwrap_err();
+    assert_eq!(error.code(), "lock_contended", "{error:?}");
+    held.release().await.unwrap();
+    let after = repository
+        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+        .await
+        .unwrap();
+    assert_eq!(after.version, 1, "the refused one left nothing behind");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_largest_token_of_all_is_an_error_and_not_a_wait() {
+    let backend = Backend::sqlite().await;
+    let repository = backend.redlocked(&sim_locks());
+    let key = records::make(repository.as_ref(), 10).await;
+    for stored in [redlock::MAX_FENCE_FLOOR + 1, MAX_INTEGER] {
+        set_fence(&backend, key, stored).await;
+        let error = repository
+            .change(Change::new(key, Operation::Lock, records::quantity(1)))
+            .await
+            .unwrap_err();
+        assert_eq!(error.code(), "stale_fence", "{stored}: {error:?}");
+    }
+    assert_eq!(
+        backend
+            .store
+            .read(key)
+            .await
+            .unwrap()
+            .unwrap()
+            .record
+            .version,
+        0
+    );
+}
+
+const CLIENTS: usize = 32;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn closing_finishes_and_releases() {
+    own_process!();
+    stock::metrics::install();
+    let backend = Backend::sqlite().await;
+    let nodes = sim_nodes();
+    let repository = Redlocked::new(backend.leased.clone(), locks_on(&nodes));
+    let key = records::make(&repository, 1_000).await;
+    let mut clients = tokio::task::JoinSet::new();
+    for _ in 0..CLIENTS {
+        let repository = repository.clone();
+        clients.spawn(async move { repository.change(lock(key, 1)).await });
+    }
+    testkit::eventually(Duration::from_secs(5), async || {
+        figure("stock_wait_seconds_count{repository=\"redlock\"}") > 0
+    })
+    .await;
+    repository.close().await;
+    assert!(
+        nodes.iter().filter(|node| node.is_empty()).count() > 2,
+        "a majority holds nothing any more"
+    );
+    let answers = clients.join_all().await;
+    let done = answers.iter().filter(|answer| answer.is_ok()).count() as u64;
+    assert!(
+        answers
+            .iter()
+            .flat_map(|answer| answer.as_ref().err())
+            .all(|error| error.code() == "overloaded")
+    );
+    assert_eq!(
+        records::explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .version,
+        done
+    );
+    assert_eq!(
+        repository.change(lock(key, 1)).await.unwrap_err().code(),
+        "overloaded"
+    );
+}

@@ -1,0 +1,14 @@
+//! The service over real HTTP.
+
+mod access;
+mod changes;
+mod control_room;
+mod description;
+mod health;
+mod limits;
+mod operations;
+mod proxies;
+mod settings;
+mod shutdown;
+mod stocks;
+mod versions;

@@ -1,0 +1,219 @@
+//! The change feed: the changes that consumers get, and invalid cursors.
+
+use std::time::Duration;
+
+use reqwest::Method;
+use serde_json::json;
+use stock::operation::StockKey;
+use stock::store::PageSize;
+
+use crate::support::changes::{add, after, changes};
+use crate::support::own_process::own_process;
+use crate::support::service::{Client, Running};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn consumers_get_each_change_once_and_in_order() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 5).await;
+    let newest = client.get("/v1/changes").await.ok();
+    assert_eq!(
+        newest["items"],
+        json!([]),
+        "without a cursor there is only the newest one"
+    );
+    add(client, 1).await;
+    client.make(2, 5).await;
+    add(client, 2).await;
+    add(client, 1).await;
+    let list = client.get(&after(&newest)).await.ok();
+    assert_eq!(changes(&list), [(1, 1), (2, 0), (2, 1), (1, 2)]);
+    let (first, made) = (&list["items"][0], &list["items"][1]);
+    assert_eq!(
+        (
+            &first["action"],
+            &first["before"]["stock"],
+            &first["after"]["stock"]
+        ),
+        (&json!("add"), &json!(5), &json!(6))
+    );
+    assert_eq!(
+        (&made["action"], &made["quantity"], &made["warehouse_id"]),
+        (&json!("reset"), &json!(5), &json!(0))
+    );
+    assert_eq!(changes(&client.get(&after(&list)).await.ok()), []);
+    assert_eq!(
+        changes(&client.get("/v1/changes?after=0").await.ok()).len(),
+        5,
+        "the whole log"
+    );
+}
+
+/// Consumers share reads of the log. Each of them still gets all changes after its own cursor.
+#[tokio::test(flavor = "multi_thread")]
+async fn more_changes_than_fit_into_one_answer_come_in_several() {
+    let running = Running::start().await;
+    running.client.make(1, 5).await;
+    let add = json!({"variant_id": 1, "warehouse_id": 0, "operation": "add", "quantity": 1});
+    for _ in 0..3 {
+        running
+            .client
+            .post("/v1/operations", json!({"operations": vec![&add; 700]}))
+            .await
+            .ok();
+    }
+    let consumers = (0..12).map(async |number| {
+        let first = [0, 500, 2_050][number % 3];
+        let (mut path, mut versions) = (format!("/v1/changes?after={first}"), Vec::new());
+        loop {
+            let list = running.client.get(&path).await.ok();
+            let new = changes(&list);
+            assert!(new.len() <= 1_000, "{} changes in one answer", new.len());
+            if new.is_empty() {
+                break;
+            }
+            versions.extend(new.into_iter().map(|(_, version)| version));
+            path = after(&list);
+        }
+        let count = versions.len();
+        assert!(
+            versions.into_iter().eq(first..=2_100),
+            "{count} changes after {first}: some are missing or come twice"
+        );
+    });
+    futures_util::future::join_all(consumers).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_can_wait_for_the_next_change() {
+    own_process!();
+    let running = Running::start().await;
+    let client = running.client.clone();
+    client.make(1, 5).await;
+    let path = after(&client.get("/v1/changes").await.ok());
+
+    let waiting = tokio::spawn(async move { client.get(&format!("{path}&wait=60")).await.ok() });
+    running.client.until_under_way(1).await;
+    add(&running.client, 1).await;
+    let list = tokio::time::timeout(Duration::from_secs(20), waiting)
+        .await
+        .expect("a change ends the wait")
+        .unwrap();
+    assert_eq!(changes(&list), [(1, 1)]);
+}
+
+/// Reads server-sent events until there are `count` changes. Returns them, and the id of the last event.
+async fn events(client: &Client, cursor: Option<&str>, count: usize) -> (Vec<(u64, u64)>, String) {
+    let mut request = client
+        .ask(Method::GET, "/v1/changes")
+        .header("accept", "text/event-stream");
+    if let Some(cursor) = cursor {
+        request = request.header("last-event-id", cursor);
+    }
+    let mut stream = request.send().await.unwrap();
+    assert_eq!(stream.headers()["content-type"], "text/event-stream");
+    let (mut text, mut found, mut id) = (String::new(), Vec::new(), String::new());
+    let reading = async {
+        while found.len() < count || id.is_empty() {
+            text.push_str(&String::from_utf8_lossy(
+                &stream.chunk().await.unwrap().expect("events have no end"),
+            ));
+            while let Some((event, rest)) = text.split_once("\n\n") {
+                let field = |name: &str| event.lines().find_map(|line| line.strip_prefix(name));
+                if let Some(data) = field("data: ") {
+                    found.extend(changes(&serde_json::from_str(data).unwrap()));
+                    id = field("id: ").expect("each event has an id").to_owned();
+                }
+                text = rest.to_owned();
+            }
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(20), reading)
+        .await
+        .expect("each change is an event");
+    (found, id)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_go_on_after_the_last_one_that_was_received() {
+    own_process!();
+    let mut running = Running::start().await;
+    let client = running.client.clone();
+    client.make(1, 5).await;
+    let (found, newest) = events(&client, None, 0).await;
+    assert_eq!(found, []);
+    add(&client, 1).await;
+    let (found, id) = events(&client, Some(&newest), 1).await;
+    assert_eq!(found, [(1, 1)]);
+    let later = tokio::spawn(async move { events(&client, Some(&id), 2).await.0 });
+    running.client.until_under_way(0).await;
+    add(&running.client, 1).await;
+    add(&running.client, 1).await;
+    assert_eq!(later.await.unwrap(), [(1, 2), (1, 3)]);
+
+    let request = running
+        .client
+        .ask(Method::GET, "/v1/changes")
+        .header("accept", "text/event-stream");
+    let mut open = request.send().await.unwrap();
+    assert!(
+        running.service.take().unwrap().close().await,
+        "consumers do not hold up the end"
+    );
+    while open.chunk().await.unwrap().is_some() {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cursors_that_are_too_old_or_none_are_refused() {
+    let running = Running::start().await;
+    let client = &running.client;
+    assert_eq!(
+        client.get("/v1/changes?after=0").await.ok()["next_cursor"],
+        "0",
+        "nothing has happened yet"
+    );
+    client.make(1, 5).await;
+    let old = client.get("/v1/changes").await.ok();
+    add(client, 1).await;
+    add(client, 1).await;
+    let newest = client.get("/v1/changes").await.ok();
+    let key = StockKey::new(1, 0).unwrap();
+    let last = running
+        .instance
+        .store()
+        .logs(key, None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0);
+    assert_eq!(
+        running
+            .instance
+            .store()
+            .prune(last.created_at)
+            .await
+            .unwrap()
+            .0,
+        2
+    );
+    for path in [&*after(&old), "/v1/changes?after=0", "/v1/changes?after=99"] {
+        client.get(path).await.is_problem(410, "changes_pruned");
+    }
+    add(client, 1).await;
+    assert_eq!(changes(&client.get(&after(&newest)).await.ok()), [(1, 3)]);
+    for wrong in [
+        "after=",
+        "after=x",
+        "after=1,2",
+        "after=-1",
+        "after=1,3-",
+        "after=9007199254740992",
+        "wait=-1",
+        "limit=1",
+    ] {
+        client
+            .get(&format!("/v1/changes?{wrong}"))
+            .await
+            .is_problem(422, "invalid_request");
+    }
+}

@@ -1,0 +1,136 @@
+//! The OpenAPI description is complete, and its examples work.
+
+use serde_json::{Value, json};
+
+use crate::support::service::Running;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn everything_is_described_and_can_be_tried() {
+    let running = Running::start().await;
+    let description = running.client.get("/openapi.json").await.ok();
+    let paths = description["paths"].as_object().unwrap();
+    for path in [
+        "/v1/stocks",
+        "/v1/stocks/{variant_id}/{warehouse_id}",
+        "/v1/stocks/{variant_id}/{warehouse_id}/logs",
+        "/v1/stocks/{variant_id}/{warehouse_id}/{operation}",
+        "/v1/operations",
+        "/v1/orders/{order_id}/holds",
+        "/v1/requests/{request_id}",
+        "/v1/changes",
+        "/v1/room",
+        "/v1/room/stream",
+        "/healthz",
+        "/readyz",
+        "/metrics",
+    ] {
+        assert!(paths.contains_key(path), "{path} is not described");
+    }
+    assert!(
+        !paths.contains_key("/v1/room/nodes/{number}/{action}"),
+        "only the demo has this path"
+    );
+    let codes = &description["components"]["schemas"]["Code"]["enum"];
+    assert!(
+        codes
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|code| code == "insufficient_stock"),
+        "{codes}"
+    );
+    assert_eq!(
+        description["components"]["schemas"]["Problem"]["properties"]["code"]["$ref"],
+        "#/components/schemas/Code"
+    );
+    let page = running.client.get("/docs/").await;
+    assert!(
+        page.body.as_str().unwrap().contains("swagger-ui"),
+        "{page:?}"
+    );
+    assert_eq!(
+        running
+            .client
+            .get("/docs/assets/swagger-ui-bundle.js")
+            .await
+            .status,
+        200
+    );
+    let start = running
+        .client
+        .get("/docs/assets/swagger-initializer.js")
+        .await;
+    let start = start.body.as_str().unwrap();
+    assert!(
+        start.contains("/openapi.json") && !start.contains("https://"),
+        "{start}"
+    );
+}
+
+/// Checks that each field has an example of its own type, unless the field consists of other fields.
+fn assert_examples(schema: &Value) {
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let kinds = field["type"].to_string();
+        let fits = match field.get("example") {
+            None => ["$ref", "properties"]
+                .iter()
+                .any(|word| field.to_string().contains(word)),
+            Some(_) if field["type"].is_null() => true,
+            Some(Value::Number(number)) => {
+                kinds.contains("number") || kinds.contains("integer") && number.is_u64()
+            }
+            Some(Value::String(_)) => kinds.contains("string"),
+            Some(Value::Bool(_)) => kinds.contains("boolean"),
+            Some(Value::Array(_)) => kinds.contains("array"),
+            Some(_) => false,
+        };
+        assert!(fits, "{name}: {field}");
+    }
+    match schema {
+        Value::Array(parts) => parts.iter().for_each(assert_examples),
+        Value::Object(parts) => parts.values().for_each(assert_examples),
+        _ => {}
+    }
+}
+
+/// "Try it out" sends the examples. Without examples, it would send the largest allowed numbers.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_field_has_an_example() {
+    let running = Running::start().await;
+    let description = running.client.get("/openapi.json").await.ok();
+    let schemas = &description["components"]["schemas"];
+    assert_examples(schemas);
+    let refusal = &description["paths"]["/metrics"]["get"]["responses"]["401"]["content"]["application/problem+json"];
+    assert_eq!(refusal["example"]["code"], "unauthorized");
+    for (path, method) in [
+        ("/v1/stocks/{variant_id}/{warehouse_id}", "put"),
+        ("/v1/stocks/{variant_id}/{warehouse_id}/{operation}", "post"),
+    ] {
+        for parameter in description["paths"][path][method]["parameters"]
+            .as_array()
+            .unwrap()
+        {
+            assert!(
+                parameter["in"] != "path" || parameter.get("example").is_some(),
+                "{path}: {parameter}"
+            );
+        }
+    }
+    // The examples work unchanged, in this order.
+    let example = |name: &str| schemas[name]["example"].clone();
+    running
+        .client
+        .put("/v1/stocks/1/0", json!({"product_id": 7, "stock": 10}))
+        .await
+        .ok();
+    running
+        .client
+        .post("/v1/stocks/1/0/lock", example("NewOperation"))
+        .await
+        .ok();
+    running
+        .client
+        .post("/v1/operations", example("Batch"))
+        .await
+        .ok();
+}

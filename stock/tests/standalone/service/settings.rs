@@ -1,0 +1,56 @@
+//! Settings with which an instance does not start.
+
+use stock::instance::{Instance, Mode};
+use stock::settings::SettingsError;
+
+use crate::support::service::config;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_with_other_lock_nodes_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let database = format!("sqlite:{}", folder.path().join("stock.db").display());
+    let first = Instance::open(&config(&[("DATABASE_URL", &database)]), Mode::Service)
+        .await
+        .unwrap();
+    first.close(std::time::Duration::from_secs(5)).await;
+    let others = [
+        ("DATABASE_URL", &*database),
+        ("REDLOCK_NODES", "redis://:hush@127.0.0.1:1"),
+    ];
+    let refused = Instance::open(&config(&others), Mode::Service)
+        .await
+        .unwrap_err();
+    let message = refused.downcast::<SettingsError>().unwrap().to_string();
+    for part in [
+        "REDLOCK_NODES",
+        "agreed on other lock nodes",
+        "stock locks adopt",
+    ] {
+        assert!(message.contains(part), "{message}");
+    }
+    assert!(!message.contains("hush"), "{message}");
+    let row_lock = [others[0], others[1], ("STOCK_REPOSITORY", "row-lock")];
+    Instance::open(&config(&row_lock), Mode::Service)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn settings_that_do_not_go_together_are_refused() {
+    for (settings, parts) in [
+        (
+            &[("DATABASE_URL", "mysql://h/d")][..],
+            &["REDLOCK_NODES", "in-process"][..],
+        ),
+        (
+            &[("STOCK_REPOSITORY", "resident")],
+            &["STOCK_REPOSITORY", "resident", "REDIS_HOST"],
+        ),
+    ] {
+        let refused = Instance::open(&config(settings), Mode::Service)
+            .await
+            .unwrap_err();
+        let message = refused.downcast::<SettingsError>().unwrap().to_string();
+        assert!(parts.iter().all(|part| message.contains(part)), "{message}");
+    }
+}

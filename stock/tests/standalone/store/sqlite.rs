@@ -1,0 +1,88 @@
+//! SQLite files: new, missing, locked by another process, or read-only.
+
+use std::io::{Seek as _, SeekFrom, Write as _};
+
+use stock::repository::{Redlocked, RowLock, StockRepository};
+use stock::store::{self, StoreError};
+use tempfile::TempDir;
+
+use crate::support::backends::{Backend, migrated, open, sim_locks};
+use crate::support::records::{self, fresh_key, lock};
+
+#[tokio::test]
+async fn a_server_or_file_that_cannot_be_reached_is_unavailable() {
+    for url in [
+        "mysql://root:hush@127.0.0.1:1/stock",
+        "sqlite:/nowhere/stock.db",
+    ] {
+        let error = open(url).await.unwrap_err();
+        assert!(matches!(error, StoreError::Unavailable(_)), "{error:?}");
+        assert!(!format!("{error:?} {error}").contains("hush"));
+    }
+}
+
+/// SQLite has one writer at a time, from the beginning of its transaction. Writers of other processes wait for a while,
+/// and then get a conflict.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sqlite_file_that_is_held_for_long_is_a_conflict() {
+    let backend = Backend::sqlite().await;
+    let other_process = migrated(&backend.url).await;
+    let holder = backend.store.begin().await.unwrap();
+    let error = other_process.begin().await.map(drop).unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    holder.rollback().await;
+    other_process.begin().await.unwrap().rollback().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_processes_that_start_at_once_migrate_a_file_once() {
+    let folder = TempDir::new().unwrap();
+    // Several files, because the conflict while WAL is turned on is rare.
+    for file in 0..20 {
+        let path = folder.path().join(format!("{file}.db"));
+        migrate_four_times_at_once(&format!("sqlite:{}", path.display())).await;
+    }
+}
+
+pub(crate) async fn migrate_four_times_at_once(url: &str) {
+    let mut starts = tokio::task::JoinSet::new();
+    for _ in 0..4 {
+        let url = url.to_owned();
+        starts.spawn(async move { migrated(&url).await });
+    }
+    starts.join_all().await;
+}
+
+#[tokio::test]
+async fn a_file_without_tables_is_told_from_a_database_that_is_down() {
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("stock.db");
+    let store = open(&format!("sqlite:{}", path.display())).await.unwrap();
+    assert!(path.exists(), "a missing file is made");
+    let error = store.read(fresh_key()).await.unwrap_err();
+    assert!(matches!(error, StoreError::MissingTable(_)), "{error:?}");
+}
+
+/// A file without write access. Root may write to any file, so this one needs a newer SQLite for writes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_that_is_read_only_is_named() {
+    let backend = Backend::sqlite().await;
+    let key = records::make(backend.row_lock().as_ref(), 10).await;
+    backend.store.close().await;
+    let mut file = std::fs::OpenOptions::new()
+        .write(true)
+        .open(backend.url.strip_prefix("sqlite:").unwrap())
+        .unwrap();
+    file.seek(SeekFrom::Start(18)).unwrap();
+    file.write_all(&[3]).unwrap();
+    drop(file);
+    let store = store::open(&backend.url.parse().unwrap()).await.unwrap();
+    let row_lock = RowLock::new(store.clone());
+    let redlocked = Redlocked::new(store.clone(), sim_locks());
+    let repositories: [&dyn StockRepository; 2] = [&row_lock, &redlocked];
+    for repository in repositories {
+        let error = repository.change(lock(key, 1)).await.unwrap_err();
+        assert_eq!(error.code(), "store_read_only", "{error:?}");
+        assert_eq!(repository.get(key).await.unwrap().version, 0);
+    }
+}

@@ -1,0 +1,35 @@
+//! Code that tests share. A part that needs servers is built only with `server-tests`.
+
+pub(crate) mod backends;
+#[cfg(feature = "server-tests")]
+pub(crate) mod browser;
+#[cfg(feature = "server-tests")]
+pub(crate) mod cache;
+pub(crate) mod changes;
+pub(crate) mod command;
+#[cfg(feature = "server-tests")]
+pub(crate) mod control_room;
+pub(crate) mod demo;
+#[cfg(feature = "server-tests")]
+pub(crate) mod deployment;
+pub(crate) mod every_database;
+pub(crate) mod expiry;
+pub(crate) mod failpoints;
+pub(crate) mod figures;
+pub(crate) mod http;
+#[cfg(feature = "server-tests")]
+pub(crate) mod load;
+pub(crate) mod own_process;
+pub(crate) mod program;
+pub(crate) mod records;
+#[cfg(feature = "server-tests")]
+pub(crate) mod resident;
+pub(crate) mod secrets;
+#[cfg(feature = "server-tests")]
+pub(crate) mod seller;
+pub(crate) mod service;
+#[cfg(feature = "server-tests")]
+pub(crate) mod settled;
+pub(crate) mod suite;
+#[cfg(feature = "server-tests")]
+pub(crate) mod worker;

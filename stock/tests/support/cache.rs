@@ -1,0 +1,201 @@
+//! Instances with a cache, and their records in Redis.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use metrics_exporter_prometheus::PrometheusHandle;
+use stock::cache::{Cached, Settings};
+use stock::error::RepositoryError;
+use stock::operation::{Operation, StockKey};
+use stock::record::StockRecord;
+use stock::redis_address::RedisAddress;
+use stock::repository::{BoxFuture, Level, Read, RowLock, StockRepository};
+use stock::request::{Change, Request};
+use stock::store::Store;
+use stock::unit_of_work::Answer;
+use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
+use tokio::sync::Semaphore;
+
+use crate::support::backends::Backend;
+use crate::support::records::{make, quantity};
+
+/// Time limit for messages on a busy machine.
+pub(crate) const SOON: Duration = Duration::from_secs(20);
+
+/// A repository that counts reads, and can delay their answers at a gate.
+#[derive(Debug)]
+pub(crate) struct Watched {
+    inner: Arc<dyn StockRepository>,
+    reads: AtomicU64,
+    gate: Semaphore,
+}
+
+impl Watched {
+    /// Opens the gate.
+    pub(crate) fn new(store: &Arc<Store>) -> Arc<Self> {
+        let inner = Arc::new(RowLock::new(store.clone()));
+        Arc::new(Self {
+            inner,
+            reads: AtomicU64::new(0),
+            gate: Semaphore::new(Semaphore::MAX_PERMITS),
+        })
+    }
+
+    pub(crate) fn close(&self) {
+        self.gate.forget_permits(usize::MAX);
+    }
+
+    pub(crate) fn open(&self) {
+        self.gate.add_permits(1_000);
+    }
+
+    pub(crate) fn reads(&self) -> u64 {
+        self.reads.load(Ordering::SeqCst)
+    }
+}
+
+impl StockRepository for Watched {
+    fn store(&self) -> &Arc<Store> {
+        self.inner.store()
+    }
+
+    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+        self.inner.apply(request)
+    }
+
+    fn get(&self, key: StockKey) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
+        Box::pin(async move {
+            let found = self.inner.get(key).await;
+            self.reads.fetch_add(1, Ordering::SeqCst);
+            self.gate.acquire().await.unwrap().forget();
+            found
+        })
+    }
+}
+
+pub(crate) fn settings(redis: &RedisServer) -> Settings {
+    let place = RedisAddress {
+        host: redis.addr().ip().to_string(),
+        port: redis.port(),
+        password: None,
+        db: 0,
+        tls: false,
+    };
+    // The timeout is long, because the machine may be busy. Tests of the timeout set their own.
+    Settings {
+        redis: Some(place),
+        patience: Duration::from_secs(2),
+        ..Settings::default()
+    }
+}
+
+/// How many reads this level has answered, for all caches of the process.
+pub(crate) fn reads(figures: &PrometheusHandle, level: &str) -> u64 {
+    let (text, name) = (
+        figures.render(),
+        format!("stock_cache_reads_total{{level=\"{level}\"}} "),
+    );
+    text.lines()
+        .find_map(|line| line.strip_prefix(&name))
+        .map_or(0, |count| count.parse().unwrap())
+}
+
+/// An instance with a cache, on a store that other instances may share.
+pub(crate) struct Instance {
+    pub(crate) repository: Arc<Watched>,
+    pub(crate) cached: Cached,
+}
+
+impl Instance {
+    pub(crate) fn new(backend: &Backend, settings: &Settings) -> Self {
+        let repository = Watched::new(&backend.store);
+        let cached = Cached::new(repository.clone(), settings);
+        Self { repository, cached }
+    }
+
+    /// An instance that already gets messages from the others.
+    pub(crate) async fn connected(backend: &Backend, redis: &RedisServer) -> Self {
+        let instance = Self::new(backend, &settings(redis));
+        instance.hears().await;
+        instance
+    }
+
+    /// An instance that cannot reach Redis until the proxy forwards.
+    pub(crate) async fn cut_off(
+        backend: &Backend,
+        redis: &RedisServer,
+        ttl: Duration,
+    ) -> (Self, Proxy) {
+        let proxy = Proxy::start(redis.addr()).await;
+        proxy.set(Mode::BlackHole);
+        let address = RedisAddress {
+            host: "127.0.0.1".into(),
+            port: proxy.addr().port(),
+            password: None,
+            db: 0,
+            tls: false,
+        };
+        (
+            Self::new(
+                backend,
+                &Settings {
+                    redis: Some(address),
+                    ttl,
+                    ..settings(redis)
+                },
+            ),
+            proxy,
+        )
+    }
+
+    /// Waits until records are kept for longer than half a second. Without messages from other instances, they are not.
+    pub(crate) async fn hears(&self) {
+        let key = make(&self.cached, 1).await;
+        let blind = Settings::default().blind;
+        eventually(SOON, || async {
+            self.cached.read(key).await.unwrap();
+            tokio::time::sleep(blind + Duration::from_millis(50)).await;
+            self.read(key).await.level == Level::Local
+        })
+        .await;
+    }
+
+    pub(crate) async fn read(&self, key: StockKey) -> Read {
+        self.cached.read(key).await.unwrap()
+    }
+
+    pub(crate) async fn lock(&self, key: StockKey) -> StockRecord {
+        self.cached
+            .change(Change::new(key, Operation::Lock, quantity(1)))
+            .await
+            .unwrap()
+    }
+}
+
+/// The hash of a record, as an outside program would read it.
+pub(crate) async fn hash(redis: &RedisServer, key: &str) -> Vec<(String, String)> {
+    let Reply::List(items) = redis.command(&["HGETALL", key]).await.unwrap() else {
+        panic!("no hash")
+    };
+    let words: Vec<_> = items
+        .iter()
+        .map(|item| item.text().unwrap().to_owned())
+        .collect();
+    words
+        .chunks(2)
+        .map(|pair| (pair[0].clone(), pair[1].clone()))
+        .collect()
+}
+
+pub(crate) async fn version_in(redis: &RedisServer, key: &str) -> Option<u64> {
+    let found = hash(redis, key)
+        .await
+        .into_iter()
+        .find(|(field, _)| field == "version");
+    found.map(|(_, version)| version.parse().unwrap())
+}
+
+pub(crate) fn name(key: StockKey) -> String {
+    format!("product_stock:{}:{}", key.variant_id, key.warehouse_id)
+}

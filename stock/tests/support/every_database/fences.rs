@@ -1,0 +1,204 @@
+//! Fencing tokens in rows: a late writer changes nothing, and no writer is locked out for ever.
+
+use std::time::Duration;
+
+use stock::operation::{Operation, StockKey};
+use stock::record::RowWrite;
+use stock::request::{Change, RequestId};
+use stock::unit_of_work::Changed;
+
+use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
+use crate::support::records;
+
+/// A token from about the year 2096. Tokens are microseconds.
+const YEARS_AHEAD: u64 = 4_000_000_000_000_000;
+
+/// The tokens of a record's changes, oldest first.
+async fn tokens(backend: &Backend, key: StockKey) -> Vec<Option<i64>> {
+    let sql = "SELECT fence FROM product_stock_logs WHERE variant_id = {} AND version > 0 ORDER BY version";
+    backend
+        .by_hand(&sql.replace("{}", &key.variant_id.to_string()))
+        .await
+}
+
+pub(crate) async fn set_fence(backend: &Backend, key: StockKey, fence: u64) {
+    let sql = format!(
+        "UPDATE product_stocks SET fence = {fence} WHERE variant_id = {}",
+        key.variant_id
+    );
+    backend.by_hand(&sql).await;
+}
+
+/// Changes under the same lease have the same token.
+fn assert_growing(tokens: &[Option<i64>]) {
+    assert!(
+        tokens.iter().all(Option::is_some),
+        "an entry has no token: {tokens:?}"
+    );
+    assert!(tokens.is_sorted(), "they do not grow: {tokens:?}");
+}
+
+/// A holder gets its lease, and is then delayed before it reaches the row. The nodes lose the lease, and another client
+/// gets a new one and writes. Only then the first holder reaches the row.
+pub(crate) async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &Backend) {
+    let nodes = sim_nodes();
+    let (repository, others) = (backend.redlocked(&locks_on(&nodes)), locks_on(&nodes));
+    let key = records::make(repository.as_ref(), 10).await;
+    let mut transaction = backend.store.begin().await.unwrap();
+    let before = transaction.lock_rows(&[key]).await.unwrap()[0];
+
+    let late = tokio::spawn(async move {
+        repository
+            .change(Change::new(key, Operation::Lock, records::quantity(3)))
+            .await
+    });
+    testkit::eventually(Duration::from_secs(5), async || {
+        nodes.iter().all(|node| !node.is_empty())
+    })
+    .await;
+    for node in &nodes {
+        node.stop();
+        node.start(false);
+    }
+    let other = others.lock(key.lock_key()).await.unwrap();
+    let change = Change::new(key, Operation::Lock, records::quantity(5));
+    let fence = Some(other.fence().get());
+    let Changed {
+        row: after, entry, ..
+    } = before
+        .change(&change, None, fence, (&RequestId::make(), 0))
+        .unwrap();
+    transaction
+        .write(&[RowWrite::new(&before, after)])
+        .await
+        .unwrap();
+    transaction.append(&[entry]).await.unwrap();
+    transaction.commit().await.unwrap();
+    // The late holder must get its new lease after this one.
+    tokio::time::sleep(Duration::from_millis(300)).await;
+    assert_eq!(
+        backend.store.read(key).await.unwrap(),
+        Some(after),
+        "a client wrote under an old lease"
+    );
+    other.release().await.unwrap();
+
+    let answered = late.await.unwrap().unwrap();
+    assert_eq!((answered.version, answered.levels.locked()), (2, 8));
+    let stored = backend.store.read(key).await.unwrap().unwrap();
+    assert!(
+        stored.fence > after.fence,
+        "{stored:?} was not written under a newer lease than {after:?}"
+    );
+    assert_growing(&tokens(backend, key).await);
+    records::explained(backend.store.as_ref(), key).await;
+}
+
+pub(crate) async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
+    let nodes = sim_nodes();
+    let repository = backend.redlocked(&locks_on(&nodes));
+    let key = records::make(repository.as_ref(), 10).await;
+    set_fence(backend, key, YEARS_AHEAD).await;
+    let first = repository
+        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+        .await
+        .unwrap();
+    let first = backend
+        .store
+        .read(key)
+        .await
+        .unwrap()
+        .filter(|row| row.record == first)
+        .unwrap();
+    assert!(first.fence > YEARS_AHEAD, "{first:?}");
+    // Another lock client gets a larger token from the nodes.
+    let other = backend.redlocked(&locks_on(&nodes));
+    let second = other
+        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+        .await
+        .unwrap();
+    let second = backend
+        .store
+        .read(key)
+        .await
+        .unwrap()
+        .filter(|row| row.record == second)
+        .unwrap();
+    assert!(second.fence > first.fence, "{second:?} after {first:?}");
+    assert_growing(&tokens(backend, key).await);
+}
+
+/// Two separate lock clients, as in two processes.
+pub(crate) async fn tokens_grow_with_the_version(backend: &Backend) {
+    let nodes = sim_nodes();
+    let both = [
+        backend.redlocked(&locks_on(&nodes)),
+        backend.redlocked(&locks_on(&nodes)),
+    ];
+    let key = records::make(both[0].as_ref(), 100).await;
+    let buyers: Vec<_> = (0..8)
+        .map(|number| {
+            let repository = both[number % 2].clone();
+            tokio::spawn(async move {
+                for _ in 0..5 {
+                    repository
+                        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+                        .await
+                        .unwrap();
+                }
+            })
+        })
+        .collect();
+    for buyer in buyers {
+        buyer.await.unwrap();
+    }
+    let tokens = tokens(backend, key).await;
+    assert_eq!(tokens.len(), 40);
+    let leases: std::collections::BTreeSet<_> = tokens.iter().collect();
+    assert!(leases.len() > 1, "both have written: {tokens:?}");
+    assert_growing(&tokens);
+    let record = backend.store.read(key).await.unwrap().unwrap();
+    assert_eq!(
+        i64::try_from(record.fence).ok(),
+        tokens[39],
+        "the row keeps the last one"
+    );
+}
+
+/// Row locks need no lease. The row keeps its token for writers with leases.
+pub(crate) async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
+    let repository = backend.row_lock();
+    let key = records::make(repository.as_ref(), 10).await;
+    set_fence(backend, key, 7).await;
+    let after = repository
+        .change(Change::new(key, Operation::Lock, records::quantity(1)))
+        .await
+        .unwrap();
+    let row = backend.store.read(key).await.unwrap().unwrap();
+    assert_eq!((row.fence, row.record.version, row.record), (7, 1, after));
+    assert_eq!(tokens(backend, key).await, [None]);
+}
+
+/// The log shows a change under an old lease, even with other entries in between.
+pub(crate) async fn the_audit_notices_a_token_out_of_order(backend: &Backend) {
+    let (fenced, plain) = (backend.redlocked(&sim_locks()), backend.row_lock());
+    let key = records::make(plain.as_ref(), 10).await;
+    for repository in [&fenced, &plain, &fenced] {
+        repository
+            .change(Change::new(key, Operation::Lock, records::quantity(1)))
+            .await
+            .unwrap();
+    }
+    records::explained(backend.store.as_ref(), key).await;
+    let sql = format!(
+        "UPDATE product_stock_logs SET fence = 1 WHERE variant_id = {} AND version = 3",
+        key.variant_id
+    );
+    backend.by_hand(&sql).await;
+    let audit = stock::store::audit(backend.store.as_ref(), key)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(audit.log.breaks, 1);
+    assert!(audit.reconcile().is_err());
+}

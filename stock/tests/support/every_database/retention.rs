@@ -1,0 +1,214 @@
+//! Pruning of the log and of closed holds.
+
+use std::time::Duration;
+
+use stock::operation::{Operation, StockKey};
+use stock::request::{Change, OrderId, Request, RequestId};
+use stock::store::{self, PageSize};
+use stock::unit_of_work::UnitOfWork;
+
+use crate::support::backends::Backend;
+use crate::support::records::{self, explained, fresh_order, lock, make, quantity};
+
+/// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold again.
+pub(crate) async fn closed_holds_are_pruned(backend: &Backend) {
+    let repository = backend.row_lock();
+    let key = make(repository.as_ref(), 100).await;
+    let change =
+        |operation, order: &OrderId| Change::new(key, operation, quantity(2)).order(order.clone());
+    let orders: Vec<_> = (0..5).map(|_| fresh_order()).collect();
+    for order in &orders {
+        repository
+            .change(change(Operation::Lock, order))
+            .await
+            .unwrap();
+    }
+    for order in &orders[..4] {
+        repository
+            .change(change(Operation::Unlock, order))
+            .await
+            .unwrap();
+    }
+    repository
+        .change(change(Operation::Lock, &orders[0]))
+        .await
+        .unwrap();
+    let newest = repository
+        .store()
+        .logs(key, None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0)
+        .created_at;
+    let prune = async |before| {
+        backend
+            .store
+            .prune_holds(before, PageSize::clamped(2))
+            .await
+            .unwrap()
+    };
+    assert_eq!(
+        prune(newest - Duration::from_secs(3_600)).await,
+        0,
+        "an hour ago none was closed"
+    );
+    assert_eq!(prune(newest + Duration::from_secs(1)).await, 3);
+    let left = async |order| {
+        repository
+            .store()
+            .holds(order, None, PageSize::default())
+            .await
+            .unwrap()
+            .items
+            .len()
+    };
+    assert_eq!(
+        [
+            left(&orders[0]).await,
+            left(&orders[1]).await,
+            left(&orders[4]).await
+        ],
+        [1, 0, 1]
+    );
+    // After its hold was removed, an order can open a new one.
+    repository
+        .change(change(Operation::Lock, &orders[1]))
+        .await
+        .unwrap();
+    assert_eq!(
+        explained(backend.store.as_ref(), key)
+            .await
+            .record
+            .levels
+            .locked(),
+        6
+    );
+}
+
+/// Pruning removes the oldest entries. The rest must still explain the levels.
+pub(crate) async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else(
+    backend: &Backend,
+) {
+    let repository = backend.row_lock();
+    let keys = [
+        records::make(repository.as_ref(), 10).await,
+        records::make(repository.as_ref(), 10).await,
+    ];
+    let request = Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make());
+    repository.apply(request.clone()).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+    repository.change(lock(keys[0], 1)).await.unwrap();
+    let newest = repository
+        .store()
+        .logs(keys[0], None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0);
+
+    // With pages of one entry, a request could be pruned in part. The rest would look like another request.
+    let mut last = 0;
+    loop {
+        match backend
+            .store
+            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .await
+            .unwrap()
+        {
+            0 => break,
+            removed => last = removed,
+        }
+    }
+    assert_eq!(last, 2);
+    for (key, entries) in keys.into_iter().zip([1, 0]) {
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        assert_eq!((audit.pruned_version, audit.log.entries), (1, entries));
+    }
+    assert!(
+        !repository.apply(request).await.unwrap().replayed,
+        "its log entries are gone"
+    );
+    records::explained(backend.store.as_ref(), keys[0]).await;
+}
+
+/// Entries of different requests are mixed in the log. While it is pruned page by page, each request must be remembered
+/// or forgotten completely.
+pub(crate) async fn no_request_is_pruned_in_parts(backend: &Backend) {
+    let mut keys = Vec::new();
+    for _ in 0..4 {
+        keys.push(records::make(backend.row_lock().as_ref(), 1_000).await);
+    }
+    keys.sort_unstable();
+    let mut requests = Vec::new();
+    for _ in 0..5 {
+        let both = [[keys[0], keys[2]], [keys[1], keys[3]]];
+        let both = both
+            .map(|keys| Request::batch(keys.map(|key| lock(key, 1)).into()).id(RequestId::make()));
+        together(backend.store.as_ref(), &keys, &both).await;
+        requests.extend(both);
+    }
+    tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+    backend.row_lock().change(lock(keys[0], 1)).await.unwrap();
+    let newest = backend
+        .row_lock()
+        .store()
+        .logs(keys[0], None, PageSize::clamped(1))
+        .await
+        .unwrap()
+        .items
+        .remove(0);
+
+    for _creation in &keys {
+        assert_eq!(
+            backend
+                .store
+                .prune_logs(newest.created_at, PageSize::clamped(1))
+                .await
+                .unwrap(),
+            1
+        );
+    }
+    for pages in 1..=5 {
+        let page = backend
+            .store
+            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .await
+            .unwrap();
+        assert_eq!(page, 4, "the whole of page {pages}");
+        for key in &keys {
+            records::explained(backend.store.as_ref(), *key).await;
+        }
+        for (number, request) in requests.iter().enumerate() {
+            let id = request.request_id.clone();
+            let left = backend.store.find_requests(&[id]).await.unwrap().len();
+            assert_eq!(left, if number < pages * 2 { 0 } else { 2 });
+        }
+    }
+    assert_eq!(
+        backend
+            .store
+            .prune_logs(newest.created_at, PageSize::clamped(1))
+            .await
+            .unwrap(),
+        0
+    );
+}
+
+/// Carries requests out in one transaction.
+async fn together(store: &store::Store, keys: &[StockKey], requests: &[Request]) {
+    let (mut transaction, mut bench) = (store.begin().await.unwrap(), UnitOfWork::default());
+    transaction
+        .lock_rows(keys)
+        .await
+        .unwrap()
+        .into_iter()
+        .for_each(|row| bench.put_row(row, None));
+    for request in requests {
+        bench.apply(request).unwrap();
+    }
+    let writes = bench.into_writes();
+    transaction.write(&writes.rows).await.unwrap();
+    transaction.append(&writes.entries).await.unwrap();
+    transaction.commit().await.unwrap();
+}

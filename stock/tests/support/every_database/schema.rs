@@ -1,0 +1,103 @@
+//! Tables of other versions, and the lock nodes that instances agree on.
+
+use std::sync::Arc;
+
+use stock::repository::{RowLock, StockRepository};
+use stock::store::{self, StoreError};
+
+use crate::support::backends::{Backend, migrated, sim_locks};
+use crate::support::records::{self, lock};
+
+/// During an update the first new instance migrates the database, and old instances still work and start.
+pub(crate) async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
+    let migration = |number: u32, name: &str| {
+        format!(
+            "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+                 VALUES ({number}, '{name}', TRUE, '', 0)"
+        )
+    };
+    assert!(!backend.store.check_schema().await.unwrap());
+    backend
+        .by_hand("ALTER TABLE product_stocks ADD COLUMN colour INTEGER NULL")
+        .await;
+    backend.by_hand(&migration(9_998, "colours")).await;
+    assert!(backend.store.check_schema().await.unwrap(), "it is newer");
+    let started = migrated(&backend.url).await;
+    let repository = RowLock::new(started);
+    let key = records::make(&repository, 10).await;
+    repository.change(lock(key, 1)).await.unwrap();
+
+    backend.by_hand(&migration(9_999, "breaking colours")).await;
+    for refused in [
+        backend.store.check_schema().await.map(drop),
+        backend.store.migrate().await,
+    ] {
+        let error = refused.unwrap_err();
+        assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+        assert!(
+            error.to_string().contains("9999 breaking colours"),
+            "{error}"
+        );
+    }
+}
+
+/// The error says that tables are missing, or belong to another version.
+pub(crate) async fn tables_of_another_version_are_named(backend: &Backend) {
+    backend.store.check_schema().await.unwrap();
+    let (repositories, key) = (
+        both(backend),
+        records::make(backend.row_lock().as_ref(), 1).await,
+    );
+    backend
+        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 4")
+        .await;
+    let error = backend.store.check_schema().await.unwrap_err();
+    assert!(
+        matches!(error, StoreError::OlderSchema { missing: 4 }),
+        "{error:?}"
+    );
+    let newer = "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
+                     VALUES (9999, 'breaking later', TRUE, '', 0)";
+    backend.by_hand(newer).await;
+    let error = backend.store.check_schema().await.unwrap_err();
+    assert!(matches!(error, StoreError::NewerSchema { .. }), "{error:?}");
+
+    for missing in [
+        "ALTER TABLE product_stock_logs RENAME COLUMN position TO place",
+        "DROP TABLE product_stock_logs",
+    ] {
+        backend.by_hand(missing).await;
+        for repository in &repositories {
+            let error = repository.change(lock(key, 1)).await.unwrap_err();
+            assert_eq!(error.code(), "store_schema", "{error:?}");
+        }
+    }
+    assert_eq!(repositories[0].get(key).await.unwrap().version, 0);
+}
+
+/// Both repositories that write to the database.
+pub(crate) fn both(backend: &Backend) -> [Arc<dyn StockRepository>; 2] {
+    [backend.row_lock(), backend.redlocked(&sim_locks())]
+}
+
+/// An instance with other lock nodes is refused, until the new list is adopted.
+pub(crate) async fn the_first_set_of_lock_nodes_stays_until_another_is_adopted(backend: &Backend) {
+    let ttl = std::time::Duration::from_secs(10);
+    let (mine, other) = (
+        store::LockNodes::new(["a", "b"], ttl),
+        store::LockNodes::new(["a", "c"], ttl),
+    );
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&mine).await.unwrap(),
+        mine
+    );
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&other).await.unwrap(),
+        mine
+    );
+    backend.store.adopt_lock_nodes(&other).await.unwrap();
+    assert_eq!(
+        backend.store.agree_on_lock_nodes(&mine).await.unwrap(),
+        other
+    );
+}

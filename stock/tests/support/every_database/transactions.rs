@@ -1,0 +1,112 @@
+//! Transactions write all or nothing, and never on the basis of an old read.
+
+use stock::operation::Operation;
+use stock::record::{RowWrite, StockRow};
+use stock::repository::RowLock;
+use stock::request::{Change, OrderId, Request, RequestId};
+use stock::store::StoreError;
+use stock::unit_of_work::UnitOfWork;
+
+use crate::support::backends::Backend;
+use crate::support::records::{explained, make, quantity};
+
+/// A write based on an old read would undo later changes.
+pub(crate) async fn a_stale_version_or_fence_is_never_written(backend: &Backend) {
+    let repository = backend.row_lock();
+    let key = make(repository.as_ref(), 10).await;
+    let old = backend.store.read(key).await.unwrap().unwrap();
+    repository
+        .change(Change::new(key, Operation::Lock, quantity(1)))
+        .await
+        .unwrap();
+
+    let stale = locked(&old, 5, None);
+    let mut transaction = backend.store.begin().await.unwrap();
+    let error = transaction.write(&[stale]).await.unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    transaction.rollback().await;
+
+    let fenced = locked(&backend.store.read(key).await.unwrap().unwrap(), 1, Some(7));
+    let mut transaction = backend.store.begin().await.unwrap();
+    transaction.write(&[fenced]).await.unwrap();
+    let mut other = locked(&fenced.row, 1, Some(8));
+    other.fence = 6;
+    let error = transaction.write(&[other]).await.unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    transaction.rollback().await;
+}
+
+/// Rows, entries and holds are written completely or not at all. If another
+/// writer came first, there is a conflict.
+pub(crate) async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all(backend: &Backend) {
+    let repository = RowLock::new(backend.store.clone());
+    let key = make(&repository, 100).await;
+    let row = backend
+        .store
+        .begin()
+        .await
+        .unwrap()
+        .lock_rows(&[key])
+        .await
+        .unwrap()[0];
+    let odd = [r"';_DROP_TABLE_stock_holds;--", r#"\"\\'"#, "%_?", "X'00'"];
+    let ids = odd.map(|id| RequestId::new(&format!("{id}{}", key.variant_id)).unwrap());
+    let writes = || {
+        let mut work = UnitOfWork::default();
+        work.put_row(row, None);
+        for id in &ids {
+            let change =
+                Change::new(key, Operation::Lock, quantity(1)).order(OrderId::new(r"'?\").unwrap());
+            let request = Request::one(change).id(id.clone());
+            work.apply(&request).unwrap();
+        }
+        work.into_writes()
+    };
+    let mut first = backend.store.begin().await.unwrap();
+    first.put(&writes()).await.unwrap();
+    first.commit().await.unwrap();
+    for id in &ids {
+        assert!(
+            backend
+                .store
+                .find_requests(std::slice::from_ref(id))
+                .await
+                .unwrap()[0]
+                .request_id
+                == *id
+        );
+    }
+    let mut late = backend.store.begin().await.unwrap();
+    let error = late.put(&writes()).await.unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    late.rollback().await;
+    assert_eq!(
+        explained(backend.store.as_ref(), key).await.record.version,
+        4
+    );
+}
+
+/// A row after a lock of this many units.
+fn locked(row: &StockRow, units: u64, fence: Option<u64>) -> RowWrite {
+    let change = Change::new(row.record.key, Operation::Lock, quantity(units));
+    let changed = row
+        .change(&change, None, fence, (&RequestId::make(), 0))
+        .unwrap();
+    RowWrite::new(row, changed.row)
+}
+
+/// A transaction is dropped if its caller is cancelled. It must unlock its rows.
+pub(crate) async fn a_dropped_transaction_leaves_neither_changes_nor_locks(backend: &Backend) {
+    let repository = backend.row_lock();
+    let key = make(repository.as_ref(), 10).await;
+    let mut transaction = backend.store.begin().await.unwrap();
+    let row = transaction.lock_rows(&[key]).await.unwrap()[0];
+    transaction.write(&[locked(&row, 5, None)]).await.unwrap();
+    drop(transaction);
+
+    let after = repository
+        .change(Change::new(key, Operation::Lock, quantity(1)))
+        .await
+        .unwrap();
+    assert_eq!((after.version, after.levels.locked()), (1, 1));
+}

@@ -1,0 +1,50 @@
+//! Holds that expire, and the task that unlocks them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use stock::expiry::HoldExpiry;
+use stock::operation::{Operation, StockKey};
+use stock::repository::StockRepository;
+use stock::request::{Change, OrderId};
+use stock::store::{MAX_PAGE, PageSize};
+use testkit::eventually;
+
+use crate::support::backends::Backend;
+use crate::support::records::{fresh_order, quantity, seconds};
+
+const SOON: Duration = Duration::from_secs(20);
+
+/// Locks two units for an order. The hold expires in a second.
+pub(crate) async fn hold(repository: &dyn StockRepository, key: StockKey) -> OrderId {
+    let order = fresh_order();
+    let change = Change::new(key, Operation::Lock, quantity(2))
+        .order(order.clone())
+        .expires_in(seconds(1));
+    repository.change(change).await.unwrap();
+    order
+}
+
+/// Waits until this many holds have expired.
+pub(crate) async fn expired(backend: &Backend, count: usize) {
+    let size = PageSize::clamped(MAX_PAGE);
+    eventually(SOON, || async {
+        backend
+            .store
+            .expired_holds(None, size)
+            .await
+            .unwrap()
+            .items
+            .len()
+            == count
+    })
+    .await;
+}
+
+pub(crate) fn over(repository: Arc<dyn StockRepository>) -> HoldExpiry {
+    HoldExpiry {
+        page: PageSize::clamped(3),
+        every: Duration::from_millis(20),
+        ..HoldExpiry::new(repository)
+    }
+}

@@ -1,0 +1,61 @@
+//! Resident repositories, and their keys in Redis.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use redlock::Redlock;
+use stock::operation::StockKey;
+use stock::repository::Resident;
+use stock::repository::resident::ResidentConfig;
+use testkit::{RedisServer, Reply, eventually};
+
+use crate::support::backends::{Backend, sim_locks};
+
+pub(crate) const SOON: Duration = Duration::from_secs(20);
+
+/// The stream of orders that the database does not have yet.
+pub(crate) const ORDERS: &str = "product_stock:resident:orders";
+
+pub(crate) async fn open(backend: &Backend, redis: &RedisServer, locks: &Redlock) -> Arc<Resident> {
+    let config = ResidentConfig::new(redis.url());
+    Arc::new(
+        Resident::open(backend.leased.clone(), locks.clone(), config)
+            .await
+            .unwrap(),
+    )
+}
+
+/// A repository that writes orders only when a caller waits for them.
+pub(crate) async fn open_lagging(backend: &Backend, redis: &RedisServer) -> Resident {
+    let config = ResidentConfig {
+        lag: Duration::MAX,
+        ..ResidentConfig::new(redis.url())
+    };
+    Resident::open(backend.leased.clone(), sim_locks(), config)
+        .await
+        .unwrap()
+}
+
+pub(crate) fn hash(key: StockKey) -> String {
+    format!(
+        "product_stock:resident:{}:{}",
+        key.variant_id, key.warehouse_id
+    )
+}
+
+/// Blocks the sync tasks while it lives.
+pub(crate) struct KeptOut;
+
+impl Drop for KeptOut {
+    fn drop(&mut self) {
+        fail::remove("resident-kept-out");
+    }
+}
+
+/// Keeps the sync tasks of this process from writing, when they are idle.
+pub(crate) async fn sync_kept_out(redis: &RedisServer) -> KeptOut {
+    let is_idle = async || matches!(redis.command(&["XLEN", ORDERS]).await, Ok(Reply::Int(0)));
+    eventually(SOON, is_idle).await;
+    fail::cfg("resident-kept-out", "return").unwrap();
+    KeptOut
+}

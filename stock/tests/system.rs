@@ -1,0 +1,12 @@
+//! Tests that need other programs, such as Python, a browser or HAProxy, or that wait for long
+//! outages.
+
+mod bench;
+mod control_room;
+mod demo;
+mod deploy_files;
+mod deployment;
+mod documents;
+pub(crate) mod outages;
+mod schemathesis;
+mod slow_clients;

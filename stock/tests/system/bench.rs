@@ -1,0 +1,180 @@
+//! Runs every scene of the bench briefly with every contender, and checks that no process remains.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use serde_json::Value;
+use stock::settings::RestartGuard;
+use testkit::{RedisServer, SqlServer};
+use tokio::process::Command;
+
+use crate::support::backends::Backend;
+use program::{Contender, INSTANCE, Plan, Scene};
+
+#[path = "../../benches/stock/main.rs"]
+mod program;
+
+fn plan(database: &str, contenders: &[&str], scenes: &[&str]) -> Plan {
+    Plan {
+        database: database.to_owned(),
+        nodes: Vec::new(),
+        redis: None,
+        restart_guard: RestartGuard::Off,
+        contenders: contenders
+            .iter()
+            .map(|name| name.parse::<Contender>().unwrap())
+            .collect(),
+        scenes: scenes
+            .iter()
+            .map(|name| name.parse::<Scene>().unwrap())
+            .collect(),
+        clients: Some(4),
+        rounds: 1,
+        measured: Duration::from_millis(300),
+        burst: Duration::from_millis(300),
+    }
+}
+
+/// Runs these scenes for a moment with all contenders. Returns the printed text.
+async fn measure(scenes: &[&str], rows: usize) -> String {
+    let (nodes, levels, backend) = tokio::join!(
+        RedisServer::fleet(3),
+        RedisServer::start(),
+        Backend::mariadb()
+    );
+    let (nodes, levels) = (nodes.unwrap(), levels.unwrap());
+    let contenders = [
+        "row-lock",
+        "redlock",
+        "resident",
+        "conditional-update",
+        "unit-rows",
+    ];
+    let nodes = nodes.iter().map(RedisServer::url).collect();
+    let plan = Plan {
+        nodes,
+        redis: Some(levels.url()),
+        ..plan(&backend.url, &contenders, scenes)
+    };
+    let mut sheet = program::run(&plan).await.unwrap();
+    let mut figures = serde_json::to_value(&sheet).unwrap();
+    let rounds = || {
+        figures["rows"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|row| &row["rounds"][0])
+    };
+    // On a busy machine, one request can take longer than the whole measurement.
+    if rounds().any(|round| round["rate"] == 0.0) && rounds().all(|round| round["failed"] == 0) {
+        let longer = 10 * plan.measured;
+        sheet = program::run(&Plan {
+            measured: longer,
+            burst: longer,
+            ..plan
+        })
+        .await
+        .unwrap();
+        figures = serde_json::to_value(&sheet).unwrap();
+    }
+    let measured = figures["rows"].as_array().unwrap();
+    assert_eq!(measured.len(), rows, "{figures:#}");
+    for row in measured {
+        let round: &Value = &row["rounds"][0];
+        assert!(
+            round["rate"].as_f64().unwrap() > 1.0 && round["failed"] == 0,
+            "{row:#}"
+        );
+    }
+    sheet.to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_contender_is_measured_and_counted() {
+    let said = measure(&["hot", "many", "hot-2", "hot-4"], 5 + 3 * 4).await;
+    for part in [
+        "| one record",
+        "| 200 records",
+        "2 instances",
+        "4 instances",
+        "row-lock",
+        "redlock",
+        "reached",
+    ] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+    for part in ["resident", "conditional-update", "unit-rows"] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scenes_of_some_contenders_are_measured_too() {
+    // All four contenders in `alone`, two in the bursts, and two over HTTP.
+    let said = measure(
+        &["alone", "burst", "burst-behind", "http", "http-changes"],
+        4 + 2 + 2 + 2 + 2,
+    )
+    .await;
+    for part in [
+        "one client",
+        "a burst",
+        "written back afterwards",
+        "over HTTP",
+        "3 consumers of changes",
+    ] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+}
+
+/// Scenes with four instances or 10,000 records take too long for a test.
+#[tokio::test(flavor = "multi_thread")]
+async fn baskets_and_arrivals_are_measured() {
+    let said = measure(&["baskets", "baskets-http", "arrivals-50"], 3 * 2).await;
+    for part in [
+        "baskets of 3, one record in all of them, 200 others",
+        "arrivals at 50 %",
+    ] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+    assert_eq!(Scene::ALL.len(), 4 + 5 + 8, "a new scene needs a test");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_forgets_is_not_measured() {
+    let server = SqlServer::builder()
+        .arg("--innodb-flush-log-at-trx-commit=2")
+        .start()
+        .await
+        .unwrap();
+    let error = program::run(&plan(&server.url("test"), &["row-lock"], &["hot"]))
+        .await
+        .unwrap_err();
+    assert!(
+        format!("{error:#}").contains("innodb_flush_log_at_trx_commit is 2"),
+        "{error:#}"
+    );
+}
+
+/// The instance process of the bench.
+#[tokio::test(flavor = "multi_thread")]
+async fn instance() {
+    if std::env::var_os(INSTANCE).is_some() {
+        program::serve().await.unwrap();
+    }
+}
+
+/// An instance ends with its standard input, even if its parent was killed.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_instance_outlives_its_bench() {
+    let mut command = Command::new(std::env::current_exe().unwrap());
+    command
+        .args(["--exact", "system::bench::instance"])
+        .env(INSTANCE, "1")
+        .stdin(Stdio::piped())
+        .kill_on_drop(true);
+    let mut instance = command.spawn().unwrap();
+    drop(instance.stdin.take());
+    let status = tokio::time::timeout(Duration::from_secs(20), instance.wait()).await;
+    assert!(!status.expect("it ends").unwrap().success());
+}

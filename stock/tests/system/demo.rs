@@ -1,0 +1,60 @@
+//! `stock demo` during long outages.
+
+use testkit::{RedisServer, SqlServer};
+
+use crate::support::demo::{
+    assert_only_the_first_oversold, assert_says, demo, everything, figures,
+};
+
+/// Freshly started lock nodes do not vote yet. The demo must say what it waits for.
+#[tokio::test]
+async fn lock_nodes_that_were_just_started_are_waited_for_and_it_says_so() {
+    let nodes = RedisServer::fleet(3).await.unwrap();
+    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
+    let variables = [
+        ("REDLOCK_NODES", &*urls.join(",")),
+        ("REDLOCK_RESTART_GUARD", "20"),
+    ];
+    let output = demo(&["--seconds", "2"], &variables).await;
+    assert_only_the_first_oversold(&output);
+    assert_says(
+        &output,
+        &[
+            "The lock nodes just started",
+            "REDLOCK_RESTART_GUARD",
+            "The sale with locks starts in ",
+        ],
+    );
+    assert_eq!(
+        figures(&output, "failed requests")[1],
+        "0",
+        "{}",
+        everything(&output)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_that_dies_and_returns_is_counted_and_nothing_is_oversold() {
+    let server = SqlServer::start().await.unwrap();
+    let url = server.url("test");
+    let variables = [("DATABASE_URL", &*url)];
+    let selling = demo(&["--seconds", "20"], &variables);
+    let outage = async {
+        let has_sold = "SELECT 1 FROM product_stock_logs WHERE action = 'deduct' LIMIT 1";
+        testkit::eventually(std::time::Duration::from_secs(60), async || {
+            server
+                .query("test", has_sold)
+                .await
+                .is_ok_and(|rows| !rows.is_empty())
+        })
+        .await;
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        server.kill().await.unwrap();
+        // Longer than the timeout for a connection. A shorter outage may fall between two transactions.
+        tokio::time::sleep(std::time::Duration::from_secs(7)).await;
+        server.restart().await.unwrap();
+    };
+    let (output, ()) = tokio::join!(selling, outage);
+    assert_only_the_first_oversold(&output);
+    assert_ne!(figures(&output, "failed requests")[1], "0");
+}

@@ -1,0 +1,63 @@
+//! The program with a database that is down, or silent at one of its addresses.
+
+use std::time::Duration;
+
+use testkit::{SilentHost, SqlServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::program::Service;
+use crate::support::records;
+
+const SOON: Duration = Duration::from_secs(20);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_whose_first_address_is_silent_is_reached_at_the_next() {
+    let addresses = format!("--bind-address=127.0.0.1,{}", SilentHost::ADDRESSES[1]);
+    let backend = Backend::on(SqlServer::builder().arg(addresses).start().await.unwrap()).await;
+    let key = records::make(backend.row_lock().as_ref(), 1).await;
+    let host = SilentHost::new(backend.server().port()).await.unwrap();
+    let url = backend.url.replace("127.0.0.1", SilentHost::NAME);
+    let service = Service::start_with_host(
+        &host,
+        &[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")],
+    )
+    .await;
+    assert_eq!(
+        service
+            .get(&format!("/v1/stocks/{}/0", key.variant_id))
+            .await
+            .status(),
+        200
+    );
+}
+
+/// An outage of the database is logged at its beginning and its end, not every second.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_is_told_once_and_so_is_its_end() {
+    let backend = Backend::own_server().await;
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("STOCK_REPOSITORY", "row-lock"),
+        ("RUST_LOG", "stock::expiry=info"),
+    ];
+    let service = Service::start(&settings).await;
+    let (failed, done) = (
+        "stock_sweeps_total{outcome=\"failed\"}",
+        "stock_sweeps_total{outcome=\"done\"}",
+    );
+    let times = |text: &str| service.said().matches(text).count();
+    let told = || {
+        (
+            times("expired holds cannot be unlocked"),
+            times("unlocking expired holds works again"),
+        )
+    };
+    eventually(SOON, async || service.figure(done).await > 0.0).await;
+    let (outages, ends) = told();
+    backend.server().kill().await.unwrap();
+    let before = service.figure(failed).await;
+    eventually(SOON, async || service.figure(failed).await >= before + 3.0).await;
+    assert_eq!(told(), (outages + 1, ends), "{}", service.said());
+    backend.server().restart().await.unwrap();
+    eventually(SOON, async || told().1 == ends + 1).await;
+}

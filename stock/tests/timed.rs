@@ -1,0 +1,10 @@
+//! Tests that need the machine for themselves. Only they may assert a wall-clock duration. They run
+//! one after another, so keep them short.
+
+mod cache;
+mod containers;
+mod control_room;
+mod failover;
+mod repository;
+mod resident;
+mod service;

@@ -1,0 +1,191 @@
+//! The cache with a Redis that hangs or refuses its clients, and a cache that is warmed.
+
+use std::time::{Duration, Instant};
+
+use redis::aio::MultiplexedConnection;
+use stock::cache::Settings;
+use stock::error::RepositoryError;
+use stock::operation::{Id, StockKey};
+use stock::repository::StockRepository;
+use stock::unit_of_work::Rejection;
+use testkit::{RedisServer, eventually};
+
+use crate::servers::cache::deployments::UNUSABLE;
+use crate::support::backends::Backend;
+use crate::support::cache::{Instance, SOON, name, settings, version_in};
+use crate::support::program::{Service, run};
+use crate::support::records::{fresh_key, make, quantity};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_that_hangs_delays_no_reader_for_long() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    let settings = Settings {
+        blind: Duration::ZERO,
+        patience: Duration::from_millis(50),
+        ..settings(&redis)
+    };
+    let instance = Instance::new(&backend, &settings);
+    let key = make(&instance.cached, 1_000_000).await;
+    eventually(SOON, || async {
+        version_in(&redis, &name(key)).await == Some(0)
+    })
+    .await;
+    redis.pause().await.unwrap();
+
+    let mut slowest = Duration::ZERO;
+    let started = Instant::now();
+    let mut version = 0;
+    while started.elapsed() < Duration::from_secs(3) {
+        let asked = Instant::now();
+        version += 1;
+        assert_eq!(instance.lock(key).await.version, version);
+        assert_eq!(instance.read(key).await.record.version, version);
+        let missing = instance.cached.read(fresh_key()).await;
+        assert!(
+            matches!(
+                missing,
+                Err(RepositoryError::Rejected(Rejection::NotFound { .. }))
+            ),
+            "{missing:?}"
+        );
+        slowest = slowest.max(asked.elapsed());
+    }
+    assert!(slowest < Duration::from_millis(500), "{slowest:?}");
+    assert!(version > 20, "{version} changes in three seconds");
+
+    redis.resume().await.unwrap();
+    eventually(SOON, || async {
+        version_in(&redis, &name(key)).await == Some(version)
+    })
+    .await;
+}
+
+/// Connects before the server begins to refuse its clients.
+async fn early_connection(redis: &RedisServer) -> MultiplexedConnection {
+    redis::Client::open(redis.url())
+        .unwrap()
+        .get_multiplexed_async_connection()
+        .await
+        .unwrap()
+}
+
+/// The number of connections since the start of the server.
+async fn connections(early: &mut MultiplexedConnection) -> u64 {
+    let info: String = redis::cmd("INFO")
+        .arg("stats")
+        .query_async(early)
+        .await
+        .unwrap();
+    let count = info
+        .lines()
+        .find_map(|line| line.strip_prefix("total_connections_received:"))
+        .unwrap();
+    count.trim().parse().unwrap()
+}
+
+/// A wrong password, a missing permission, a full and a read-only Redis.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_redis_that_refuses_its_clients_is_named_once_and_asked_less_and_less() {
+    tokio::join!(
+        is_named_once(
+            &["CONFIG", "SET", "requirepass", "right"],
+            "hush\n",
+            "WRONGPASS"
+        ),
+        is_named_once(
+            &["ACL", "SETUSER", "default", "-subscribe"],
+            "",
+            "permission"
+        ),
+        is_named_once(&["CONFIG", "SET", "maxmemory", "1"], "", "maxmemory"),
+        is_named_once(&["REPLICAOF", "127.0.0.1", "1"], "", "read only"),
+    );
+}
+
+async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
+    let redis = RedisServer::start().await.unwrap();
+    let mut early = early_connection(&redis).await;
+    redis.command(spoil).await.unwrap();
+    let (before, since, port) = (
+        connections(&mut early).await,
+        Instant::now(),
+        redis.port().to_string(),
+    );
+    let settings = [
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &port),
+        ("REDIS_PASSWORD", password),
+    ];
+    let service = Service::start(&settings).await;
+    let mut seen = before;
+    while seen < before + 6 {
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        seen = connections(&mut early).await;
+    }
+    // The pauses before the fifth attempt and the sixth are longer than this together.
+    assert!(
+        since.elapsed().as_millis() > 1_200,
+        "{cause}: {} connections in {:?}",
+        seen - before,
+        since.elapsed()
+    );
+    eventually(SOON, async || service.said().contains(UNUSABLE)).await;
+    let said = service.said();
+    let lines: Vec<_> = said
+        .lines()
+        .filter(|line| line.contains(UNUSABLE))
+        .collect();
+    assert!(
+        lines.len() == 1 && lines[0].contains("WARN") && lines[0].contains(cause),
+        "{cause}: {lines:?}"
+    );
+    assert!(!said.contains("hush"), "{said}");
+    assert_eq!(
+        service.get("/v1/stocks/1/0").await.status(),
+        404,
+        "the service works without it"
+    );
+}
+
+/// Records in `STOCK_CACHE_WARM` are in Redis, and in the cache of a new instance, before the first request.
+#[tokio::test(flavor = "multi_thread")]
+async fn hot_records_are_at_hand_from_the_beginning() {
+    let (redis, backend) = tokio::join!(RedisServer::start(), Backend::sqlite());
+    let redis = redis.unwrap();
+    for variant in 1..=3 {
+        let key = StockKey::new(variant, 0).unwrap();
+        backend
+            .row_lock()
+            .create(Id::new(7).unwrap(), key, quantity(10))
+            .await
+            .unwrap();
+    }
+    let port = redis.port().to_string();
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &*port),
+    ];
+    let warmed = run(&["cache", "warm", "1/0", "2/0", "9/0"], &settings).await;
+    assert!(warmed.status.success(), "{warmed:?}");
+    let said = String::from_utf8(warmed.stdout).unwrap();
+    assert!(
+        said.starts_with("2 records loaded into ") && said.contains("1 do not exist"),
+        "{said}"
+    );
+    let mut keys = redis.keys("product_stock:*:0").await;
+    keys.sort_unstable();
+    assert_eq!(keys, ["product_stock:1:0", "product_stock:2:0"]);
+
+    let mut with_list = settings.to_vec();
+    with_list.push(("STOCK_CACHE_WARM", "2/0, 3/0"));
+    let service = Service::start(&with_list).await;
+    eventually(SOON, async || service.said().contains("the cache is warm")).await;
+    for (variant, level) in [(1, "redis"), (2, "local"), (3, "local")] {
+        let answer = service.get(&format!("/v1/stocks/{variant}/0")).await;
+        assert_eq!(answer.headers()["x-cache"], level, "variant {variant}");
+    }
+    let wrong = run(&["cache", "warm", "1"], &settings).await;
+    assert_eq!(wrong.status.code(), Some(2), "{wrong:?}");
+}

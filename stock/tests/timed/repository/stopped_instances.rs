@@ -1,0 +1,185 @@
+//! An instance that stops in the middle of a basket delays the others only once.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use rand::seq::IndexedRandom as _;
+use stock::operation::StockKey;
+use stock::repository::{Redlocked, StockRepository};
+use testkit::{RedisServer, eventually};
+use tokio::task::JoinSet;
+
+use crate::support::backends::Backend;
+use crate::support::failpoints::BEFORE_COMMIT;
+use crate::support::records::{self, basket, make_many};
+use crate::support::worker::{self, TTL, Worker, urls};
+
+/// Clients of some instances that order baskets until they are stopped. Records the time of the slowest basket.
+struct Rush {
+    slowest: Arc<AtomicU64>,
+    is_over: Arc<AtomicBool>,
+    clients: JoinSet<u64>,
+}
+
+impl Rush {
+    /// Each basket has two random records.
+    fn over(instances: &[Redlocked], clients: usize, keys: &[StockKey]) -> Self {
+        let (slowest, is_over) = (
+            Arc::new(AtomicU64::new(0)),
+            Arc::new(AtomicBool::new(false)),
+        );
+        let mut rush = Self {
+            slowest,
+            is_over,
+            clients: JoinSet::new(),
+        };
+        for instance in instances.iter().cycle().take(clients * instances.len()) {
+            let (instance, keys) = (instance.clone(), keys.to_vec());
+            let (slowest, is_over) = (rush.slowest.clone(), rush.is_over.clone());
+            rush.clients.spawn(async move {
+                let mut done = 0;
+                while !is_over.load(Ordering::SeqCst) {
+                    let (keys, asked) = (
+                        keys.sample(&mut rand::rng(), 2)
+                            .copied()
+                            .collect::<Vec<_>>(),
+                        Instant::now(),
+                    );
+                    instance.apply(basket(&keys)).await.unwrap();
+                    slowest.fetch_max(
+                        u64::try_from(asked.elapsed().as_millis()).unwrap(),
+                        Ordering::SeqCst,
+                    );
+                    done += 1;
+                }
+                done
+            });
+        }
+        rush
+    }
+
+    /// The time of the slowest basket since the last call.
+    fn slowest(&self) -> Duration {
+        Duration::from_millis(self.slowest.swap(0, Ordering::SeqCst))
+    }
+
+    /// Ends the clients. Returns the number of baskets.
+    async fn end(mut self) -> u64 {
+        self.is_over.store(true, Ordering::SeqCst);
+        let mut done = 0;
+        while let Some(client) = self.clients.join_next().await {
+            done += client.unwrap();
+        }
+        done
+    }
+}
+
+/// Three running instances, and a fourth one in another process that has stopped in the middle of a basket.
+struct Stopped {
+    process: Worker,
+    /// The records of its basket.
+    own: Vec<StockKey>,
+    others: Vec<StockKey>,
+    instances: Vec<Redlocked>,
+    _nodes: Vec<RedisServer>,
+}
+
+impl Stopped {
+    async fn on(backend: &Backend) -> Self {
+        let nodes = RedisServer::fleet(3).await.unwrap();
+        let mut instances = Vec::new();
+        for _ in 0..3 {
+            instances.push(worker::repository(&backend.url, &urls(&nodes)).await);
+        }
+        let own = make_many(backend.row_lock().as_ref(), 3, 1_000_000).await;
+        let others = make_many(backend.row_lock().as_ref(), 8, 1_000_000).await;
+        let mut process = Worker::start(&backend.url, &urls(&nodes), None).await;
+        process.lock(&own, BEFORE_COMMIT, 500).await;
+        process.stopped().await;
+        Self {
+            process,
+            own,
+            others,
+            instances,
+            _nodes: nodes,
+        }
+    }
+}
+
+pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend) {
+    let Stopped {
+        mut process,
+        own,
+        others,
+        instances,
+        _nodes,
+    } = Stopped::on(backend).await;
+    let began = Instant::now();
+    let rush = Rush::over(&instances, 4, &others);
+    let waiting = Rush::over(&instances, 1, &own);
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
+    let first = rush.slowest();
+    assert!(
+        first < Duration::from_secs(2),
+        "the others were delayed for {first:?}"
+    );
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let later = rush.slowest();
+    assert!(
+        later < Duration::from_millis(700),
+        "the others were delayed again for {later:?}"
+    );
+    // The server ends the session of the stopped process a second after the longest lease.
+    eventually(Duration::from_secs(20), async || {
+        waiting.slowest() > Duration::ZERO
+    })
+    .await;
+    let took = began.elapsed();
+    assert!(
+        took < TTL + Duration::from_secs(3),
+        "its own records waited for {took:?}"
+    );
+    let baskets = waiting.end().await;
+    rush.end().await;
+
+    process.resume();
+    let locked = process.locked().await;
+    let (mut entries, mut units) = (0, 0);
+    for key in own {
+        let audit = records::explained(backend.store.as_ref(), key).await;
+        entries += audit.log.entries;
+        units += audit.record.levels.locked();
+    }
+    assert_eq!(
+        (entries, units),
+        (3 * locked + 2 * baskets, 3 * locked + 2 * baskets),
+        "nothing was done twice"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopped_instance_delays_the_others_once_on_mariadb() {
+    a_stopped_instance_delays_the_others_once(&Backend::mariadb().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_killed_instance_delays_no_other() {
+    let backend = Backend::mariadb().await;
+    let Stopped {
+        process,
+        own,
+        others,
+        instances,
+        _nodes,
+    } = Stopped::on(&backend).await;
+    drop(process);
+    let rush = Rush::over(&instances, 4, &[own, others].concat());
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let slowest = rush.slowest();
+    assert!(
+        slowest < Duration::from_millis(700),
+        "a basket took {slowest:?}"
+    );
+    rush.end().await;
+}

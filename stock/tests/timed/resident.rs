@@ -1,0 +1,4 @@
+//! The resident repository, which sells from Redis.
+
+mod lease;
+mod takeover;

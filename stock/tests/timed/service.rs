@@ -1,0 +1,4 @@
+//! The service over real HTTP.
+
+mod outages;
+mod waits;

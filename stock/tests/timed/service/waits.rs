@@ -1,0 +1,55 @@
+//! The service waits as long as it is told to.
+
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::support::changes::{after, changes};
+use crate::support::command::Program;
+use crate::support::service::Running;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_waits_as_long_as_it_asks_to() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 5).await;
+    let path = after(&client.get("/v1/changes").await.ok());
+    let began = Instant::now();
+    assert_eq!(
+        changes(&client.get(&format!("{path}&wait=1")).await.ok()),
+        []
+    );
+    assert!(
+        began.elapsed() > Duration::from_millis(800),
+        "it waited for a second: {:?}",
+        began.elapsed()
+    );
+}
+
+/// During a rolling update, load balancers need some seconds to notice that an instance ends.
+#[tokio::test]
+async fn requests_are_served_for_a_while_after_sigterm() {
+    let folder = TempDir::new().unwrap();
+    let program = Program::start(&folder, &[("STOCK_DRAIN", "3")]).await;
+    program.client.make(1, 5).await;
+    program.signal(Signal::TERM);
+    let signalled = Instant::now();
+    testkit::eventually(Duration::from_secs(2), async || {
+        program.client.get("/readyz").await.status == 503
+    })
+    .await;
+    let served = program
+        .client
+        .change(1, "lock", json!({"quantity": 1}))
+        .await;
+    assert_eq!(
+        served.headers["connection"], "close",
+        "so that a balancer does not use the connection again"
+    );
+    served.ok();
+    assert_eq!(program.client.get("/healthz").await.status, 200);
+    assert_eq!(program.ended().await, Some(0));
+    assert!(signalled.elapsed() >= Duration::from_secs(3));
+}

@@ -200,8 +200,9 @@ pub(crate) fn available() -> Result<(), String> {
     libfaketime().map(drop).map_err(|error| error.to_string())
 }
 
+/// These tests need libfaketime, so their module has the name of that tier.
 #[cfg(test)]
-mod tests {
+mod system {
     use std::time::Duration;
 
     use super::*;

@@ -1,53 +1,9 @@
 //! Bugs that are planted in the real code. Each must break its invariant. A suite that misses them would miss others
 //! too.
 
-#![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test a failed unwrap is a failed test"
-)]
-
-use std::path::PathBuf;
 use std::time::Duration;
 
-use chaos::{Report, Settings};
-
-/// How many seeds a test may need, because processes react differently each time.
-const SEEDS: u64 = 4;
-
-/// Runs a scenario with a planted bug, and expects that this invariant is broken.
-async fn caught(bug: &str, scenario: &str, invariant: &str) -> Report {
-    caught_within(None, SEEDS, (bug, scenario, invariant)).await
-}
-
-/// The same, with this many seeds and this length.
-async fn caught_within(
-    length: Option<Duration>,
-    seeds: u64,
-    (bug, scenario, invariant): (&str, &str, &str),
-) -> Report {
-    assert!(
-        bug.split(',').all(|bug| chaos::BUGS.contains(&bug)),
-        "`cargo xtask chaos` would refuse `--bug {bug}`"
-    );
-    // A separate folder, so that these reports do not mix with those of real failures.
-    let reports = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("planted");
-    for seed in 1..=seeds {
-        let mut settings = Settings::new(seed, env!("CARGO_BIN_EXE_chaos").into(), reports.clone());
-        (settings.bug, settings.length) = (Some(bug.to_owned()), length);
-        let report = chaos::run(chaos::find(scenario).unwrap(), &settings)
-            .await
-            .unwrap();
-        println!("{report}");
-        if report
-            .violations()
-            .any(|violation| violation.starts_with(invariant))
-        {
-            return report;
-        }
-    }
-    panic!("{seeds} seeds of {scenario} do not notice `{bug}` by: {invariant}");
-}
+use crate::support::planted::{caught, caught_within};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validity_counted_from_the_reply_makes_two_guards() {
@@ -184,37 +140,6 @@ async fn orders_that_are_dropped_are_not_taken_for_forgotten_ones() {
         "nothing lost but what was not written back",
     )
     .await;
-}
-
-/// Each of these bugs has its own check. One round shows that all of them can fail.
-#[tokio::test(flavor = "multi_thread")]
-async fn alone_memory_tasks_and_connections_that_are_lost_and_a_queue_without_an_end_are_seen() {
-    let bugs = "service-leaks-memory,service-leaks-tasks,service-leaks-connections,service-queue-unbounded";
-    // Long enough for faults of a node and of the database.
-    let length = Some(Duration::from_secs(9));
-    let report = caught_within(
-        length,
-        1,
-        (bugs, "load", "nothing odd was seen: memory grew"),
-    )
-    .await
-    .to_string();
-    for other in [
-        "tasks leaked",
-        "connections leaked",
-        "the queue is not bounded",
-    ] {
-        assert!(report.contains(other), "{report}");
-    }
-}
-
-/// The service stalls between the first and the last fault, and never recovers.
-#[tokio::test(flavor = "multi_thread")]
-async fn alone_a_service_that_stalls_does_not_go_on_and_its_throughput_is_missed() {
-    let report = caught_within(None, 1, ("redlocked-stalls", "load", "work goes on"))
-        .await
-        .to_string();
-    assert!(report.contains("throughput is not back"), "{report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,45 +1,6 @@
-//! Reserved ports, waiting for a condition, and servers from environment variables.
+//! Servers from environment variables.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
-use std::net::UdpSocket;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
-
-use testkit::{FaultError, Port, RedisServer, Reply, SqlServer, StartError, eventually};
-
-#[test]
-fn a_port_is_free_and_below_the_ephemeral_ones_and_claimed() {
-    let port = Port::draw().unwrap();
-    assert!((10_000..=30_000).contains(&port.number()));
-    std::net::TcpListener::bind(port.addr()).unwrap();
-    assert!(
-        UdpSocket::bind(port.addr()).is_err(),
-        "another process would take it for free"
-    );
-    let addr = port.addr();
-    drop(port);
-    UdpSocket::bind(addr).unwrap();
-}
-
-#[tokio::test]
-async fn eventually_waits_until_the_condition_holds() {
-    let looks = AtomicU32::new(0);
-    eventually(Duration::from_secs(5), async || {
-        looks.fetch_add(1, Ordering::Relaxed) == 3
-    })
-    .await;
-    assert_eq!(looks.load(Ordering::Relaxed), 4);
-}
-
-#[tokio::test]
-#[should_panic(expected = "small_parts.rs")]
-async fn eventually_gives_up_and_names_the_line() {
-    let never = eventually(Duration::from_millis(20), || async { false });
-    tokio::time::timeout(Duration::from_secs(5), never)
-        .await
-        .unwrap();
-}
+use testkit::{FaultError, RedisServer, Reply, SqlServer, StartError};
 
 #[tokio::test]
 async fn a_named_redis_is_used_and_not_hurt() {

@@ -1,11 +1,5 @@
 //! The program `chaos` on the command line: output, exit status, and reports.
 
-#![allow(missing_docs, reason = "a test's name says what it shows")]
-#![allow(
-    clippy::unwrap_used,
-    reason = "in a test a failed unwrap is a failed test"
-)]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

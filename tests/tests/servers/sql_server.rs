@@ -1,7 +1,5 @@
 //! The faults of SQL servers. Committed data survives them.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::io::ErrorKind;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! The faults of Redis servers.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::time::Duration;
 
 use testkit::{FaultError, RedisServer, Reply, Restart, cli};

@@ -1,15 +1,24 @@
 //! MySQL 9 in a container, with the same faults as a child process.
 
-use std::process::Command;
 use std::time::Duration;
-
 use testkit::{FaultError, SqlServer, StartError};
 use tokio::time::timeout;
 
+use super::listed;
+
 #[tokio::test]
-async fn container_mysql9_survives_its_faults_on_the_same_port() {
+async fn mysql9_survives_its_faults_on_the_same_port() {
     let server = SqlServer::container_mysql9().await.unwrap();
     let port = server.port();
+    let ours = format!("name=testkit-{}-{port}", std::process::id());
+    let ports = listed(&ours, "{{.Ports}}");
+    let published: Vec<_> = ports
+        .split(", ")
+        .filter(|port| port.contains("->"))
+        .collect();
+    assert_eq!(published, [format!("127.0.0.1:{port}->3306/tcp")]);
+    let direct = server.direct_url("test").await.unwrap();
+    assert!(direct.contains(":3306/"), "{direct}");
     let version = server.query("test", "SELECT VERSION()").await.unwrap();
     assert!(
         version[0][0].as_ref().unwrap().starts_with("9."),
@@ -59,15 +68,11 @@ async fn container_mysql9_survives_its_faults_on_the_same_port() {
     // A paused container must be removed too.
     server.pause().await.unwrap();
     drop(server);
-    let left = format!("name=testkit-{}-", std::process::id());
-    let listed = Command::new("docker")
-        .args(["ps", "--all", "--quiet", "--filter", &left])
-        .output();
-    assert_eq!(listed.unwrap().stdout, b"");
+    assert_eq!(listed(&ours, "{{.ID}}"), "");
 }
 
 #[tokio::test]
-async fn container_that_ends_at_its_start_shows_its_log() {
+async fn a_server_that_ends_at_its_start_shows_its_log() {
     let error = SqlServer::builder()
         .arg("--no-such-option")
         .start_container()

@@ -1,44 +1,16 @@
 //! The modes of the proxy. Delayed bytes are not lost.
 
-#![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
-
 use std::io::ErrorKind;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use testkit::{Mode, Proxy};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
+use crate::support::line::{Line, arrives, line};
+
 const SHORT: Duration = Duration::from_millis(150);
-
-/// A connection through a proxy, with both ends.
-struct Line {
-    proxy: Proxy,
-    client: TcpStream,
-    server: TcpStream,
-}
-
-async fn line() -> Line {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let proxy = Proxy::start(listener.local_addr().unwrap()).await;
-    let client = TcpStream::connect(proxy.addr()).await.unwrap();
-    let (server, _) = listener.accept().await.unwrap();
-    Line {
-        proxy,
-        client,
-        server,
-    }
-}
-
-async fn arrives(stream: &mut TcpStream, expected: &[u8]) {
-    let mut bytes = vec![0; expected.len()];
-    timeout(Duration::from_secs(5), stream.read_exact(&mut bytes))
-        .await
-        .expect("arrives in time")
-        .unwrap();
-    assert_eq!(bytes, expected);
-}
 
 async fn nothing_arrives(stream: &mut TcpStream) {
     let mut bytes = [0; 1];
@@ -119,36 +91,6 @@ async fn one_way_black_holes_hold_one_way() {
     nothing_arrives(&mut server).await;
     proxy.set(Mode::Forward);
     arrives(&mut server, b"3").await;
-}
-
-#[tokio::test]
-async fn alone_a_delay_comes_once_each_way_and_does_not_add_up() {
-    let Line {
-        proxy,
-        mut client,
-        mut server,
-    } = line().await;
-    let delay = Duration::from_millis(100);
-    proxy.set(Mode::Delay(delay));
-    let started = Instant::now();
-    for _ in 0..20 {
-        client.write_all(b"x").await.unwrap();
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-    arrives(&mut server, &[b'x'; 20]).await;
-    assert!(
-        started.elapsed() >= 2 * delay,
-        "twenty sends take as long as they take, and the last is delayed too"
-    );
-    assert!(
-        started.elapsed() < 10 * delay,
-        "chunk after chunk was delayed: {:?}",
-        started.elapsed()
-    );
-    let answered = Instant::now();
-    server.write_all(b"y").await.unwrap();
-    arrives(&mut client, b"y").await;
-    assert!(answered.elapsed() >= delay);
 }
 
 #[tokio::test]

@@ -1,0 +1,171 @@
+//! Tests that need Redis and MariaDB.
+
+use std::process::Command;
+use std::sync::Arc;
+use std::time::Duration;
+
+use testkit::{Proxy, RedisServer, SqlServer, eventually};
+use tokio::net::TcpStream;
+
+use super::{SILENT, SOON, is_done_and_undone, is_hurt, says};
+use crate::child::Child;
+use crate::faults::Fault;
+use crate::faults::client::{How as MemberHow, Member, MemberFault};
+use crate::faults::database::{DatabaseFault, How as DatabaseHow};
+use crate::faults::link::{Link, LinkFault, Trouble};
+use crate::faults::node::{How, Node, NodeFault};
+use crate::record::Record;
+
+#[tokio::test]
+async fn nodes_die_forget_and_hang() {
+    let server = RedisServer::builder()
+        .persistent(true)
+        .start()
+        .await
+        .unwrap();
+    let node = Arc::new(Node {
+        name: "node 1".to_owned(),
+        server,
+    });
+    assert!(is_done_and_undone(&node, How::Stop).await);
+    assert!(is_done_and_undone(&node, How::KillAndReturn).await);
+    assert!(!is_done_and_undone(&node, How::KillAndForget).await);
+    let alone = NodeFault {
+        node,
+        how: How::Disconnect,
+    };
+    assert!(
+        alone
+            .available()
+            .unwrap_err()
+            .contains("no network of its own")
+    );
+}
+
+#[tokio::test]
+async fn the_database_dies_and_hangs() {
+    let server = Arc::new(SqlServer::start().await.unwrap());
+    for how in [
+        DatabaseHow::Kill,
+        DatabaseHow::KillInCommit,
+        DatabaseHow::Stop,
+    ] {
+        is_hurt(&server, how).await;
+    }
+    let alone = DatabaseFault {
+        server,
+        how: DatabaseHow::Disconnect,
+    };
+    assert!(
+        alone
+            .available()
+            .unwrap_err()
+            .contains("no network of its own")
+    );
+}
+
+#[tokio::test]
+async fn ways_are_black_holes_in_each_direction_slow_and_reset() {
+    let server = RedisServer::start().await.unwrap();
+    let link = Arc::new(Link {
+        name: "a way".to_owned(),
+        proxy: Proxy::start(server.addr()).await,
+    });
+    // Whether an answer comes, and whether the request arrives. Requests may be late, and connections may have ended.
+    for (key, trouble, answered, arrives) in [
+        ("slow", Trouble::Slow(Duration::from_millis(60)), true, true),
+        ("hole", Trouble::BlackHole, false, false),
+        ("no-replies", Trouble::NoReplies, false, true),
+        ("no-requests", Trouble::NoRequests, false, false),
+        ("cut", Trouble::NoRequestsThenReset, false, false),
+        ("reset", Trouble::Reset, false, false),
+    ] {
+        let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
+        assert!(says(&mut connection, "before", SOON).await);
+        let fault = LinkFault {
+            links: vec![link.clone()],
+            trouble,
+        };
+        assert_eq!(fault.available(), Ok(()));
+        fault.inject().await.unwrap();
+        let patience = if answered { SOON } else { SILENT };
+        assert_eq!(
+            says(&mut connection, key, patience).await,
+            answered,
+            "{}",
+            fault.name()
+        );
+        let has_arrived = async || !server.keys(key).await.is_empty();
+        if arrives {
+            eventually(SOON, has_arrived).await;
+        }
+        assert_eq!(has_arrived().await, arrives, "{}", fault.name());
+        fault.undo().await.unwrap();
+        let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
+        assert!(
+            says(&mut connection, "after", SOON).await,
+            "{} is not undone",
+            fault.name()
+        );
+        // A request that was cut off never arrives.
+        assert!(trouble != Trouble::NoRequestsThenReset || server.keys(key).await.is_empty());
+    }
+}
+
+/// A member whose process reports its commands, and pauses itself on command.
+async fn member(record: &Arc<Record>) -> Arc<Member> {
+    let record = record.clone();
+    let start = move |_| {
+        let record = record.clone();
+        Box::pin(async move {
+            let mut command = Command::new("sh");
+            let script = "read -r orders; echo ready; while read -r line; do case $line in *StopAt*) kill -STOP $$;; esac; done";
+            command.args(["-c", script]);
+            Child::start(command, "a client", "begin", record, |_| {}).await
+        }) as _
+    };
+    Member::start("a client".to_owned(), Box::new(start))
+        .await
+        .unwrap()
+}
+
+#[tokio::test]
+async fn members_are_paused_stop_themselves_and_die() {
+    let record = Arc::new(Record::new());
+    let member = member(&record).await;
+    let stands_still = async || member.child().await.is_some_and(|child| child.is_stopped());
+    for how in [MemberHow::Pause, MemberHow::PauseAt("a-moment")] {
+        let fault = MemberFault {
+            member: member.clone(),
+            how,
+        };
+        assert_eq!(fault.available(), Ok(()));
+        fault.inject().await.unwrap();
+        eventually(SOON, stands_still).await;
+        assert!(fault.bites().await);
+        fault.undo().await.unwrap();
+        eventually(SOON, async || !stands_still().await).await;
+    }
+    let never = MemberFault {
+        member: member.clone(),
+        how: MemberHow::PauseAt("never"),
+    };
+    assert!(!never.bites().await, "the process is not paused");
+    let first = member.child().await.unwrap().id();
+    let fault = MemberFault {
+        member: member.clone(),
+        how: MemberHow::Kill,
+    };
+    fault.inject().await.unwrap();
+    assert!(member.child().await.is_none() && fault.bites().await);
+    fault.undo().await.unwrap();
+    assert_ne!(member.child().await.unwrap().id(), first);
+    MemberFault {
+        member: member.clone(),
+        how: MemberHow::DropFutures,
+    }
+    .inject()
+    .await
+    .unwrap();
+    assert_eq!(record.finish().broken, [""; 0]);
+}

@@ -1,0 +1,31 @@
+//! Tests that need the machine for themselves. Only these may assert a wall-clock duration.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use testkit::{Proxy, RedisServer};
+use tokio::net::TcpStream;
+
+use super::{SOON, says};
+use crate::faults::Fault;
+use crate::faults::link::{Link, LinkFault, Trouble};
+
+#[tokio::test]
+async fn a_slow_way_delays_the_request_and_its_answer() {
+    let server = RedisServer::start().await.unwrap();
+    let link = Arc::new(Link {
+        name: "a way".to_owned(),
+        proxy: Proxy::start(server.addr()).await,
+    });
+    let mut connection = TcpStream::connect(link.proxy.addr()).await.unwrap();
+    assert!(says(&mut connection, "before", SOON).await);
+    let delay = Duration::from_millis(60);
+    let fault = LinkFault {
+        links: vec![link],
+        trouble: Trouble::Slow(delay),
+    };
+    fault.inject().await.unwrap();
+    let since = Instant::now();
+    assert!(says(&mut connection, "slow", SOON).await);
+    assert!(since.elapsed() >= 2 * delay, "{:?}", since.elapsed());
+}

@@ -1,0 +1,3 @@
+//! Tests that need a container engine.
+
+pub(crate) mod scenarios;

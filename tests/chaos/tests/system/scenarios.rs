@@ -1,0 +1,49 @@
+//! Runs every scenario once with a fixed seed, and expects that all invariants hold. `cargo xtask chaos` runs them with
+//! other seeds, and for longer.
+
+use crate::support::scenarios::scenarios;
+use crate::{containers, timed};
+
+scenarios! {
+    lock_killed: "lock-killed",
+    lock_forgetful: "lock-forgetful",
+    lock_hung: "lock-hung",
+    lock_shared: "lock-shared",
+    lock_majority: "lock-majority",
+    lock_slow: "lock-slow",
+    lock_partition: "lock-partition",
+    lock_cut_off: "lock-cut-off",
+    lock_clients: "lock-clients",
+    lock_clocks: "lock-clocks",
+    interop: "interop",
+    stock_headline: "stock-headline",
+    stock_nodes: "stock-nodes",
+    stock_cut_off: "stock-cut-off",
+    stock_database: "stock-database",
+    stock_cut: "stock-cut",
+    stock_commit: "stock-commit",
+    stock_holds: "stock-holds",
+    stock_resident: "stock-resident",
+    stock_forgetful: "stock-forgetful",
+    stock_paused: "stock-paused",
+    stock_stale: "stock-stale",
+    stock_mixed: "stock-mixed",
+    stock_clocks: "stock-clocks",
+}
+
+#[test]
+fn every_scenario_has_its_test() {
+    let tested = [
+        TESTED,
+        containers::scenarios::TESTED,
+        timed::scenarios::TESTED,
+    ]
+    .concat();
+    for scenario in chaos::scenarios() {
+        assert!(
+            tested.contains(&scenario.name),
+            "{} is not tested",
+            scenario.name
+        );
+    }
+}

@@ -1,0 +1,4 @@
+//! Tests that need the machine for themselves. Only these may assert a wall-clock duration.
+
+mod planted;
+pub(crate) mod scenarios;

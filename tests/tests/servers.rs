@@ -1,0 +1,6 @@
+//! Tests that need Redis and MariaDB.
+
+mod named;
+mod nothing_left;
+mod redis_server;
+mod sql_server;

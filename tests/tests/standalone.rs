@@ -1,0 +1,5 @@
+//! Tests that need Rust alone.
+
+mod eventually;
+mod port;
+mod proxy;

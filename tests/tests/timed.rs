@@ -1,0 +1,3 @@
+//! Tests that need the machine for themselves. Only these may assert a wall-clock duration.
+
+mod proxy;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 
 use crate::command::{cargo, run as run_to_its_end, target};
-use crate::{containers, python, setup};
+use crate::{needs, python, setup};
 
 /// The options of `cargo xtask chaos`.
 #[derive(Debug, clap::Args)]
@@ -36,7 +36,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     let mut command = cargo(&["run", "--quiet", "-p", "chaos", "--"]);
     command.args(options.arguments());
     if !options.list {
-        setup::install(&setup::packages_to_install(containers::check().is_ok())?)?;
+        setup::install(&setup::packages_to_install(&needs::CHAOS)?)?;
         command
             .env("TESTKIT_PYTHON", python::environment()?)
             .arg("--reports")

@@ -8,6 +8,8 @@ use std::time::Duration;
 use anyhow::bail;
 
 use crate::command::{announce, cargo, run, run_quietly, succeeds};
+use crate::containers;
+use crate::needs::{self, Need};
 
 /// Installs packages without starting their services, because tests start their own servers. Small systems could not
 /// start services anyway.
@@ -25,120 +27,15 @@ apt-get -qq update
 apt-get -qq install -y --no-install-recommends "$@"
 "#;
 
-/// A program that tests need.
-struct Need {
-    /// Its name in the message to the user.
-    what: &'static str,
-    /// Its packages on Debian and Ubuntu.
-    packages: &'static [&'static str],
-    present: fn() -> bool,
-    /// Whether a container can replace it.
-    replaceable: bool,
-}
-
-const NEEDS: [Need; 7] = [
-    // Tests of Sentinel and of wrong clocks cannot use a container.
-    Need {
-        what: "redis-server",
-        packages: &["redis-server"],
-        present: || on_path("redis-server"),
-        replaceable: false,
-    },
-    Need {
-        what: "MariaDB (mariadbd and mariadb-install-db) or MySQL (mysqld)",
-        packages: &["mariadb-server"],
-        present: || on_path("mariadbd") && on_path("mariadb-install-db") || on_path("mysqld"),
-        replaceable: true,
-    },
-    Need {
-        what: "libfaketime",
-        packages: &["faketime"],
-        present: || on_path("faketime"),
-        replaceable: false,
-    },
-    Need {
-        what: "nss_wrapper",
-        packages: &["libnss-wrapper"],
-        present: has_nss_wrapper,
-        replaceable: false,
-    },
-    Need {
-        what: "promtool",
-        packages: &["prometheus"],
-        present: || on_path("promtool"),
-        replaceable: false,
-    },
-    Need {
-        what: "HAProxy",
-        packages: &["haproxy"],
-        present: || on_path("haproxy"),
-        replaceable: false,
-    },
-    Need {
-        what: "Chromium and chromedriver",
-        packages: &["chromium", "chromium-driver"],
-        present: || on_path("chromium") && on_path("chromedriver"),
-        replaceable: false,
-    },
-];
-
-const PYTHON: Need = Need {
-    what: "Python 3 with venv and pip",
-    packages: &["python3-venv", "python3-pip"],
-    present: || {
-        succeeds(
-            Command::new("python3").args(["-c", "import venv, ensurepip"]),
-            Duration::from_secs(30),
-        )
-    },
-    replaceable: false,
-};
-
-/// Only needed with containers: the program that runs the compose file.
-const COMPOSE: Need = Need {
-    what: "docker compose",
-    packages: &["docker-compose"],
-    present: || {
-        on_path("docker-compose")
-            || succeeds(
-                Command::new("docker").args(["compose", "version"]),
-                Duration::from_secs(30),
-            )
-    },
-    replaceable: false,
-};
-
-/// Returns the packages to [`install`]. The list is empty if no program is missing, or if containers replace them.
+/// Says which of these programs are missing, and returns the packages to [`install`]. The list is
+/// empty if no program is missing, or if containers replace them.
 ///
 /// # Errors
 ///
 /// If something is missing that can neither be installed nor be replaced by a container.
-pub(crate) fn packages_to_install(containers: bool) -> anyhow::Result<Vec<&'static str>> {
-    announce("servers");
-    packages_for(
-        NEEDS
-            .iter()
-            .chain([&PYTHON])
-            .chain(containers.then_some(&COMPOSE)),
-        containers,
-    )
-}
-
-/// Installs Python if it is missing.
-///
-/// # Errors
-///
-/// If it cannot be installed.
-pub(crate) fn python() -> anyhow::Result<()> {
-    announce("Python");
-    install(&packages_for([&PYTHON], false)?)
-}
-
-fn packages_for<'a>(
-    needs: impl IntoIterator<Item = &'a Need>,
-    containers: bool,
-) -> anyhow::Result<Vec<&'static str>> {
-    let missing: Vec<_> = needs.into_iter().filter(|need| !(need.present)()).collect();
+pub(crate) fn packages_to_install(needs: &[&Need]) -> anyhow::Result<Vec<&'static str>> {
+    announce("programs");
+    let missing: Vec<_> = needs.iter().filter(|need| !(need.present)()).collect();
     if missing.is_empty() {
         eprintln!("  everything is there");
         return Ok(Vec::new());
@@ -152,9 +49,10 @@ fn packages_for<'a>(
         .copied()
         .collect();
     if is_debian() && (is_root() || has_sudo()) {
+        eprintln!("  apt-get will install: {}", packages.join(" "));
         return Ok(packages);
     }
-    if missing.iter().all(|need| need.replaceable && containers) {
+    if missing.iter().all(|need| need.replaceable) && containers::check().is_ok() {
         eprintln!("  containers stand in for what is missing");
         return Ok(Vec::new());
     }
@@ -162,6 +60,15 @@ fn packages_for<'a>(
         "please install what is missing. On Debian and Ubuntu, as root: apt-get install {}",
         packages.join(" ")
     );
+}
+
+/// Installs Python if it is missing.
+///
+/// # Errors
+///
+/// If it cannot be installed.
+pub(crate) fn python() -> anyhow::Result<()> {
+    install(&packages_to_install(&[&needs::PYTHON])?)
 }
 
 /// Installs the test runner if it is missing.
@@ -178,6 +85,7 @@ pub(crate) fn nextest() -> anyhow::Result<()> {
         eprintln!("  cargo-nextest is there");
         return Ok(());
     }
+    eprintln!("  missing: cargo-nextest");
     run(&mut cargo(&["install", "--locked", "cargo-nextest"]))
 }
 
@@ -224,23 +132,4 @@ fn has_sudo() -> bool {
         .args(options)
         .status()
         .is_ok_and(|status| status.success())
-}
-
-/// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that process.
-fn has_nss_wrapper() -> bool {
-    let mut grep = Command::new("grep");
-    succeeds(
-        grep.env("LD_PRELOAD", "libnss_wrapper.so")
-            .args(["nss_wrapper", "/proc/self/maps"]),
-        Duration::from_secs(30),
-    )
-}
-
-/// Whether a program is in `PATH`, or in a folder of servers that ordinary users do not have there.
-fn on_path(program: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let servers = ["/usr/sbin", "/usr/local/sbin"].map(Into::into);
-    std::env::split_paths(&path)
-        .chain(servers)
-        .any(|folder| folder.join(program).is_file())
 }

@@ -9,19 +9,21 @@ use anyhow::{Context, bail};
 use clap::ValueEnum;
 
 use crate::command::{announce, cargo, install_while_building, root, run};
-use crate::{containers, python, setup};
+use crate::selection::{self, Test};
+use crate::{containers, needs, python, setup};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Run only tests that end within seconds, of the crates with uncommitted changes, or of all crates if there are
-    /// none. Installs nothing.
+    /// Run only the tests that need no more than Redis and MariaDB: those of the crates with
+    /// uncommitted changes, or of both crates if there are none. Installs no system package.
     #[arg(long, conflicts_with = "require")]
     quick: bool,
     /// Fail if these tests cannot run, instead of skipping them.
     #[arg(long, value_enum)]
     require: Vec<Requirement>,
-    /// Arguments for `cargo nextest run`, such as a part of a test's name. With them, doc tests are left out.
+    /// Arguments for `cargo nextest run`, such as a part of a test's name. Only what the chosen
+    /// tests need is installed, and doc tests are left out.
     #[arg(last = true, value_name = "ARGUMENTS")]
     runner: Vec<String>,
 }
@@ -44,10 +46,13 @@ const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", 
 ///
 /// If something cannot be installed, or doc tests fail. Other failed tests only change the exit code.
 pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
+    setup::nextest()?;
     if options.quick {
         run_quick(&options.runner)
-    } else {
+    } else if options.runner.is_empty() {
         run_all(options)
+    } else {
+        run_chosen(options)
     }
 }
 
@@ -70,57 +75,78 @@ fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
         .iter()
         .filter(|(name, _)| !some || is_changed(name))
         .flat_map(|(_, programs)| *programs);
-    let mut command = cargo(&[
-        "nextest",
-        "run",
-        "--workspace",
-        "--all-features",
-        "--profile",
-        "quick",
-        "--lib",
-    ]);
+    let mut command = runner("quick");
     command
+        .arg("--lib")
         .args(programs.flat_map(|program| ["--test", program]))
         .args(extra);
-    wait_together(&mut command);
     Ok(code(command.status()?))
 }
 
-/// Installs missing programs, and runs all tests. The test runner comes last, so that its summary ends the output.
-///
-/// # Errors
-///
-/// If something cannot be installed, or doc tests fail. Other failed tests only change the exit code.
+/// Installs missing programs, and runs all tests. The test runner comes last, so that its summary
+/// ends the output.
 fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
-    announce("containers");
-    let containers = containers::check();
-    match &containers {
-        Ok(()) => eprintln!("  the container engine runs and has the images"),
-        Err(reason) if options.require.contains(&Requirement::Containers) => {
-            bail!("the container suites are required and cannot run: {reason}")
-        }
-        Err(reason) => eprintln!("  the container suites will not run: {reason}"),
-    }
-    let packages = setup::packages_to_install(containers.is_ok())?;
-    setup::nextest()?;
+    let no_containers = why_no_containers(options)?;
+    let packages = setup::packages_to_install(&needs::of_all(no_containers.is_none()))?;
     let install = || setup::install(&packages).and_then(|()| python::environment());
-    let python = if options.runner.is_empty() {
-        let python = install_while_building(install, build_tests)?;
-        announce("doc tests");
-        run(&mut cargo(&[
-            "test",
-            "--workspace",
-            "--doc",
-            "--all-features",
-        ]))?;
-        python
-    } else {
-        install()?
-    };
+    let python = install_while_building(install, build_tests)?;
+    announce("doc tests");
+    run(&mut cargo(&[
+        "test",
+        "--workspace",
+        "--doc",
+        "--all-features",
+    ]))?;
+    run_tests_with(options, Some(&python), no_containers.as_deref())
+}
+
+/// Runs the tests that the arguments choose, and installs only what these need.
+fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
+    announce("build");
+    let mut tests = selection::list(&options.runner)?;
+    let mut no_containers = None;
+    if tests.iter().any(needs_containers) {
+        no_containers = why_no_containers(options)?;
+    }
+    if no_containers.is_some() {
+        tests.retain(|test| !needs_containers(test));
+    }
+    setup::install(&setup::packages_to_install(&needs::of(&tests))?)?;
+    let needs_python = tests.iter().any(needs::PYTHON.needed_by);
+    let python = needs_python.then(python::environment).transpose()?;
+    run_tests_with(options, python.as_deref(), no_containers.as_deref())
+}
+
+fn needs_containers(test: &Test) -> bool {
+    test.is_in("containers")
+}
+
+/// The reason why container tests cannot run, if there is one. It is an error if they are required.
+fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
+    announce("containers");
+    let reason = containers::check().err();
+    match &reason {
+        None => eprintln!("  the container engine runs and has the images"),
+        Some(reason) if options.require.contains(&Requirement::Containers) => {
+            bail!("the container tests are required and cannot run: {reason}")
+        }
+        Some(reason) => eprintln!("  the container tests will not run: {reason}"),
+    }
+    Ok(reason)
+}
+
+fn run_tests_with(
+    options: &Options,
+    python: Option<&Path>,
+    no_containers: Option<&str>,
+) -> anyhow::Result<ExitCode> {
     announce("tests");
-    let status = match containers {
-        Ok(()) => runner(&python, "default", &options.runner).status()?,
-        Err(reason) => without_containers(&python, options, &reason)?,
+    let profile = no_containers.map_or("default", |_| "without-containers");
+    let mut command = runner(profile);
+    command.envs(python.map(|python| ("TESTKIT_PYTHON", python)));
+    let status = match no_containers {
+        None => command.args(&options.runner).status()?,
+        Some(reason) => without_containers(command, &options.runner, reason)?,
     };
     Ok(code(status))
 }
@@ -146,16 +172,9 @@ fn code(status: ExitStatus) -> ExitCode {
     )
 }
 
-fn runner(python: &Path, profile: &str, extra: &[String]) -> Command {
-    let mut command = cargo(&[
-        "nextest",
-        "run",
-        "--workspace",
-        "--all-features",
-        "--profile",
-        profile,
-    ]);
-    command.args(extra).env("TESTKIT_PYTHON", python);
+fn runner(profile: &str) -> Command {
+    let mut command = cargo(&["nextest", "run", "--workspace", "--all-features"]);
+    command.args(["--profile", profile]);
     wait_together(&mut command);
     command
 }
@@ -171,19 +190,16 @@ fn wait_together(command: &mut Command) {
 
 /// Runs the other tests, and prints the skipped ones right above the runner's summary.
 fn without_containers(
-    python: &Path,
-    options: &Options,
+    mut command: Command,
+    arguments: &[String],
     reason: &str,
 ) -> anyhow::Result<ExitStatus> {
-    let left_out = container_tests()?;
-    let mut command = runner(python, "without-containers", &[]);
+    let mut left_out = selection::list(arguments)?;
+    left_out.retain(needs_containers);
     if std::io::stderr().is_terminal() {
         command.arg("--color=always");
     }
-    let mut child = command
-        .args(&options.runner)
-        .stderr(Stdio::piped())
-        .spawn()?;
+    let mut child = command.args(arguments).stderr(Stdio::piped()).spawn()?;
     let lines = BufReader::new(child.stderr.take().context("the runner's output")?).lines();
     for line in lines {
         let line = line?;
@@ -195,27 +211,4 @@ fn without_containers(
         eprintln!("{line}");
     }
     Ok(child.wait()?)
-}
-
-/// The names of the tests that need containers.
-fn container_tests() -> anyhow::Result<Vec<String>> {
-    let mut command = cargo(&[
-        "nextest",
-        "list",
-        "--workspace",
-        "--all-features",
-        "--message-format",
-        "oneline",
-    ]);
-    let output = command
-        .args(["-E", "test(/(^|::)containers::/) | test(container_)"])
-        .stderr(Stdio::inherit())
-        .output()?;
-    if !output.status.success() {
-        bail!("the tests cannot be listed");
-    }
-    Ok(String::from_utf8_lossy(&output.stdout)
-        .lines()
-        .map(str::to_owned)
-        .collect())
 }

@@ -1,0 +1,190 @@
+//! The programs that tests need. The place of a test says which.
+
+use std::process::Command;
+use std::time::Duration;
+
+use crate::command::succeeds;
+use crate::selection::Test;
+
+/// A program that tests need.
+pub(crate) struct Need {
+    /// Its name in the message to the user.
+    pub(crate) what: &'static str,
+    /// Its packages on Debian and Ubuntu.
+    pub(crate) packages: &'static [&'static str],
+    pub(crate) present: fn() -> bool,
+    /// Whether a container can replace it.
+    pub(crate) replaceable: bool,
+    pub(crate) needed_by: fn(&Test) -> bool,
+}
+
+/// The packages whose tests start no SQL server.
+const LOCKS_ONLY: [&str; 4] = ["redlock", "election", "quickstart", "lock-bench"];
+
+/// Tests of Sentinel and of wrong clocks cannot use a container.
+const REDIS: Need = Need {
+    what: "redis-server",
+    packages: &["redis-server"],
+    present: || on_path("redis-server"),
+    replaceable: false,
+    needed_by: Test::uses_servers,
+};
+
+const SQL: Need = Need {
+    what: "MariaDB (mariadbd and mariadb-install-db) or MySQL (mysqld)",
+    packages: &["mariadb-server"],
+    present: || on_path("mariadbd") && on_path("mariadb-install-db") || on_path("mysqld"),
+    replaceable: true,
+    needed_by: |test| test.uses_servers() && !LOCKS_ONLY.contains(&test.package()),
+};
+
+const FAKETIME: Need = Need {
+    what: "libfaketime",
+    packages: &["faketime"],
+    present: || on_path("faketime"),
+    replaceable: false,
+    needed_by: |test| test.is_in("faketime") || is_chaos(test),
+};
+
+const NSS_WRAPPER: Need = Need {
+    what: "nss_wrapper",
+    packages: &["libnss-wrapper"],
+    present: has_nss_wrapper,
+    replaceable: false,
+    needed_by: |test| test.is_in("several_addresses"),
+};
+
+const PROMTOOL: Need = Need {
+    what: "promtool",
+    packages: &["prometheus"],
+    present: || on_path("promtool"),
+    replaceable: false,
+    needed_by: |test| test.is_in("deploy"),
+};
+
+const HAPROXY: Need = Need {
+    what: "HAProxy",
+    packages: &["haproxy"],
+    present: || on_path("haproxy"),
+    replaceable: false,
+    needed_by: |test| test.is_in("deployment"),
+};
+
+const CHROMIUM: Need = Need {
+    what: "Chromium and chromedriver",
+    packages: &["chromium", "chromium-driver"],
+    present: || on_path("chromium") && on_path("chromedriver"),
+    replaceable: false,
+    needed_by: |test| test.is_in("page"),
+};
+
+/// Its tests also get the environment with the packages of `requirements.txt`.
+pub(crate) const PYTHON: Need = Need {
+    what: "Python 3 with venv and pip",
+    packages: &["python3-venv", "python3-pip"],
+    present: || runs("python3", &["-c", "import venv, ensurepip"]),
+    replaceable: false,
+    needed_by: |test| test.is_in("python") || is_chaos(test),
+};
+
+const COMPOSE: Need = Need {
+    what: "docker compose",
+    packages: &["docker-compose"],
+    present: || on_path("docker-compose") || runs("docker", &["compose", "version"]),
+    replaceable: false,
+    needed_by: |test| test.is_in("containers") && test.is_in("compose"),
+};
+
+/// What all tests need on a machine without a container engine.
+const WITHOUT_CONTAINERS: [&Need; 8] = [
+    &REDIS,
+    &SQL,
+    &FAKETIME,
+    &NSS_WRAPPER,
+    &PROMTOOL,
+    &HAPROXY,
+    &CHROMIUM,
+    &PYTHON,
+];
+
+/// What the chaos scenarios need.
+pub(crate) const CHAOS: [&Need; 4] = [&REDIS, &SQL, &FAKETIME, &PYTHON];
+
+/// What the whole suite needs, with or without its container tests.
+pub(crate) fn of_all(containers: bool) -> Vec<&'static Need> {
+    let compose = containers.then_some(&COMPOSE);
+    WITHOUT_CONTAINERS.into_iter().chain(compose).collect()
+}
+
+/// What these tests need.
+pub(crate) fn of(tests: &[Test]) -> Vec<&'static Need> {
+    let mut needs = of_all(true);
+    needs.retain(|need| tests.iter().any(need.needed_by));
+    needs
+}
+
+fn is_chaos(test: &Test) -> bool {
+    test.package() == "chaos" && test.uses_servers()
+}
+
+fn runs(program: &str, args: &[&str]) -> bool {
+    succeeds(Command::new(program).args(args), Duration::from_secs(30))
+}
+
+/// Whether nss_wrapper is installed. Preloads it into `grep`, and searches the memory map of that process.
+fn has_nss_wrapper() -> bool {
+    let mut grep = Command::new("grep");
+    succeeds(
+        grep.env("LD_PRELOAD", "libnss_wrapper.so")
+            .args(["nss_wrapper", "/proc/self/maps"]),
+        Duration::from_secs(30),
+    )
+}
+
+/// Whether a program is in `PATH`, or in a folder of servers that ordinary users do not have there.
+fn on_path(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let servers = ["/usr/sbin", "/usr/local/sbin"].map(Into::into);
+    std::env::split_paths(&path)
+        .chain(servers)
+        .any(|folder| folder.join(program).is_file())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn packages(line: &str) -> String {
+        let needs = of(&[Test::parse(line).expect("a binary and a name")]);
+        let first: Vec<_> = needs.iter().map(|need| need.packages[0]).collect();
+        first.join(" ")
+    }
+
+    #[test]
+    fn a_test_needs_only_the_programs_of_its_place() {
+        for (line, expected) in [
+            ("redlock protocol::tally::tests::a", ""),
+            ("redlock::redlock-tests standalone::settings::a", ""),
+            ("simulation::model a", ""),
+            (
+                "redlock::redlock-tests servers::nodes::python",
+                "redis-server",
+            ),
+            (
+                "redlock::redlock-tests system::python::interop::a",
+                "redis-server python3-venv",
+            ),
+            (
+                "stock::stock-tests servers::store::a",
+                "redis-server mariadb-server",
+            ),
+            ("examples::ladder a", "redis-server mariadb-server"),
+            (
+                "chaos::chaos-tests timed::scenarios::load",
+                "redis-server mariadb-server faketime python3-venv",
+            ),
+        ] {
+            assert_eq!(packages(line), expected, "{line}");
+        }
+    }
+}

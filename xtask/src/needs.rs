@@ -51,7 +51,9 @@ const NSS_WRAPPER: Need = Need {
     packages: &["libnss-wrapper"],
     present: has_nss_wrapper,
     replaceable: false,
-    needed_by: |test| test.is_in("several_addresses"),
+    needed_by: |test| {
+        test.is_in("several_addresses") || test.is_in("system") && test.is_in("outages")
+    },
 };
 
 const PROMTOOL: Need = Need {
@@ -59,7 +61,7 @@ const PROMTOOL: Need = Need {
     packages: &["prometheus"],
     present: || on_path("promtool"),
     replaceable: false,
-    needed_by: |test| test.is_in("deploy"),
+    needed_by: |test| test.is_in("deploy_files"),
 };
 
 const HAPROXY: Need = Need {
@@ -75,7 +77,7 @@ const CHROMIUM: Need = Need {
     packages: &["chromium", "chromium-driver"],
     present: || on_path("chromium") && on_path("chromedriver"),
     replaceable: false,
-    needed_by: |test| test.is_in("page"),
+    needed_by: |test| test.is_in("control_room") && test.uses_servers(),
 };
 
 /// Its tests also get the environment with the packages of `requirements.txt`.
@@ -84,7 +86,10 @@ pub(crate) const PYTHON: Need = Need {
     packages: &["python3-venv", "python3-pip"],
     present: || runs("python3", &["-c", "import venv, ensurepip"]),
     replaceable: false,
-    needed_by: |test| test.is_in("python") || is_chaos(test),
+    needed_by: |test| {
+        let places = ["python", "deploy_files", "schemathesis"];
+        places.iter().any(|place| test.is_in(place)) || is_chaos(test)
+    },
 };
 
 const COMPOSE: Need = Need {
@@ -177,6 +182,14 @@ mod tests {
             (
                 "stock::stock-tests servers::store::a",
                 "redis-server mariadb-server",
+            ),
+            (
+                "stock::stock-tests standalone::service::control_room::a",
+                "",
+            ),
+            (
+                "stock::stock-tests timed::control_room::a",
+                "redis-server mariadb-server chromium",
             ),
             ("examples::ladder a", "redis-server mariadb-server"),
             (

@@ -18,6 +18,8 @@ const QUEUE: usize = 1 << 20;
 
 /// The answer of the script if it grants the lock with the proposed token.
 const AS_PROPOSED: i64 = -2;
+/// How long the script keeps a counter, in milliseconds.
+const REMEMBER: u64 = 24 * 60 * 60 * 1_000;
 
 /// The commands of a lock.
 #[derive(Clone, Copy)]
@@ -106,12 +108,14 @@ impl Bare {
                     .arg(2)
                     .arg(key)
                     .arg(format!("redlock:fence:{{{key}}}"));
-                call.arg("acquire alone")
+                call.arg(format!("acquire 1 {ttl} 1 {REMEMBER} 0"))
                     .arg(value.as_slice())
-                    .arg(proposal)
-                    .arg(ttl);
+                    .arg(proposal);
                 self.ask(call, |answer| {
-                    matches!(answer, Value::Int(AS_PROPOSED) | Value::BulkString(_))
+                    matches!(
+                        answer.as_sequence(),
+                        Some([Value::Int(AS_PROPOSED) | Value::BulkString(_)])
+                    )
                 })
                 .await
             }
@@ -133,10 +137,11 @@ impl Bare {
                 self.ask(call, |answer| *answer == Value::Int(1)).await
             }
             Commands::Scripts => {
-                call.arg("release alone")
-                    .arg(claim.value.as_slice())
-                    .arg("bench");
-                self.ask(call, |answer| *answer == Value::Int(1)).await
+                call.arg("release 1 0 0 0 0").arg(claim.value.as_slice());
+                self.ask(call, |answer| {
+                    matches!(answer.as_sequence(), Some([Value::Int(1)]))
+                })
+                .await
             }
         };
         ensure!(released, "the lock was lost while it was held");

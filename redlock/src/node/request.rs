@@ -118,18 +118,6 @@ pub enum KeyState {
     },
 }
 
-/// What a request means for a shared lock.
-#[cfg(any(feature = "redis", feature = "sim"))]
-pub(crate) struct Reading<'a> {
-    pub(crate) claim: &'a Arc<Claim>,
-    /// `join`, `keep`, `heal` or `leave`.
-    pub(crate) verb: &'static str,
-    /// The proposed token of a reader that joins, or the one of its lease.
-    pub(crate) token: FencingToken,
-    /// How long the reader stays from now. Only leaving makes this time shorter.
-    pub(crate) time: Duration,
-}
-
 impl Request {
     /// Returns the claim of the request, if it has one.
     pub(crate) fn claim(&self) -> Option<&Arc<Claim>> {
@@ -141,26 +129,6 @@ impl Request {
             | Self::Release { claim, .. } => Some(claim),
             Self::Inspect { .. } | Self::Info { .. } => None,
         }
-    }
-
-    /// Returns what the request means for a shared lock, if a reader makes it.
-    #[cfg(any(feature = "redis", feature = "sim"))]
-    pub(crate) fn reading(&self) -> Option<Reading<'_>> {
-        let claim = self.claim().filter(|claim| claim.is_shared())?;
-        let (verb, token, time) = match self {
-            Self::Acquire { ttl, proposal, .. } => ("join", *proposal, *ttl),
-            Self::Raise { token, .. } => ("keep", *token, Duration::ZERO),
-            Self::Extend { ttl, token, .. } => ("keep", *token, *ttl),
-            Self::Heal { ttl, token, .. } => ("heal", *token, *ttl),
-            Self::Release { keep, .. } => ("leave", FencingToken::ZERO, *keep),
-            Self::Inspect { .. } | Self::Info { .. } => return None,
-        };
-        Some(Reading {
-            claim,
-            verb,
-            token,
-            time,
-        })
     }
 
     /// Returns the lock keys of the request.

@@ -21,6 +21,8 @@ pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 const OWN_KEYS: [&str; 2] = ["redlock:fence:", "redlock:wanted:"];
 /// The value of a shared lock begins with this. Then come its readers.
 pub(crate) const SHARED: &str = "redlock:shared";
+/// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
+const ESCAPE: &str = "\t";
 
 /// Says why `key` cannot be a lock key, if it is one of the crate's own: a lock would overwrite it.
 pub(crate) fn reserved(key: &str) -> Option<String> {
@@ -148,13 +150,18 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// A claim on `keys` (prefix included) by `value`.
+    /// A claim on `keys` (prefix included) by `value`. A value that begins with `redlock:shared`
+    /// gets a tab before it, so that no client takes it for a list of readers.
     pub fn new(keys: Arc<[String]>, value: impl Into<Box<str>>) -> Self {
         let counters = keys.iter().map(|key| counter_key(key)).collect();
+        let mut value = value.into();
+        if value.starts_with(SHARED) {
+            value = [ESCAPE, &value].concat().into();
+        }
         Self {
             keys,
             counters,
-            value: value.into(),
+            value,
             remember: REMEMBER_TOKENS,
             marks: Box::default(),
         }
@@ -214,10 +221,9 @@ pub(crate) fn marks<T: FromIterator<String>>(keys: &[String]) -> T {
 
 /// Returns what names the holder in a lock's `value`. For all readers of a shared lock this is the same.
 pub(crate) fn holder(value: &[u8]) -> &[u8] {
-    if value.starts_with(SHARED.as_bytes()) {
-        SHARED.as_bytes()
-    } else {
-        value
+    match value.strip_prefix(SHARED.as_bytes()) {
+        Some([b'\n', ..]) => SHARED.as_bytes(),
+        _ => value,
     }
 }
 
@@ -242,6 +248,7 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
     };
     match own {
         Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => {
+            let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
             owner.escape_ascii().to_string()
         }
         _ => shorten(&value.escape_ascii().to_string()),

@@ -4,8 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use redis::Value;
 
-use super::call::is_alone;
-use super::script::cause_of_code;
+use super::script::operation_error;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Pending;
 use crate::node::{Answered, KeyState, NodeInfo, Reply, Request, Role};
@@ -18,9 +17,7 @@ const AS_PROPOSED: i64 = -2;
 pub(super) fn replies(requests: &[Pending], answer: &Value) -> Vec<Answered> {
     let reply = |(pending, value): (&Pending, &Value)| reply(&pending.request, value);
     match (requests, answer) {
-        ([only], answer)
-            if is_alone(&only.request) || matches!(only.request, Request::Info { .. }) =>
-        {
+        ([only], answer) if matches!(only.request, Request::Info { .. }) => {
             vec![reply((only, answer))]
         }
         (requests, Value::Array(values)) if values.len() == requests.len() => {
@@ -66,12 +63,10 @@ fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
 
 /// Decodes the error of one operation in a call.
 fn refused(text: &Value) -> NodeError {
-    let Value::BulkString(text) = text else {
-        return unexpected(text);
-    };
-    let text = String::from_utf8_lossy(text);
-    let code = text.split(' ').next().unwrap_or_default();
-    NodeError::new(cause_of_code(code).unwrap_or(Cause::Protocol), text)
+    match text {
+        Value::BulkString(text) => operation_error(&String::from_utf8_lossy(text)),
+        other => unexpected(other),
+    }
 }
 
 fn granted(token: &[u8], value: &Value) -> Result<Reply, NodeError> {

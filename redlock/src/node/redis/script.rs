@@ -8,65 +8,13 @@ use redis::{Cmd, ErrorKind, RedisError, Script};
 use super::url::without_secret;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
-use crate::protocol::fencing::MAX_TOKEN;
-use crate::protocol::limits::{REMEMBER_TOKENS, millis};
 
-/// The operations: their names, and their blocks of the script. Frequent ones come first, because they are found first.
-const OPERATIONS: [(&str, &str); 9] = [
-    ("acquire", ACQUIRE),
-    ("release", RELEASE),
-    ("extend", EXTEND),
-    ("raise", include_str!("raise.lua")),
-    ("heal", include_str!("heal.lua")),
-    ("inspect", include_str!("inspect.lua")),
-    ("keep", include_str!("keep.lua")),
-    ("max_ttl", include_str!("max_ttl.lua")),
-    ("shared", include_str!("shared.lua")),
-];
-
-const ACQUIRE: &str = include_str!("acquire.lua");
-const RELEASE: &str = include_str!("release.lua");
-const EXTEND: &str = include_str!("extend.lua");
-
-/// The names of operations on one key that are alone in their call.
-pub(super) const ACQUIRE_ALONE: &str = "acquire alone";
-pub(super) const RELEASE_ALONE: &str = "release alone";
-pub(super) const EXTEND_ALONE: &str = "extend alone";
-
-/// Fast paths for an operation that is alone in its call: name, registers and block. The registers follow the
-/// arguments. Without the loop, a block takes two thirds of the time.
-const ALONE: [(&str, &str, &str); 3] = [
-    (
-        ACQUIRE_ALONE,
-        "ttl, span, COUNTER_TTL = ARGV[4], 1, ARGV[5] or COUNTER_TTL",
-        ACQUIRE,
-    ),
-    (RELEASE_ALONE, "notify = ARGV[3]", RELEASE),
-    (
-        EXTEND_ALONE,
-        "ttl, COUNTER_TTL = ARGV[4], ARGV[5] or COUNTER_TTL",
-        EXTEND,
-    ),
-];
-
+/// The script without comments and indentation, because a server takes at most 16 kB before the
+/// login. The lines keep their numbers.
 static SOURCE: LazyLock<String> = LazyLock::new(|| {
-    let blocks = OPERATIONS.map(|(name, block)| format!("operation == '{name}' then\n{block}"));
-    let alone = ALONE.map(|(name, registers, block)| {
-        format!("first == '{name}' then\nlocal n, k, a, reply = 1, 1, 2, nil\nlocal {registers}\n{block}return reply\n")
-    });
-    let script = include_str!("batch.lua")
-        .replace("--ALONE--", &format!("if {}end", alone.join("elseif ")))
-        .replace("--OPERATIONS--", &format!("if {}", blocks.join("elseif ")));
-    // Without comments, because a server takes at most 16 kB before the login. More is a protocol error there.
-    let script: Vec<_> = script
-        .lines()
-        .filter(|line| !line.trim_start().starts_with("--"))
-        .collect();
-    format!(
-        "local COUNTER_TTL, MAX_TOKEN = '{}', {MAX_TOKEN}\n{}\n",
-        millis(REMEMBER_TOKENS),
-        script.join("\n")
-    )
+    let lines = include_str!("lock.lua").lines().map(str::trim_start);
+    let code = lines.map(|line| if line.starts_with("--") { "" } else { line });
+    code.collect::<Vec<_>>().join("\n")
 });
 
 /// The script, with the hash it is called by.
@@ -153,8 +101,33 @@ pub(super) fn cause(error: &RedisError) -> Cause {
     }
 }
 
+/// Words with which servers refuse a command of the script that the user may not run.
+const NOT_PERMITTED: [&str; 2] = ["The user executing the script", "ACL failure in script"];
+
+/// Classifies the error of one operation in a call.
+pub(super) fn operation_error(text: &str) -> NodeError {
+    // Redis 6.2 writes `@user_script: 10: -OOM …`, with the line break of the protocol.
+    let text = text
+        .strip_prefix("@user_script: ")
+        .and_then(|rest| rest.split_once(": "))
+        .map_or(text, |(_line, rest)| rest.trim_start_matches('-'))
+        .replace("\r\n", "");
+    let words = text.trim_start_matches("ERR ");
+    if NOT_PERMITTED.iter().any(|start| words.starts_with(start)) {
+        return NodeError::new(Cause::Auth, text);
+    }
+    let is_unknown = words.starts_with("Unknown ") || words.starts_with("unknown command");
+    let cause = text.split(' ').next().and_then(cause_of_code);
+    let error = NodeError::new(cause.unwrap_or(Cause::Protocol), text);
+    if is_unknown {
+        error.into_lasting()
+    } else {
+        error
+    }
+}
+
 /// Returns the kind of failure for the error code of a server.
-pub(super) fn cause_of_code(code: &str) -> Option<Cause> {
+fn cause_of_code(code: &str) -> Option<Cause> {
     match code {
         // DENIED: protected mode, which answers local clients only.
         "DENIED" | "NOAUTH" | "NOPERM" | "WRONGPASS" => Some(Cause::Auth),
@@ -179,6 +152,37 @@ mod tests {
             false,
         );
         (failure.cause().clone(), failure.is_lasting())
+    }
+
+    #[test]
+    fn the_script_fits_a_request_before_the_login() {
+        assert!(script().len() < 16 * 1024, "{} bytes", script().len());
+    }
+
+    #[test]
+    fn errors_inside_the_script_mean_the_same_on_every_version() {
+        let denied = "The user executing the script can't run this command or subcommand";
+        for (text, cause) in [
+            ("OOM command not allowed", Cause::NotReady),
+            ("MISCONF Errors writing to the AOF file", Cause::NotReady),
+            (
+                "READONLY You can't write against a replica.",
+                Cause::Replica,
+            ),
+        ] {
+            let expected = NodeError::new(cause, format!("{text} (SET job)"));
+            assert_eq!(operation_error(&format!("{text} (SET job)")), expected);
+            let old = format!("@user_script: 10: -{text}\r\n (SET job)");
+            assert_eq!(operation_error(&old), expected);
+        }
+        for text in [
+            &format!("@user_script: 10: {denied}"),
+            &format!("ERR {denied}"),
+            "ERR ACL failure in script: User locks has no permissions to run the 'set' command",
+        ] {
+            assert_eq!(*operation_error(text).cause(), Cause::Auth, "{text}");
+        }
+        assert!(operation_error("ERR Unknown Redis command called from script").is_lasting());
     }
 
     #[test]

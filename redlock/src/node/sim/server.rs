@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::sharing::Reading;
 use crate::error::{Cause, NodeError};
 use crate::mutex::Mutex;
 use crate::node::{KeyState, NodeInfo, Reply, Request};
@@ -55,7 +56,7 @@ pub(super) struct Server {
     pub(super) connections: Vec<Weak<dyn OnStop>>,
     subscriptions: Vec<Subscription>,
     /// Notices that are not delivered yet; see [`deliver_notices`].
-    notices: Vec<(Released, String, Arc<Claim>)>,
+    notices: Vec<(Released, String, String)>,
 }
 
 /// Receives the stop of a node.
@@ -79,7 +80,7 @@ pub(super) fn deliver_notices(server: &Mutex<Server>) {
     let notices = std::mem::take(&mut server.lock().notices);
     notices
         .iter()
-        .for_each(|(released, key, claim)| released(key, claim.value()));
+        .for_each(|(released, key, value)| released(key, value));
 }
 
 /// Tokio's clock, run faster or slower.
@@ -219,9 +220,8 @@ impl Server {
         request: &Request,
     ) -> Result<Reply, NodeError> {
         let now = self.expire();
-        if let Some(reading) = request.reading() {
-            let is_told = matches!(request, Request::Release { notify: true, .. });
-            return self.share(&reading, now, is_told.then_some(own));
+        if let Some(reading) = Reading::of(request) {
+            return self.share(&reading, now, own);
         }
         Ok(match request {
             Request::Acquire {
@@ -336,7 +336,7 @@ impl Server {
             {
                 self.keys.remove(key);
                 if notify {
-                    listeners = listeners.max(self.publish(own, key, claim));
+                    listeners = listeners.max(self.publish(own, key, claim, claim.value()));
                 }
             }
         }
@@ -362,12 +362,13 @@ impl Server {
         }
     }
 
-    /// Publishes the release of `key`. Returns the number of subscribers.
+    /// Publishes `value` for the release of `key`, which is a key of `claim`. Returns the number of subscribers.
     pub(super) fn publish(
         &mut self,
         own: Option<usize>,
         key: &String,
-        claim: &Arc<Claim>,
+        claim: &Claim,
+        value: &str,
     ) -> usize {
         let subscribed = || {
             self.subscriptions
@@ -375,7 +376,7 @@ impl Server {
                 .filter(|other| other.keys.contains(key))
         };
         let notice =
-            |other: &Subscription| (Arc::clone(&other.released), key.clone(), Arc::clone(claim));
+            |other: &Subscription| (Arc::clone(&other.released), key.clone(), value.to_owned());
         self.notices.extend(subscribed().map(notice));
         let is_own =
             |other: &&Subscription| Some(other.subscriber) == own && other.keys == *claim.keys();

@@ -1,17 +1,57 @@
-//! Shared locks on a simulated node, under the rules of `shared.lua`.
+//! Shared locks on a simulated node, under the rules of `lock.lua`.
 
 use std::fmt::Write;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::server::Server;
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::node::Reply;
-use crate::node::request::Reading;
-use crate::protocol::fencing::{granted, raised};
+use crate::node::{Reply, Request};
+use crate::protocol::fencing::{FencingToken, granted, raised};
 use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, SHARED};
+
+/// The request of a reader.
+pub(super) struct Reading<'a> {
+    claim: &'a Claim,
+    verb: Verb,
+    /// The proposed token of a reader that joins, or the one of its lease.
+    token: FencingToken,
+    /// How long the reader stays from now. Only leaving makes this time shorter.
+    time: Duration,
+}
+
+/// The operations of the script for readers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verb {
+    Join,
+    Renew,
+    Rejoin,
+    Leave { notify: bool },
+}
+
+impl<'a> Reading<'a> {
+    /// Returns what `request` means for a shared lock, if a reader makes it.
+    pub(super) fn of(request: &'a Request) -> Option<Self> {
+        let claim = request.claim().filter(|claim| claim.is_shared())?;
+        let (verb, token, time) = match *request {
+            Request::Acquire { ttl, proposal, .. } => (Verb::Join, proposal, ttl),
+            Request::Raise { token, .. } => (Verb::Renew, token, Duration::ZERO),
+            Request::Extend { ttl, token, .. } => (Verb::Renew, token, ttl),
+            Request::Heal { ttl, token, .. } => (Verb::Rejoin, token, ttl),
+            Request::Release { keep, notify, .. } => {
+                (Verb::Leave { notify }, FencingToken::ZERO, keep)
+            }
+            Request::Inspect { .. } | Request::Info { .. } => return None,
+        };
+        Some(Self {
+            claim,
+            verb,
+            token,
+            time,
+        })
+    }
+}
 
 /// The readers of one lock key besides the one that asks, which comes last if it has the lock.
 struct Lock<'a> {
@@ -21,18 +61,18 @@ struct Lock<'a> {
 }
 
 impl Server {
-    /// Carries out the request of a reader at the node's time `now`. `teller` is there if a release is to be published, and
-    /// is the waiter that does not count as a subscriber.
+    /// Carries out the request of a reader at the node's time `now`. The waiter `own` does not
+    /// count as a subscriber.
     pub(super) fn share(
         &mut self,
         reading: &Reading<'_>,
         now: Duration,
-        teller: Option<Option<usize>>,
+        own: Option<usize>,
     ) -> Answer {
         let Reading { claim, verb, .. } = *reading;
         let mut locks = Vec::new();
         for (key, mark) in claim.keys().iter().zip(claim.marks()) {
-            let mark = self.keys.get(mark).filter(|_| verb == "join");
+            let mark = self.keys.get(mark).filter(|_| verb == Verb::Join);
             let held = mark.or_else(|| self.keys.get(key));
             match held.map_or(Some(Vec::new()), |(value, expires)| {
                 readers(value, *expires - now)
@@ -44,7 +84,7 @@ impl Server {
                     let own = place.map_or(Duration::ZERO, |place| others.remove(place).1);
                     locks.push(Lock { key, others, own });
                 }
-                None if verb == "join" => {
+                None if verb == Verb::Join => {
                     let held = held
                         .map(|(value, expires)| (value.clone().into_bytes(), Some(*expires - now)));
                     let (value, remaining) = held.unwrap_or_default();
@@ -53,13 +93,14 @@ impl Server {
                 None => {}
             }
         }
-        let is_present = |lock: &Lock<'_>| !lock.own.is_zero() || ["join", "heal"].contains(&verb);
+        let is_present =
+            |lock: &Lock<'_>| !lock.own.is_zero() || matches!(verb, Verb::Join | Verb::Rejoin);
         locks.retain(is_present);
         let has_all = locks.len() == claim.keys().len();
-        if verb == "leave" {
+        if matches!(verb, Verb::Leave { .. }) {
             let listeners = locks
                 .into_iter()
-                .map(|lock| self.leave(reading, lock, now, teller))
+                .map(|lock| self.leave(reading, lock, now, own))
                 .max();
             return Ok(listeners
                 .filter(|_| has_all)
@@ -76,7 +117,7 @@ impl Server {
         let mut token = reading.token;
         for counter in reading.claim.counters() {
             let stored = self.counters.get(counter).copied();
-            let next = if reading.verb == "join" {
+            let next = if reading.verb == Verb::Join {
                 granted(stored, token, 1)
             } else {
                 Some(raised(stored, token))
@@ -91,13 +132,13 @@ impl Server {
                 .iter()
                 .map(|counter| (counter.clone(), token)),
         );
-        let is_healed = reading.verb == "heal" && locks.iter().any(|lock| lock.own.is_zero());
+        let is_healed = reading.verb == Verb::Rejoin && locks.iter().any(|lock| lock.own.is_zero());
         self.counts.heals += u64::from(is_healed);
         for Lock { key, others, own } in locks {
             let time = Duration::from_millis(millis(reading.time));
             self.write(key, others, (reading.claim.value(), own.max(time)), now);
         }
-        if reading.verb != "join" {
+        if reading.verb != Verb::Join {
             return Ok(Reply::Done);
         }
         self.counts.grants += 1;
@@ -110,7 +151,7 @@ impl Server {
         reading: &Reading<'_>,
         lock: Lock<'_>,
         now: Duration,
-        teller: Option<Option<usize>>,
+        own: Option<usize>,
     ) -> usize {
         let others = if planted("readers-leave-for-all") {
             Vec::new()
@@ -124,12 +165,11 @@ impl Server {
             (reading.claim.value(), lock.own.min(time)),
             now,
         );
-        let Some(own) = teller.filter(|_| !self.keys.contains_key(lock.key)) else {
+        if reading.verb != (Verb::Leave { notify: true }) || self.keys.contains_key(lock.key) {
             return 0;
-        };
-        // All readers are told of in the same way.
-        let notice = Arc::new(Claim::new(Arc::clone(reading.claim.keys()), SHARED));
-        self.publish(own, lock.key, &notice)
+        }
+        // The notice is the same for all readers.
+        self.publish(own, lock.key, reading.claim, SHARED)
     }
 
     /// Writes the readers of `key`: `others`, and the one that asks with its time.
@@ -159,10 +199,10 @@ impl Server {
 
 /// Reads the value of a lock key that ends after `left`. `None` if a writer has set it.
 fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
-    let mut lines = value.strip_prefix(SHARED)?.split('\n').skip(1);
+    let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();
-    while let (Some(reader), Some(early)) = (lines.next(), lines.next()) {
-        let early = early.parse().map(Duration::from_nanos).ok()?;
+    while let Some(reader) = lines.next() {
+        let early = lines.next()?.parse().map(Duration::from_nanos).ok()?;
         readers.push((reader.to_owned(), left.saturating_sub(early)));
     }
     readers.retain(|(_, rest)| !rest.is_zero());

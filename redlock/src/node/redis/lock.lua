@@ -1,0 +1,408 @@
+-- Carries out requests one after another, and returns a list with one reply for each. A request
+-- that fails does not stop the next ones. Its reply is a list of one text, which no other reply is.
+--
+-- In ARGV a request is its terms, then the value and the token if its operation has them. The terms
+-- are one word, because every word costs the node time, and most requests of a call have the same:
+--
+--   acquire 1 10000 1 86400000 0
+--
+-- These are `operation`, `count` (of lock keys), `ttl`, `span` (how many tokens to reserve),
+-- `remember` (how long counters live) and `notify` (1: publish a release). Times are milliseconds.
+--
+-- In KEYS a request is its lock keys, then their fencing counters, then the marks of waiting
+-- writers. Its lock keys are KEYS[first] to KEYS[last]. The counter of KEYS[i] is KEYS[i + count],
+-- and its mark is KEYS[i + 2 * count]. `operation`, at the end, says what each request has.
+--
+-- A node at `maxmemory` refuses SET, unless the script has already written. It never refuses DEL or
+-- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.
+
+-- Runs a command. If the node refuses it, fails with a text that names the command and the key.
+local function call(command, key, ...)
+  local answer = redis.pcall(command, key, ...)
+  if type(answer) == 'table' and answer.err then
+    error(answer.err .. ' (' .. command .. ' ' .. key .. ')', 0)
+  end
+  return answer
+end
+
+-- Returns the value of a lock key, or false if it is free. Returns true if the key has another
+-- type: it then belongs to another client.
+local function holder(key)
+  local value = redis.pcall('GET', key)
+  if type(value) ~= 'table' then
+    return value
+  end
+  return value.err:find('WRONGTYPE', 1, true) ~= nil or call('GET', key)
+end
+
+-- Returns the number in a counter plus `span`. Fails if that is no token: Lua counts in doubles,
+-- which are exact below 2^53.
+local function token_in(counter, stored, span)
+  local number = tonumber(stored)
+  if not number or number < 0 or number % 1 ~= 0 or number + span >= 2 ^ 53 then
+    error('BADCOUNTER ' .. counter .. ' leaves no token below 2^53', 0)
+  end
+  return number + span
+end
+
+-- Publishes the release of a key. Returns the number of subscribers. A user without permission for
+-- the channel may still release.
+local function publish(key, value)
+  local listeners = redis.pcall('PUBLISH', 'redlock:released:' .. key, value)
+  return type(listeners) == 'number' and listeners or 0
+end
+
+-- Exclusive leases --------------------------------------------------------------------------------
+
+-- Raises the counters to one number: at least `top`, and at least `span` above each of them.
+-- Returns this number.
+local function reserve(first, last, terms, top)
+  for i = first + terms.count, last + terms.count do
+    -- One command is enough if the proposal is above the counter, which is the usual case.
+    local stored = call('SET', KEYS[i], top, 'PX', terms.remember, 'GET')
+    -- Numbers with equally many digits compare like text, which is faster than arithmetic.
+    if stored and (terms.span ~= '1' or #stored ~= #top or stored >= top) then
+      local is_token, needed = pcall(token_in, KEYS[i], stored, tonumber(terms.span))
+      if not is_token then
+        call('SET', KEYS[i], stored, 'PX', terms.remember)
+        error(needed, 0)
+      elseif needed > tonumber(top) then
+        top = string.format('%.0f', needed)
+        for raised = first + terms.count, i do
+          call('SET', KEYS[raised], top, 'PX', terms.remember)
+        end
+      end
+    end
+  end
+  return top
+end
+
+-- Sets every key to the value, or none of them, and reserves `span` tokens that no other client
+-- gets. Returns -2 if the largest of them is `proposal`, else the largest as a string. If a key is
+-- held, returns its value and its remaining time (-1: it never expires).
+local function acquire(first, last, terms, value, proposal)
+  for i = first, last do
+    if not call('SET', KEYS[i], value, 'NX', 'PX', terms.ttl) then
+      for set = first, i - 1 do
+        call('DEL', KEYS[set])
+      end
+      return { call('GET', KEYS[i]), call('PTTL', KEYS[i]) }
+    end
+  end
+  local is_reserved, top = pcall(reserve, first, last, terms, proposal)
+  if not is_reserved then
+    for set = first, last do
+      call('DEL', KEYS[set])
+    end
+    error(top, 0)
+  end
+  return top == proposal and -2 or top
+end
+
+-- Deletes every key that holds the value, and publishes the value if `notify` is set.
+-- Returns the largest number of subscribers plus 1, or 0 if a key did not hold the value.
+local function release(first, last, terms, value)
+  local listeners, has_all = 0, true
+  for i = first, last do
+    if holder(KEYS[i]) == value then
+      call('DEL', KEYS[i])
+      local heard = terms.notify and publish(KEYS[i], value) or 0
+      if heard > listeners then
+        listeners = heard
+      end
+    else
+      has_all = false
+    end
+  end
+  return has_all and listeners + 1 or 0
+end
+
+-- Extends every key to at least `ttl` from now, if all of them hold the value. Returns 1, else 0.
+local function extend(first, last, terms, value, token)
+  for i = first, last do
+    if holder(KEYS[i]) ~= value then
+      return 0
+    end
+  end
+  for i = first, last do
+    -- A renewal with a shorter ttl must not cut a longer lease.
+    if call('PTTL', KEYS[i]) < tonumber(terms.ttl) then
+      call('PEXPIRE', KEYS[i], terms.ttl)
+    end
+    -- A counter must not expire before the lease whose token it holds.
+    if call('PEXPIRE', KEYS[i + terms.count], terms.remember) == 0 then
+      call('SET', KEYS[i + terms.count], token, 'PX', terms.remember)
+    end
+  end
+  return 1
+end
+
+-- Returns the operations that few calls need. Every call creates the functions of this file anew,
+-- so these are only created on demand.
+local function rare_operations()
+  -- Raises every counter to at least the token. Token 0 belongs to no lease, and needs no counter.
+  local function record(first, last, terms, token)
+    if token == '0' then
+      return
+    end
+    for i = first + terms.count, last + terms.count do
+      local stored = token_in(KEYS[i], call('GET', KEYS[i]) or 0, 0)
+      call('PEXPIRE', KEYS[i], terms.remember)
+      if stored < tonumber(token) then
+        call('SET', KEYS[i], token, 'PX', terms.remember)
+      end
+    end
+  end
+
+  -- Records the token, if every key holds the value. Returns 1, else 0.
+  local function raise(first, last, terms, value, token)
+    for i = first, last do
+      -- Otherwise a client whose lease is over could record the token of the next holder.
+      if holder(KEYS[i]) ~= value then
+        return 0
+      end
+    end
+    record(first, last, terms, token)
+    return 1
+  end
+
+  -- Sets the keys that the node lacks, and records the token. Returns 1, or 0 and changes nothing
+  -- if a key holds another value.
+  local function heal(first, last, terms, value, token)
+    for i = first, last do
+      local found = holder(KEYS[i])
+      if found and found ~= value then
+        return 0
+      end
+    end
+    record(first, last, terms, token)
+    for i = first, last do
+      call('SET', KEYS[i], value, 'NX', 'PX', terms.ttl)
+    end
+    return 1
+  end
+
+  -- Lets every key that holds the value expire after `ttl`, unless it expires sooner.
+  -- Returns 1, or 0 if a key did not hold the value.
+  local function shorten(first, last, terms, value)
+    local has_all = true
+    for i = first, last do
+      if holder(KEYS[i]) ~= value then
+        has_all = false
+      elseif call('PTTL', KEYS[i]) > tonumber(terms.ttl) then
+        call('PEXPIRE', KEYS[i], terms.ttl)
+      end
+    end
+    return has_all and 1 or 0
+  end
+
+  -- Returns the value and the remaining time of every key. The value of a free key is false.
+  local function inspect(first, last)
+    local states = {}
+    for i = first, last do
+      states[#states + 1] = call('GET', KEYS[i])
+      states[#states + 1] = call('PTTL', KEYS[i])
+    end
+    return states
+  end
+
+  -- Stores a client's longest lease time for `ttl`, unless the key has a longer one or the time is
+  -- 0. Returns the time that was there before, or 0. A node that takes no writes still answers.
+  local function tell_max_ttl(first, _, terms, max_ttl)
+    local stored = tonumber(redis.pcall('GET', KEYS[first])) or 0
+    if max_ttl ~= '0' and stored <= tonumber(max_ttl) then
+      redis.pcall('PEXPIRE', KEYS[first], terms.ttl)
+      redis.pcall('SET', KEYS[first], max_ttl, 'PX', terms.ttl)
+    end
+    return stored
+  end
+
+  return {
+    raise = raise,
+    heal = heal,
+    shorten = shorten,
+    inspect = inspect,
+    max_ttl = tell_max_ttl,
+  }
+end
+
+-- Shared leases -----------------------------------------------------------------------------------
+
+-- Returns the operations of readers. Their replies are those of the same operations of a writer.
+--
+-- The lock key of a shared lock is a plain string, so `SET NX` by any other client is refused. The
+-- key lives as long as its longest reader. It lists the value of each reader, and how long before
+-- the key this reader ends:
+--
+--   redlock:shared
+--   10.0.0.7:4711:kZ3...
+--   1500
+local function reader_operations()
+  local SHARED = 'redlock:shared'
+
+  -- Reads a lock key. Returns the remaining time of the reader with `value` as `own` (0 if it is
+  -- not listed), and the readers beside it as `others`. Returns nil if the key holds anything but a
+  -- list of readers.
+  local function read(key, value)
+    local lock, text = { own = 0, others = {} }, holder(key)
+    if not text then
+      return lock
+    elseif text == true or text:sub(1, #SHARED + 1) ~= SHARED .. '\n' then
+      return nil
+    end
+    local left, length = call('PTTL', key), #SHARED
+    for reader, early in text:gmatch('\n([^\n]+)\n(%d+)') do
+      length = length + #reader + #early + 2
+      local rest = left - tonumber(early)
+      if rest > 0 and reader == value then
+        lock.own = rest
+      elseif rest > 0 then
+        lock.others[#lock.others + 1] = { value = reader, rest = rest }
+      end
+    end
+    return length == #text and lock or nil
+  end
+
+  -- Writes a lock key: the readers `others`, and the one with `value` for the time `own`, unless
+  -- that is 0. Deletes the key and returns false if no reader is left.
+  local function write(key, others, value, own)
+    if own > 0 then
+      others[#others + 1] = { value = value, rest = own }
+    end
+    if #others == 0 then
+      call('DEL', key)
+      return false
+    end
+    local lines, longest = { SHARED }, 0
+    for _, reader in ipairs(others) do
+      longest = math.max(longest, reader.rest)
+    end
+    for _, reader in ipairs(others) do
+      lines[#lines + 1] = reader.value .. '\n' .. (longest - reader.rest)
+    end
+    call('SET', key, table.concat(lines, '\n'), 'PX', longest)
+    return true
+  end
+
+  -- Lists the reader in all `locks` for at least `ttl`. Raises the counters to one number: at least
+  -- `token`, and at least `span` above each of them. Returns this number.
+  local function enter(first, last, terms, locks, value, token)
+    local top = tonumber(token)
+    for i = first + terms.count, last + terms.count do
+      local stored = call('GET', KEYS[i])
+      top = math.max(top, stored and token_in(KEYS[i], stored, tonumber(terms.span)) or 0)
+    end
+    top = string.format('%.0f', top)
+    for i = first, last do
+      call('SET', KEYS[i + terms.count], top, 'PX', terms.remember)
+      write(KEYS[i], locks[i].others, value, math.max(locks[i].own, tonumber(terms.ttl)))
+    end
+    return top
+  end
+
+  -- Adds a reader, with a new token. New readers wait behind the mark of a waiting writer.
+  local function join(first, last, terms, value, proposal)
+    local locks = {}
+    for i = first, last do
+      local mark = KEYS[i + 2 * terms.count]
+      local is_marked = holder(mark)
+      locks[i] = not is_marked and read(KEYS[i], value)
+      if not locks[i] then
+        local obstacle = is_marked and mark or KEYS[i]
+        return { call('GET', obstacle), call('PTTL', obstacle) }
+      end
+    end
+    local top = enter(first, last, terms, locks, value, proposal)
+    return top == proposal and -2 or top
+  end
+
+  -- Keeps a reader for at least `ttl`, if `admits` is true of every lock key.
+  local function stay(admits, first, last, terms, value, token)
+    local locks = {}
+    for i = first, last do
+      locks[i] = read(KEYS[i], value)
+      if not locks[i] or not admits(locks[i]) then
+        return 0
+      end
+    end
+    -- The first write, which a full node accepts.
+    call('PEXPIRE', KEYS[first + terms.count], terms.remember)
+    enter(first, last, terms, locks, value, token)
+    return 1
+  end
+
+  -- Extends a reader that every key lists.
+  local function renew(...)
+    return stay(function(lock) return lock.own > 0 end, ...)
+  end
+
+  -- Gives a reader its place back, unless a writer has a key.
+  local function rejoin(...)
+    return stay(function() return true end, ...)
+  end
+
+  -- Lets a reader stay for at most `ttl`. The last reader that leaves publishes the release.
+  local function leave(first, last, terms, value)
+    local listeners, has_all = 0, true
+    for i = first, last do
+      local lock = read(KEYS[i], value)
+      if lock and lock.own > 0 then
+        -- The first write, which a full node accepts.
+        call('PEXPIRE', KEYS[i + terms.count], terms.remember)
+        local own = math.min(lock.own, tonumber(terms.ttl))
+        local is_held = write(KEYS[i], lock.others, value, own)
+        if not is_held and terms.notify then
+          listeners = math.max(listeners, publish(KEYS[i], SHARED))
+        end
+      else
+        has_all = false
+      end
+    end
+    return has_all and listeners + 1 or 0
+  end
+
+  return { join = join, renew = renew, rejoin = rejoin, leave = leave }
+end
+
+-- The requests ------------------------------------------------------------------------------------
+
+-- Returns the function of an operation, its keys for each lock key (1: the lock key, 2: also the
+-- counter, 3: also the mark), and its words (1: the terms, 2: also the value, 3: also the token).
+local function operation(name)
+  if name == 'acquire' then
+    return acquire, 2, 3
+  elseif name == 'release' then
+    return release, 1, 2
+  elseif name == 'extend' then
+    return extend, 2, 3
+  elseif name == 'raise' or name == 'heal' then
+    return rare_operations()[name], 2, 3
+  elseif name == 'shorten' or name == 'max_ttl' then
+    return rare_operations()[name], 1, 2
+  elseif name == 'inspect' then
+    return rare_operations()[name], 1, 1
+  elseif name == 'leave' then
+    return reader_operations()[name], 3, 2
+  end
+  return reader_operations()[name], 3, 3
+end
+
+local replies, parsed, first, word = {}, {}, 1, 1
+while ARGV[word] do
+  local terms = parsed[ARGV[word]]
+  if not terms then
+    local name, count, ttl, span, remember, notify =
+      ARGV[word]:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
+    local run, keys, words = operation(name)
+    terms = {
+      run = run, keys = keys, words = words,
+      count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',
+    }
+    parsed[ARGV[word]] = terms
+  end
+  local last = first + terms.count - 1
+  local is_done, reply = pcall(terms.run, first, last, terms, ARGV[word + 1], ARGV[word + 2])
+  replies[#replies + 1] = is_done and reply or { tostring(reply) }
+  first, word = first + terms.keys * terms.count, word + terms.words
+end
+return replies

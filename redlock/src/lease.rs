@@ -1,24 +1,28 @@
 //! A lease: its validity, its deadline and its loss.
 
 mod extend;
+mod gaps;
+mod grant;
 pub(crate) mod renewals;
 
 use std::fmt;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
 
 use self::extend::renewal_delay;
+pub(crate) use self::gaps::Gaps;
+pub(crate) use self::grant::{Grant, Holders};
 use self::renewals::Renewals;
 use crate::background;
 use crate::clock::Moment;
 use crate::error::{ExtendError, LossReason};
-use crate::failpoint::planted;
 use crate::metrics;
 use crate::mutex::Mutex;
-use crate::protocol::fencing::{FencingToken, TokenRange};
+use crate::protocol::fencing::FencingToken;
+use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
@@ -28,19 +32,6 @@ use crate::round::nodes::Nodes;
 #[derive(Clone)]
 pub struct Lease {
     inner: Arc<Inner>,
-}
-
-/// The result of a won round, or of a hand-over.
-pub(crate) struct Grant {
-    pub(crate) claim: Arc<Claim>,
-    /// When the client began to send its request, or when the lease was handed over.
-    pub(crate) start: Moment,
-    pub(crate) deadline: Moment,
-    pub(crate) token: FencingToken,
-    /// The reserved tokens, for the leases that follow in this process.
-    pub(crate) range: TokenRange,
-    /// How many guards of this process share the claim. Only for readers.
-    pub(crate) readers: Option<Arc<AtomicUsize>>,
 }
 
 /// What the guard, renewals and waiters share of one lease.
@@ -70,6 +61,8 @@ struct State {
     /// Whether the lease waits for the task that it was handed to. That task may never be polled again, so the lease is
     /// not renewed meanwhile.
     is_untaken: bool,
+    /// The nodes that did not grant the lease, and are not known to hold it yet.
+    gaps: Gaps,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,
     /// The time under which the lease is in the schedule of renewals.
@@ -89,6 +82,7 @@ impl Lease {
         nodes: &Arc<Nodes>,
         renewals: &Arc<Renewals>,
         grant: Grant,
+        gaps: Gaps,
         options: LockOptions,
     ) -> Self {
         static LAST_ID: AtomicU64 = AtomicU64::new(0);
@@ -100,6 +94,7 @@ impl Lease {
                 .renew
                 .then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
             is_untaken: false,
+            gaps,
             loss: None,
             scheduled_at: None,
         };
@@ -248,60 +243,49 @@ impl Lease {
 
     /// Notes that the guard is gone. False if other readers of this process still need the claim.
     pub(crate) fn was_last(&self) -> bool {
-        self.inner
-            .grant
-            .readers
-            .as_ref()
-            .is_none_or(|readers| readers.fetch_sub(1, Ordering::AcqRel) == 1)
+        self.inner.grant.holders.leave()
     }
 
-    /// The lease that follows this one in the same process: the same value on the same nodes, with the next token. Readers
-    /// have it beside this one, with the same token. `None` if the nodes must be asked: for another ttl, or if keys must
-    /// stay for a time.
+    /// When the client began to ask for the claim, which may have been handed over since.
+    pub(crate) fn claimed_at(&self) -> Moment {
+        self.inner.grant.claimed_at
+    }
+
+    /// Returns the lease that follows this one in the same process, with the same value on the same
+    /// nodes. Readers have it beside this one. `None` if the nodes must be asked.
     pub(crate) fn successor(&self, options: LockOptions) -> Option<Self> {
         let Inner {
             nodes,
             renewals,
             grant,
+            at_least,
             ..
         } = &*self.inner;
         let now = nodes.clock.now();
         let state = self.inner.state.lock();
-        // A lease that began with little time and was not extended since cannot be extended.
-        let is_stuck = state.deadline == grant.deadline
-            && grant.deadline.since(grant.start) <= options.ttl / 2;
-        if is_stuck
-            || now >= state.deadline
-            || options.ttl != state.ttl
-            || !options.at_least.is_zero()
-        {
+        let was_extended = state.deadline != grant.deadline;
+        let predecessor = Predecessor {
+            access: grant.holders.access(),
+            token: grant.token,
+            range: grant.range,
+            ttl: state.ttl,
+            at_least: *at_least,
+            deadline: state.deadline,
+            first_validity: (!was_extended).then(|| grant.deadline.since(grant.start)),
+        };
+        let token = predecessor.token_for(&options, now)?;
+        if !grant.holders.join() {
             return None;
         }
-        let token = match &grant.readers {
-            Some(_) if !options.is_shared && !planted("readers-hand-over") => None,
-            Some(_) => Some(grant.token)
-                .filter(|_| grant.range.is_open(now) && self.inner.at_least.is_zero()),
-            None if options.is_shared => None,
-            None => grant.range.next(grant.token, now),
-        };
-        let token = token.filter(|token| token.get() > options.floor)?;
-        if let Some(readers) = &grant.readers {
-            // With its last reader, the claim is released.
-            let join = |readers| (readers > 0).then_some(readers + 1);
-            readers
-                .fetch_update(Ordering::AcqRel, Ordering::Acquire, join)
-                .ok()?;
-        }
         let next = Grant {
-            claim: Arc::clone(&grant.claim),
             start: now,
             deadline: state.deadline,
             token,
-            range: grant.range,
-            readers: grant.readers.clone(),
+            ..grant.clone()
         };
+        let gaps = state.gaps.clone();
         drop(state);
-        let next = Self::new(nodes, renewals, next, options);
+        let next = Self::new(nodes, renewals, next, gaps, options);
         next.inner.state.lock().is_untaken = true;
         Some(next)
     }

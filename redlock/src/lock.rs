@@ -2,6 +2,7 @@
 
 mod acquire;
 mod attempt;
+mod backoff;
 pub(crate) mod guard;
 mod mark;
 
@@ -18,7 +19,7 @@ pub use self::guard::Guard;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
-use crate::protocol::limits::LockOptions;
+use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::Resource;
 use crate::shared::Shared;
 
@@ -69,7 +70,7 @@ impl LockRequest {
             renew: true,
             max_hold: None,
             at_least,
-            is_shared: false,
+            access: Access::Exclusive,
         };
         Self {
             shared: Arc::clone(shared),
@@ -81,7 +82,7 @@ impl LockRequest {
     }
 
     pub(crate) fn shared(mut self) -> Self {
-        self.options.is_shared = true;
+        self.options.access = Access::Shared;
         self
     }
 

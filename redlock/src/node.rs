@@ -35,7 +35,8 @@ pub use crate::protocol::resource::Claim;
 /// The contract, checked by [`suite::conformance`]:
 ///
 /// - `send` returns at once and never blocks. The answer comes through the responder, once.
-/// - Requests take effect in the order in which they were sent, or not at all.
+/// - Requests take effect in the order in which they were sent, or not at all. Only a release
+///   that has failed may be repeated later.
 /// - A request that was sent is never cancelled.
 /// - A request to a node that is known to be down is answered with an error, without waiting for the node.
 /// - The backlog is bounded: past it everything but a release is refused with [`Cause::Backlog`].
@@ -84,6 +85,8 @@ pub struct NodeStatus {
     pub handshake_at: Option<tokio::time::Instant>,
     /// How many releases the node has not answered yet.
     pub undelivered: usize,
+    /// How many of those the node has refused. The handle sends them again until their keys expire.
+    pub postponed: usize,
     /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take turns by pausing.
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.

@@ -4,12 +4,15 @@
 //! to task without asking them (see [`TokenRange`](crate::protocol::fencing::TokenRange)).
 
 mod fairness;
+mod pauses;
 mod ticket;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 use self::fairness::Fairness;
+use self::pauses::Pauses;
+pub(crate) use self::pauses::poll_interval;
 use self::ticket::Waiter;
 pub(crate) use self::ticket::{Ticket, Turn};
 use crate::clock::Moment;
@@ -26,6 +29,7 @@ pub(crate) type Keys = Arc<[String]>;
 pub(crate) struct WaitQueue {
     nodes: Arc<Nodes>,
     fairness: Fairness,
+    pauses: Pauses,
     queues: Mutex<HashMap<Keys, Queue>>,
 }
 
@@ -56,10 +60,10 @@ struct Waiting {
 
 impl WaitQueue {
     pub(crate) fn new(nodes: &Arc<Nodes>) -> Arc<Self> {
-        let fairness = Fairness::new(nodes.publish);
         Arc::new(Self {
             nodes: Arc::clone(nodes),
-            fairness,
+            fairness: Fairness::default(),
+            pauses: Pauses::default(),
             queues: Mutex::default(),
         })
     }
@@ -90,7 +94,16 @@ impl WaitQueue {
             }
             next
         });
-        waiter.inspect(|waiter| waiter.wake.notify_one()).is_some()
+        if let Some(waiter) = waiter {
+            waiter.wake.notify_one();
+            return true;
+        }
+        // Readers need no pause: a waiting writer keeps new ones out with its mark.
+        if !lease.claim().is_shared() && !self.nodes.publish() {
+            self.pauses
+                .released(lease.claim().keys(), lease.claimed_at(), now);
+        }
+        false
     }
 
     /// Notes that a quorum has answered the release of `keys`, or no longer can. `listeners` other processes wait.
@@ -99,11 +112,10 @@ impl WaitQueue {
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             waiting.releasing_since = None;
-            self.fairness
-                .released(keys, listeners, !waiting.waiters.is_empty(), now);
+            self.fairness.released(keys, listeners, now);
             waiting.first(now).cloned()
         });
-        first.inspect(|waiter| waiter.wake.notify_one());
+        wake(first);
     }
 
     /// Handles a notice of node number `node`: the `value` of a lock on `keys` that was released. `None`: a release may
@@ -133,7 +145,7 @@ impl WaitQueue {
             let is_next = is_free && self.fairness.notified(keys, value.is_some(), now);
             waiting.first(now).filter(|_| is_next).cloned()
         });
-        first.inspect(|waiter| waiter.wake.notify_one());
+        wake(first);
     }
 
     /// Changes the queue for `keys`. Removes what is not needed afterwards.
@@ -192,11 +204,26 @@ impl Waiting {
             .or_else(|| self.waiters.front())
     }
 
+    /// Whether `waiter` is a reader, and no polled writer waits before it.
+    fn is_among_readers(&self, waiter: &Arc<Waiter>, now: Moment) -> bool {
+        let mut before = self
+            .waiters
+            .iter()
+            .take_while(|other| !Arc::ptr_eq(other, waiter));
+        waiter.is_reader() && before.all(|other| other.is_reader() || !other.is_polled(now))
+    }
+
     /// Removes `waiter`. Without waiters, no subscriptions are needed.
     fn remove(&mut self, waiter: &Arc<Waiter>) {
         self.waiters.retain(|other| !Arc::ptr_eq(other, waiter));
         if self.waiters.is_empty() {
             self.subscriptions.clear();
         }
+    }
+}
+
+fn wake(waiter: Option<Arc<Waiter>>) {
+    if let Some(waiter) = waiter {
+        waiter.wake.notify_one();
     }
 }

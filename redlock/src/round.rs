@@ -95,6 +95,11 @@ impl Round {
         }
     }
 
+    /// Returns the answer of node number `node`, if it has arrived.
+    pub(crate) fn answer(&self, node: usize) -> Option<Answered> {
+        self.state.lock().answers[node].clone()
+    }
+
     /// Whether an acquire may have set a key on node number `node`.
     pub(crate) fn may_hold(&self, node: usize) -> bool {
         match &self.state.lock().answers[node] {

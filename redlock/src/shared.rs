@@ -7,6 +7,7 @@ use crate::key_cache::KeyCache;
 use crate::lease::renewals::Renewals;
 use crate::node::Request;
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
+use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, owner_value};
 use crate::queue::{Keys, WaitQueue};
 use crate::round::nodes::Nodes;
@@ -59,10 +60,13 @@ impl Shared {
     }
 
     /// Returns a claim on `keys` with a unique value.
-    pub(crate) fn claim(&self, keys: &Keys, is_shared: bool) -> Arc<Claim> {
+    pub(crate) fn claim(&self, keys: &Keys, access: Access) -> Arc<Claim> {
         let value = owner_value(&self.owner, self.nodes.rng.bytes());
         let claim = Claim::new(Arc::clone(keys), value).remembered_for(self.nodes.limits.remember);
-        Arc::new(if is_shared { claim.shared() } else { claim })
+        Arc::new(match access {
+            Access::Exclusive => claim,
+            Access::Shared => claim.shared(),
+        })
     }
 
     /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in microseconds, so tokens

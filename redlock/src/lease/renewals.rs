@@ -120,7 +120,8 @@ impl Lease {
     /// Returns when the task should check this lease next; `None` once it is over.
     fn next_due(&self) -> Option<Moment> {
         let state = self.inner.state.lock();
-        let due = state.renew_at.map_or(state.end(), |at| at.min(state.end()));
+        let sooner = [state.renew_at, state.gaps.due()].into_iter().flatten();
+        let due = sooner.fold(state.end(), Moment::min);
         state.loss.is_none().then_some(due)
     }
 }
@@ -137,6 +138,7 @@ async fn run(renewals: Arc<Renewals>) {
             if lease.loss().is_some() {
                 continue;
             }
+            lease.close_gaps();
             let limit = lease.begin_renewal();
             renewals.schedule(&lease);
             if let Some(limit) = limit {

@@ -6,17 +6,17 @@ use std::time::Duration;
 use tracing::Instrument;
 
 use super::Patience;
-use super::attempt::{Acquisition, Failure};
+use super::attempt::{Acquisition, Failure, Plan};
+use super::backoff::{Backoff, Notices};
 use super::guard::Guard;
 use super::mark::Mark;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::metrics;
 use crate::protocol::fencing::{MAX_FENCE_FLOOR, TokenRange};
-use crate::protocol::limits::LockOptions;
+use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::Resource;
 use crate::queue::{Ticket, Turn};
-use crate::rng::Rng;
 use crate::shared::Shared;
 
 pub(super) async fn acquire(
@@ -52,7 +52,7 @@ pub(super) async fn acquire(
     let acquiring = async {
         let Patience::Wait(wait) = patience else {
             let lease = acquisition
-                .attempt(1, None, false)
+                .attempt(Plan::ONCE)
                 .await
                 .map_err(|failure| failure.error)?;
             shared.queue.hold(&lease);
@@ -119,17 +119,18 @@ impl Waiting<'_> {
                     return Ok(guard);
                 }
             };
-            let range = TokenRange::size(has_followers && !options.is_shared);
+            let plan = Plan {
+                tokens: TokenRange::size(has_followers && options.access == Access::Exclusive),
+                left: self.ticket.left(),
+                is_contended,
+            };
             let Failure {
                 error,
                 was_split,
                 is_hopeless,
                 by_readers,
-            } = match self
-                .acquisition
-                .attempt(range, self.ticket.left(), is_contended)
-                .await
-            {
+                holder,
+            } = match self.acquisition.attempt(plan).await {
                 Ok(lease) => {
                     self.ticket.won(&lease);
                     return Ok(Guard::new(shared, lease));
@@ -159,11 +160,22 @@ impl Waiting<'_> {
                 // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
                 backoff = Backoff::new();
             }
-            self.ticket
-                .pause(backoff.next(free_in, self.ticket.is_subscribed(), &shared.nodes.rng))
-                .await;
+            let now = shared.nodes.clock.now();
+            backoff.saw(holder, now);
+            let pause = backoff.next(free_in, self.notices(), now, &shared.nodes.rng);
+            self.ticket.pause(pause).await;
         }
         Err(self.timed_out(last.unwrap_or_else(|| self.ticket.blocked(name))))
+    }
+
+    fn notices(&self) -> Notices {
+        if !self.acquisition.shared.nodes.publish() {
+            Notices::Missing
+        } else if self.ticket.is_subscribed() {
+            Notices::Subscribed
+        } else {
+            Notices::Expected
+        }
     }
 
     fn timed_out(&self, last: LockError) -> LockError {
@@ -182,70 +194,6 @@ impl Drop for Waiting<'_> {
         if let Some(lease) = self.ticket.leave() {
             // The lease was handed over at this moment. Dropping the guard passes it on or releases it.
             drop(Guard::new(self.acquisition.shared, lease));
-        }
-    }
-}
-
-/// Longest pause between attempts: a release is noticed within it.
-const LONGEST: Duration = Duration::from_millis(100);
-/// The same while a quorum of nodes sends release notices. Other Redlock clients do not publish their releases.
-const LONGEST_SUBSCRIBED: Duration = Duration::from_secs(1);
-/// Shortest pause: about the round trip that another client needs to finish its attempt.
-const SHORTEST: Duration = Duration::from_millis(2);
-
-/// Exponential backoff with jitter, so that clients which collided once do not collide again
-/// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
-struct Backoff {
-    most: Duration,
-}
-
-impl Backoff {
-    fn new() -> Self {
-        Self { most: SHORTEST }
-    }
-
-    /// Returns the next pause. It ends soon after `free_in`, when the holder's lease is over.
-    fn next(&mut self, free_in: Option<Duration>, is_subscribed: bool, rng: &Rng) -> Duration {
-        self.most = (self.most * 3).min(if is_subscribed {
-            LONGEST_SUBSCRIBED
-        } else {
-            LONGEST
-        });
-        let pause = rng.between(self.most / 2, self.most);
-        free_in.map_or(pause, |free_in| pause.min(free_in.saturating_add(SHORTEST)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn pauses_grow_differ_and_stay_in_bounds() {
-        for (is_subscribed, longest) in [(false, LONGEST), (true, LONGEST_SUBSCRIBED)] {
-            let mut backoff = Backoff::new();
-            let pauses: Vec<_> = (0..200)
-                .map(|_| backoff.next(None, is_subscribed, &Rng::System))
-                .collect();
-            assert!(
-                pauses
-                    .iter()
-                    .all(|pause| (SHORTEST..=longest).contains(pause))
-            );
-            assert!(pauses.iter().any(|pause| *pause > longest / 3), "they grow");
-            assert!(
-                pauses.windows(2).any(|pair| pair[0] != pair[1]),
-                "they have jitter"
-            );
-        }
-    }
-
-    #[test]
-    fn a_lease_about_to_end_is_not_slept_over() {
-        let mut backoff = Backoff::new();
-        for _ in 0..50 {
-            let pause = backoff.next(Some(Duration::from_millis(1)), true, &Rng::System);
-            assert!(pause <= Duration::from_millis(3));
         }
     }
 }

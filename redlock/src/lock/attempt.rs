@@ -1,13 +1,12 @@
 //! One attempt to acquire a lock, in one round. A failed or dropped attempt is undone.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
-use crate::lease::{Grant, Lease};
+use crate::lease::{Gaps, Grant, Holders, Lease};
 use crate::metrics;
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
@@ -28,6 +27,26 @@ pub(super) struct Acquisition<'a> {
     pub(super) options: LockOptions,
 }
 
+/// How one attempt differs from the others of its request.
+#[derive(Clone, Copy)]
+pub(super) struct Plan {
+    /// How many fencing tokens to reserve.
+    pub(super) tokens: u32,
+    /// The rest of the caller's time, if that has an end.
+    pub(super) left: Option<Duration>,
+    /// Whether other processes want the lock.
+    pub(super) is_contended: bool,
+}
+
+impl Plan {
+    /// The only attempt of a request that does not wait.
+    pub(super) const ONCE: Self = Self {
+        tokens: 1,
+        left: None,
+        is_contended: false,
+    };
+}
+
 /// Why an attempt failed.
 pub(super) struct Failure {
     pub(super) error: LockError,
@@ -37,6 +56,8 @@ pub(super) struct Failure {
     pub(super) is_hopeless: bool,
     /// Whether readers have a lock that is asked for exclusively.
     pub(super) by_readers: bool,
+    /// The value that holds the lock instead, on the first node that reports one.
+    pub(super) holder: Option<Vec<u8>>,
 }
 
 /// One attempt. If it is dropped before it has won, it sends a release to every node that may hold a key. On each
@@ -49,32 +70,39 @@ struct Attempt<'a> {
     has_won: bool,
 }
 
+impl Failure {
+    fn new(error: LockError, verdict: &Verdict) -> Self {
+        let holders = || verdict.held().map(|(holder, _)| holder);
+        Self {
+            error,
+            was_split: verdict.tokens().next().is_some(),
+            is_hopeless: verdict.is_hopeless(),
+            by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
+            holder: holders().next().map(<[u8]>::to_vec),
+        }
+    }
+}
+
 impl Acquisition<'_> {
-    /// Tries once, and reserves `range` fencing tokens. `left` is the rest of the caller's time, if that has an end.
-    /// `is_contended` says whether other processes want the lock.
-    pub(super) async fn attempt(
-        &self,
-        range: u32,
-        left: Option<Duration>,
-        is_contended: bool,
-    ) -> Result<Lease, Failure> {
+    /// Tries once.
+    pub(super) async fn attempt(&self, plan: Plan) -> Result<Lease, Failure> {
         let Self {
             shared,
             keys,
             options,
             ..
         } = *self;
-        let _permit = shared.permit(left).await;
+        let _permit = shared.permit(plan.left).await;
         // Taken before the first byte is sent, so that the keys on the nodes cannot expire before the lease.
         let start = shared.nodes.clock.now();
-        let claim = shared.claim(keys, options.is_shared);
-        let proposal = shared.proposal(keys, options.floor, range);
+        let claim = shared.claim(keys, options.access);
+        let proposal = shared.proposal(keys, options.floor, plan.tokens);
         let round = shared.nodes.ask(|_| {
             Some(Request::Acquire {
                 claim: Arc::clone(&claim),
                 ttl: options.ttl,
                 proposal,
-                span: range,
+                span: plan.tokens,
             })
         });
         let mut attempt = Attempt {
@@ -84,14 +112,7 @@ impl Acquisition<'_> {
             round,
             has_won: false,
         };
-        // The round may take longer while connections come up.
-        let outcome = attempt
-            .finish(
-                range,
-                left.unwrap_or(CONNECTING).min(options.ttl),
-                is_contended,
-            )
-            .await;
+        let outcome = attempt.finish(plan).await;
         let label = match outcome.as_ref().map_err(|failure| &failure.error) {
             Ok(_) => "won",
             Err(LockError::Contended { .. }) => "contended",
@@ -104,17 +125,14 @@ impl Acquisition<'_> {
 }
 
 impl Attempt<'_> {
-    async fn finish(
-        &mut self,
-        range: u32,
-        extra: Duration,
-        is_contended: bool,
-    ) -> Result<Lease, Failure> {
+    async fn finish(&mut self, plan: Plan) -> Result<Lease, Failure> {
         let Acquisition {
             shared, options, ..
         } = self.acquisition;
         let (nodes, ttl) = (&shared.nodes, options.ttl);
         let limit = nodes.limits.round(ttl);
+        // The round may take longer while connections come up.
+        let extra = plan.left.unwrap_or(CONNECTING).min(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
         if verdict.tally.outcome() == Outcome::Lost && verdict.lasting() > 0 {
             // Only all answers tell whether a retry can succeed.
@@ -133,16 +151,7 @@ impl Attempt<'_> {
         if planted("validity-from-reply") {
             self.start = nodes.clock.now();
         }
-        let (was_split, is_hopeless) = (verdict.tokens().next().is_some(), verdict.is_hopeless());
-        let by_readers = verdict
-            .held()
-            .any(|(holder, _)| holder == SHARED.as_bytes());
-        let failed = |error| Failure {
-            error,
-            was_split,
-            is_hopeless,
-            by_readers,
-        };
+        let failed = |error| Failure::new(error, &verdict);
         if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
             return Err(failed(self.explain(&verdict)));
         }
@@ -156,17 +165,20 @@ impl Attempt<'_> {
         };
         self.has_won = true;
         shared.remember(self.claim.keys(), top);
-        let token = top.below(u64::from(range - 1));
+        let token = top.below(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
+        let now = nodes.clock.now();
         let grant = Grant {
             claim: Arc::clone(&self.claim),
+            claimed_at: self.start,
             start: self.start,
             deadline: self.start.after(elapsed + validity),
             token,
-            range: TokenRange::new(top, nodes.clock.now(), is_contended),
-            readers: options.is_shared.then(|| Arc::new(AtomicUsize::new(1))),
+            range: TokenRange::new(top, now, plan.is_contended),
+            holders: Holders::first(options.access),
         };
-        Ok(Lease::new(nodes, &shared.renewals, grant, options))
+        let gaps = Gaps::of(&self.round, &verdict, now);
+        Ok(Lease::new(nodes, &shared.renewals, grant, gaps, options))
     }
 
     /// Returns the largest token that the nodes granted. If fewer than a quorum granted exactly this token, writes it

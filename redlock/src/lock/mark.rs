@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::failpoint::planted;
 use crate::node::Request;
-use crate::protocol::fencing::FencingToken;
+use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, marks};
 use crate::queue::Keys;
 use crate::shared::Shared;
@@ -23,7 +23,7 @@ impl<'a> Mark<'a> {
     pub(super) fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
         Self {
             shared,
-            claim: shared.claim(&marks(keys), false),
+            claim: shared.claim(&marks(keys), Access::Exclusive),
         }
     }
 
@@ -33,14 +33,8 @@ impl<'a> Mark<'a> {
             return;
         }
         self.remove();
-        let (claim, token) = (&self.claim, FencingToken::ZERO);
-        self.shared.nodes.ask(|_| {
-            Some(Request::Heal {
-                claim: Arc::clone(claim),
-                ttl: LENGTH,
-                token,
-            })
-        });
+        let mark = Request::mark(&self.claim, LENGTH);
+        self.shared.nodes.ask(|_| Some(mark.clone()));
     }
 
     fn remove(&self) {

@@ -8,6 +8,7 @@ use super::Redlock;
 use crate::error::{Cause, NodeFailure};
 use crate::node::{NodeInfo, Reply, Request, Role};
 use crate::protocol::fencing::FencingToken;
+use crate::protocol::limits::Access;
 use crate::protocol::quorum::quorum;
 use crate::protocol::resource::owner_value;
 use crate::round::nodes::CONNECTING;
@@ -134,7 +135,7 @@ impl Redlock {
             &format!("{}redlock-preflight", shared.prefix),
             nodes.rng.bytes(),
         );
-        let claim = shared.claim(&Arc::from([key]), false);
+        let claim = shared.claim(&Arc::from([key]), Access::Exclusive);
         // Unlike an acquire, a heal also reaches a node that does not vote yet.
         let heal = Request::Heal {
             claim: Arc::clone(&claim),

@@ -2,8 +2,11 @@
 //!
 //! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the [`State`].
 
+mod backlog;
 mod exchange;
 mod pending;
+mod postponed;
+mod replay;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
@@ -17,6 +20,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 
+use self::backlog::Backlog;
 pub(crate) use self::pending::Pending;
 use self::subscriptions::{Subscriptions, Unsubscribe};
 #[cfg(any(feature = "redis", feature = "sim"))]
@@ -28,11 +32,6 @@ use crate::error::{Cause, NodeError};
 use crate::mutex::Mutex;
 use crate::node::eligibility::Eligibility;
 use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Responder, Subscriber};
-
-/// Most requests that wait for an answer of one node. A hung node must not exhaust the memory.
-const REQUESTS: usize = 16 * 1024;
-/// Most renewals in addition. Leases must not be lost because many callers ask for new ones.
-const RENEWALS: usize = 8 * 1024;
 
 /// The handle of one connection.
 pub(crate) struct Connection<S> {
@@ -49,10 +48,7 @@ pub(crate) struct State {
     subscriptions: Mutex<Subscriptions>,
     /// Wakes the worker when subscriptions have changed.
     resubscribe: Notify,
-    /// Count what has no answer yet: each request holds a clone.
-    requests: Arc<()>,
-    renewals: Arc<()>,
-    releases: Arc<()>,
+    backlog: Backlog,
 }
 
 struct Known {
@@ -83,9 +79,7 @@ impl<S: Session + 'static> Connection<S> {
             known: Mutex::new(known),
             subscriptions: Mutex::default(),
             resubscribe: Notify::new(),
-            requests: Arc::default(),
-            renewals: Arc::default(),
-            releases: Arc::default(),
+            backlog: Backlog::new(),
         };
         Self {
             transport: Arc::new(transport),
@@ -104,16 +98,12 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Queues `request`, or refuses it at once if too many wait.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
-        let (open, most) = self.state.open(&request);
-        // The state holds a reference too.
-        if Arc::strong_count(open) > most {
-            let refusal = NodeError::unsent(
-                Cause::Backlog,
-                format!("{most} requests are already waiting"),
-            );
-            return responder.send(Err(refusal));
-        }
-        self.push(Pending::new(request, Some(responder), &self.state));
+        let slots = self.state.backlog.slots(&request);
+        let Some(slot) = slots.take() else {
+            let detail = format!("{} requests are already waiting", slots.most);
+            return responder.send(Err(NodeError::unsent(Cause::Backlog, detail)));
+        };
+        self.push(Pending::new(request, responder, slot));
     }
 
     /// Notifies `subscriber` of releases of `keys` until the returned value is dropped.
@@ -140,7 +130,8 @@ impl<S: Session + 'static> Connection<S> {
                 .or_else(|| known.eligibility.ineligible(&self.state.name)),
             connection: known.connection,
             handshake_at: known.handshake_at,
-            undelivered: Arc::strong_count(&self.state.releases) - 1,
+            undelivered: self.state.backlog.releases.taken(),
+            postponed: self.state.backlog.postponed.taken(),
             publishes: !self.transport.is_cluster,
             hides_restarts: self.transport.is_cluster,
         }
@@ -149,15 +140,7 @@ impl<S: Session + 'static> Connection<S> {
     /// Whether no request waits for an answer, and the connection is up or was never used.
     #[cfg(feature = "sim")]
     pub(crate) fn is_idle(&self) -> bool {
-        let State {
-            requests,
-            renewals,
-            releases,
-            ..
-        } = &*self.state;
-        let is_free = [requests, renewals, releases]
-            .iter()
-            .all(|open| Arc::strong_count(open) == 1);
+        let is_free = self.state.backlog.is_empty();
         self.sender.lock().is_none() || is_free && self.status().connection == ConnectionState::Up
     }
 
@@ -187,16 +170,6 @@ impl<S: Session + 'static> Connection<S> {
 }
 
 impl State {
-    /// Returns the counter of requests like this one, and how many of them may wait. Releases have no limit of their
-    /// own, because each follows an acquire.
-    fn open(&self, request: &Request) -> (&Arc<()>, usize) {
-        match request {
-            Request::Release { .. } => (&self.releases, usize::MAX),
-            Request::Extend { .. } => (&self.renewals, RENEWALS),
-            _ => (&self.requests, REQUESTS),
-        }
-    }
-
     /// Loads the script on a server, and notes its `INFO`.
     async fn introduce(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();

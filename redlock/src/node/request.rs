@@ -119,6 +119,17 @@ pub enum KeyState {
 }
 
 impl Request {
+    /// Returns the request that sets the keys of `claim` for `ttl` without making them a lease. It
+    /// touches no counter, and also reaches a node that does not vote yet. For the node it is a heal
+    /// with token zero.
+    pub(crate) fn mark(claim: &Arc<Claim>, ttl: Duration) -> Self {
+        Self::Heal {
+            claim: Arc::clone(claim),
+            ttl,
+            token: FencingToken::ZERO,
+        }
+    }
+
     /// Returns the claim of the request, if it has one.
     pub(crate) fn claim(&self) -> Option<&Arc<Claim>> {
         match self {

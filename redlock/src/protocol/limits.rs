@@ -57,8 +57,16 @@ pub(crate) struct LockOptions {
     pub(crate) max_hold: Option<Duration>,
     /// How long the resource stays locked, also if it is released sooner.
     pub(crate) at_least: Duration,
-    /// Whether readers share the lock.
-    pub(crate) is_shared: bool,
+    pub(crate) access: Access,
+}
+
+/// Whether a lease may have others beside it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// The lease of a writer.
+    Exclusive,
+    /// The lease of a reader.
+    Shared,
 }
 
 /// The settings that limit leases and rounds.

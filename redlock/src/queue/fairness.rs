@@ -8,22 +8,19 @@ use crate::key_cache::KeyCache;
 
 /// Longest time that a process lets others go first. Then it asks again, even without release notices.
 const YIELD: Duration = Duration::from_millis(100);
-/// The same if nodes publish no releases. Whether other processes wait is then unknown.
-const YIELD_BLINDLY: Duration = Duration::from_millis(20);
 /// How long a lock counts as contended after another process held it or waited for it.
 const MEMORY: Duration = Duration::from_secs(1);
 
 /// What this process knows about other processes that want the same locks.
+#[derive(Default)]
 pub(super) struct Fairness {
-    /// Whether nodes publish releases, and so count the waiting processes.
-    publish: bool,
     others: KeyCache<Others>,
 }
 
 /// The other processes that want one lock.
 #[derive(Clone, Copy, Debug)]
 struct Others {
-    /// When they were seen last. `None` if they are only assumed.
+    /// When they were seen last. `None` if they have not been seen.
     met: Option<Moment>,
     /// How many of their releases to skip before this process asks again.
     turns: usize,
@@ -32,13 +29,6 @@ struct Others {
 }
 
 impl Fairness {
-    pub(super) fn new(publish: bool) -> Self {
-        Self {
-            publish,
-            others: KeyCache::default(),
-        }
-    }
-
     /// Notes that another process holds the lock on `keys`.
     pub(super) fn met(&self, keys: &[String], now: Moment) {
         let seen = Others {
@@ -55,19 +45,8 @@ impl Fairness {
     }
 
     /// Notes a release by this process, for which `listeners` other processes waited.
-    pub(super) fn released(
-        &self,
-        keys: &[String],
-        listeners: usize,
-        has_waiters: bool,
-        now: Moment,
-    ) {
+    pub(super) fn released(&self, keys: &[String], listeners: usize, now: Moment) {
         self.others.update(keys, |old| match listeners {
-            0 if !self.publish && has_waiters => Some(Others {
-                met: old.and_then(|old| old.met),
-                turns: 1,
-                until: now.after(YIELD_BLINDLY),
-            }),
             0 => old.map(|old| Others { turns: 0, ..old }),
             turns => Some(Others {
                 met: Some(now),

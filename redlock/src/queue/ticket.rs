@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::sync::Notify;
 
-use super::{Keys, WaitQueue};
+use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
 use crate::mutex::Mutex;
-use crate::protocol::limits::LockOptions;
+use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::owner_of;
 
 /// How often a waiting task checks its turn. This shows the tasks behind it that its future is polled.
@@ -33,6 +33,21 @@ pub(crate) enum Turn {
     },
 }
 
+/// What a task finds when it checks the queue.
+enum Look {
+    Turn(Turn),
+    /// Check again after this time.
+    Wait(Duration),
+}
+
+/// Whether a task will check the queue again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Chance {
+    /// Its wait is over, and it has not asked the nodes yet.
+    Only,
+    OneOfMany,
+}
+
 /// One waiting task.
 pub(super) struct Waiter {
     pub(super) options: LockOptions,
@@ -46,6 +61,10 @@ pub(super) struct Waiter {
 }
 
 impl Waiter {
+    pub(super) fn is_reader(&self) -> bool {
+        self.options.access == Access::Shared
+    }
+
     /// Whether the task's future seems to be polled: its next check is not overdue.
     pub(super) fn is_polled(&self, now: Moment) -> bool {
         now < self.back_by.lock().after(LATE)
@@ -97,13 +116,17 @@ impl<'a> Ticket<'a> {
     pub(crate) async fn turn(&self, is_first: bool) -> Option<Turn> {
         loop {
             let is_over = self.left().is_some_and(|left| left.is_zero());
-            let nap = match self.look(is_first && is_over) {
-                Ok(Turn::Ask { .. }) if is_over && !is_first => return None,
-                Ok(turn) => return Some(turn),
-                Err(_) if is_over => return None,
-                Err(nap) => nap,
+            let chance = if is_first && is_over {
+                Chance::Only
+            } else {
+                Chance::OneOfMany
             };
-            self.pause(nap).await;
+            match self.look(chance) {
+                Look::Turn(Turn::Ask { .. }) if is_over && !is_first => return None,
+                Look::Turn(turn) => return Some(turn),
+                Look::Wait(_) if is_over => return None,
+                Look::Wait(pause) => self.pause(pause).await,
+            }
         }
     }
 
@@ -119,57 +142,71 @@ impl<'a> Ticket<'a> {
         self.until.map(|until| until.since(self.now()))
     }
 
-    /// Returns this task's turn, or how long to wait before checking again. `is_only_chance`: it will not check again.
-    fn look(&self, is_only_chance: bool) -> Result<Turn, Duration> {
+    fn look(&self, chance: Chance) -> Look {
         let now = self.now();
-        if self.waiter.options.is_shared {
-            let first = self.queue.with(self.keys, |queue| queue.share(now));
-            first.inspect(|waiter| waiter.wake.notify_one());
+        if self.waiter.is_reader() {
+            wake(self.queue.with(self.keys, |queue| queue.share(now)));
         }
         if let Some(lease) = self.waiter.lease.lock().take() {
-            return Ok(Turn::Take(lease));
+            return Look::Turn(Turn::Take(lease));
         }
-        let WaitQueue {
-            nodes, fairness, ..
-        } = &**self.queue;
-        let node_timeout = nodes.limits.node_timeout;
+        let node_timeout = self.queue.nodes.limits.node_timeout;
         *self.waiter.back_by.lock() =
             now.after(node_timeout.saturating_mul(2).saturating_add(ATTEMPT));
-        let is_contended = fairness.is_contended(self.keys, now);
-        let has_followers = self.queue.with(self.keys, |queue| {
-            let waiting = queue.waiting.get_or_insert_default();
-            if waiting
-                .first(now)
-                .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter))
-            {
-                return Err(RECHECK);
-            }
-            // A writer asks while this process has readers, so that those of other processes wait for it too.
-            let holder = queue
-                .holder
-                .as_ref()
-                .filter(|lease| !lease.claim().is_shared());
-            if let Some(left) = holder.and_then(|lease| lease.remaining(now)) {
-                return Err(left.min(RECHECK));
-            }
-            // Wait for the nodes to report other waiters. Without recent contention this is not worth a round trip.
-            let since = waiting
-                .releasing_since
-                .filter(|_| is_contended && !is_only_chance);
-            match since.and_then(|since| node_timeout.checked_sub(now.since(since))) {
-                Some(left) => Err(left.max(Duration::from_millis(1))),
-                None => Ok(waiting.waiters.len() > 1),
-            }
-        })?;
-        if !is_only_chance && let Some(most) = fairness.take_yield(self.keys, now) {
-            // Other processes go first. This one counts their releases.
-            self.subscribe();
-            return Err(nodes.rng.between(most / 2, most));
+        let is_contended = self.queue.fairness.is_contended(self.keys, now);
+        let look = self.queue.with(self.keys, |queue| {
+            self.look_in(queue, chance, is_contended, now)
+        });
+        if matches!(look, Look::Turn(_))
+            && chance == Chance::OneOfMany
+            && let Some(pause) = self.give_way(now)
+        {
+            return Look::Wait(pause);
         }
-        Ok(Turn::Ask {
-            has_followers,
-            is_contended,
-        })
+        look
+    }
+
+    /// Returns whether the other tasks of this process let this one ask the nodes.
+    fn look_in(&self, queue: &mut Queue, chance: Chance, is_contended: bool, now: Moment) -> Look {
+        let waiting = queue.waiting.get_or_insert_default();
+        let is_behind = waiting
+            .first(now)
+            .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter));
+        // Readers do not exclude each other. One that cannot wait for the first one asks by itself.
+        let may_pass = chance == Chance::Only && waiting.is_among_readers(&self.waiter, now);
+        if is_behind && !may_pass {
+            return Look::Wait(RECHECK);
+        }
+        // A writer asks while this process has readers, so that those of other processes wait for it too.
+        let writer = queue
+            .holder
+            .as_ref()
+            .filter(|lease| !lease.claim().is_shared());
+        if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
+            return Look::Wait(left.min(RECHECK));
+        }
+        // Wait for the nodes to report other waiters. Without recent contention this is not worth a round trip.
+        let since = waiting
+            .releasing_since
+            .filter(|_| is_contended && chance == Chance::OneOfMany);
+        let node_timeout = self.queue.nodes.limits.node_timeout;
+        match since.and_then(|since| node_timeout.checked_sub(now.since(since))) {
+            Some(left) => Look::Wait(left.max(Duration::from_millis(1))),
+            None => Look::Turn(Turn::Ask {
+                has_followers: waiting.waiters.len() > 1,
+                is_contended,
+            }),
+        }
+    }
+
+    /// Returns how long other processes go first, if they do.
+    fn give_way(&self, now: Moment) -> Option<Duration> {
+        let Some(most) = self.queue.fairness.take_yield(self.keys, now) else {
+            return self.queue.pauses.remaining(self.keys, now);
+        };
+        // This process counts their releases.
+        self.subscribe();
+        Some(self.queue.nodes.rng.between(most / 2, most))
     }
 
     pub(crate) fn failed(&self, error: &LockError) {
@@ -196,7 +233,7 @@ impl<'a> Ticket<'a> {
                 .cloned();
             queue.share(now).or(next)
         });
-        next.inspect(|waiter| waiter.wake.notify_one());
+        wake(next);
     }
 
     /// Subscribes to releases by other processes, for as long as a task waits in this queue.
@@ -277,7 +314,7 @@ impl<'a> Ticket<'a> {
             waiting.remove(&self.waiter);
             waiting.first(now).filter(|_| was_first).cloned()
         });
-        next.inspect(|waiter| waiter.wake.notify_one());
+        wake(next);
         self.waiter.lease.lock().take()
     }
 

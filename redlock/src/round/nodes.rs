@@ -23,20 +23,15 @@ pub(crate) struct Nodes {
     pub(crate) limits: Limits,
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
-    /// Whether a quorum of nodes publishes releases.
-    pub(crate) publish: bool,
 }
 
 impl Nodes {
     pub(crate) fn new(nodes: Box<[Arc<dyn Node>]>, limits: Limits, clock: Clock, rng: Rng) -> Self {
-        let publish =
-            nodes.iter().filter(|node| node.status().publishes).count() >= quorum(nodes.len());
         Self {
             nodes,
             limits,
             clock,
             rng,
-            publish,
         }
     }
 
@@ -51,6 +46,17 @@ impl Nodes {
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.nodes.iter().map(|node| node.name())
+    }
+
+    /// Returns the status of node number `node`, without a request.
+    pub(crate) fn status(&self, node: usize) -> NodeStatus {
+        self.nodes[node].status()
+    }
+
+    /// Whether a quorum of nodes publishes releases.
+    pub(crate) fn publish(&self) -> bool {
+        let publishing = self.statuses().filter(|status| status.publishes);
+        publishing.take(self.quorum()).count() == self.quorum()
     }
 
     /// Returns the status of each node, without a request.
@@ -150,12 +156,13 @@ impl Nodes {
             .collect()
     }
 
-    /// Whether every reachable node has answered all releases, and these nodes are a quorum.
+    /// Whether every reachable node has answered all releases, and a quorum has carried them out.
     pub(crate) fn has_released(&self) -> bool {
         let mut delivered = 0;
         for status in self.statuses() {
             match status.connection {
                 _ if status.undelivered == 0 => delivered += 1,
+                _ if status.undelivered == status.postponed => {}
                 ConnectionState::Down => {}
                 ConnectionState::Up | ConnectionState::Connecting => return false,
             }
@@ -170,8 +177,9 @@ impl Nodes {
             return;
         }
         let start = std::time::Instant::now();
-        let is_open =
-            |status: NodeStatus| status.connection == ConnectionState::Up && status.undelivered > 0;
+        let is_open = |status: NodeStatus| {
+            status.connection == ConnectionState::Up && status.undelivered > status.postponed
+        };
         while start.elapsed() < self.limits.node_timeout && self.statuses().any(is_open) {
             std::thread::sleep(LOOK);
         }

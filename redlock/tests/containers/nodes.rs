@@ -2,3 +2,4 @@
 
 mod agreement;
 mod conformance;
+mod full_nodes;

@@ -6,5 +6,6 @@ mod fairness;
 mod fencing;
 mod futures;
 mod handover;
+mod reader_lists;
 mod shared;
 mod waiting;

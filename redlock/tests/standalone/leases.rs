@@ -1,5 +1,6 @@
 //! A lock while it is held: renewal, healing and expiry.
 
+mod bare_quorum;
 mod healing;
 mod renewal;
 mod wakeups;

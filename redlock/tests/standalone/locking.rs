@@ -3,3 +3,4 @@
 mod futures;
 mod handover;
 mod shared;
+mod without_notices;

@@ -8,18 +8,18 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::postponed::Postponed;
+use super::replay::Replay;
 use super::worker::{CONNECT, Inbox};
 use super::{Call, CallError, Notice, Pending, Session, State};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
-use crate::node::{Answered, Reply, Request, Role};
+use crate::node::{Reply, Request, Role};
 
 /// How often `INFO` is sent. After this time without an answer, a connection with open calls is given up.
 const SILENCE: Duration = Duration::from_secs(5);
 /// The same at the end of a quarantine: the node votes after one more `INFO`.
 const END_OF_QUARANTINE: Duration = Duration::from_millis(250);
-/// How often in a row a server may forget the script before its connection is given up.
-const RELOADS: u32 = 20;
 
 /// One open connection.
 pub(super) struct Exchange<'a, S: Session> {
@@ -33,30 +33,23 @@ pub(super) struct Exchange<'a, S: Session> {
     last_answer: Instant,
     /// When to ask for `INFO`. It tells whether the server was restarted or changed its role.
     next_info: Instant,
-    /// Whether the script must be loaded before the next call.
-    must_load: bool,
-    /// The requests to send again once the script is loaded, oldest first. They are older than open and unsent ones.
-    again: Vec<Pending>,
-    /// How often in a row the server has forgotten the script.
-    reloads: u32,
+    replay: Replay,
+    postponed: Postponed,
 }
 
 impl<'a, S: Session> Exchange<'a, S> {
     pub(super) fn new(session: S, state: &'a State, inbox: &'a mut Inbox) -> Self {
-        let (open, answers, now) = (VecDeque::new(), FuturesOrdered::new(), Instant::now());
-        let next_info = now + until_info(state);
-        let (must_load, again) = (false, Vec::new());
+        let now = Instant::now();
         Self {
             session,
             state,
             inbox,
-            open,
-            answers,
+            open: VecDeque::new(),
+            answers: FuturesOrdered::new(),
             last_answer: now,
-            next_info,
-            must_load,
-            again,
-            reloads: 0,
+            next_info: now + until_info(state),
+            replay: Replay::default(),
+            postponed: Postponed::new(),
         }
     }
 
@@ -67,19 +60,20 @@ impl<'a, S: Session> Exchange<'a, S> {
         self.subscribe();
         loop {
             if self.open.is_empty() {
-                if self.must_load {
+                if self.replay.is_due() {
                     self.load().await?;
                 }
-                if self.inbox.is_done() {
+                if self.inbox.is_done() && self.postponed.is_empty() {
                     return Ok(());
                 }
             }
-            let has_room = !self.must_load && self.open.len() < limits.calls;
+            let has_room = !self.replay.is_due() && self.open.len() < limits.calls;
             tokio::select! {
                 biased;
                 Some(answer) = self.answers.next() => self.answered(answer)?,
                 notice = self.session.notice() => self.notified(&notice?),
                 () = &mut check => check.as_mut().reset(self.check()?),
+                releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.first.extend(releases),
                 () = self.state.resubscribe.notified() => self.subscribe(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => self.send(pending, limits.keys),
             }
@@ -87,11 +81,11 @@ impl<'a, S: Session> Exchange<'a, S> {
     }
 
     /// Closes the connection. Returns the requests that will get no answer, oldest first.
-    pub(super) fn into_requests(self) -> Vec<Pending> {
-        self.again
-            .into_iter()
-            .chain(self.open.into_iter().flat_map(|(requests, _)| requests))
-            .collect()
+    pub(super) fn into_requests(mut self) -> Vec<Pending> {
+        let mut requests = self.postponed.into_requests();
+        requests.extend(self.replay.finish());
+        requests.extend(self.open.into_iter().flat_map(|(requests, _)| requests));
+        requests
     }
 
     /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
@@ -105,11 +99,8 @@ impl<'a, S: Session> Exchange<'a, S> {
         }
         if now >= self.next_info {
             let max_ttl = self.state.known.lock().eligibility.max_ttl();
-            self.call(vec![Pending::new(
-                Request::Info { max_ttl },
-                None,
-                self.state,
-            )]);
+            let info = Pending::own(Request::Info { max_ttl }, &self.state.backlog);
+            self.call(vec![info]);
             self.next_info = now + until_info(self.state);
         }
         Ok(self.next_info.min(self.last_answer + SILENCE))
@@ -184,22 +175,14 @@ impl<'a, S: Session> Exchange<'a, S> {
 
     /// Loads the script again, and updates the `INFO`: a restart always loses the scripts.
     async fn load(&mut self) -> Result<(), NodeError> {
-        self.reloads += 1;
-        if self.reloads > RELOADS {
-            return Err(NodeError::new(
-                Cause::Protocol,
-                "the server forgets the lock script again and again",
-            ));
-        }
+        self.replay.count_reload()?;
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
         timeout(CONNECT, self.state.introduce(&mut self.session))
             .await
             .map_err(silent)??;
-        self.must_load = false;
-        self.again
-            .drain(..)
-            .rev()
-            .for_each(|pending| self.inbox.first.push_front(pending));
+        for pending in self.replay.finish().into_iter().rev() {
+            self.inbox.first.push_front(pending);
+        }
         Ok(())
     }
 
@@ -218,9 +201,8 @@ impl<'a, S: Session> Exchange<'a, S> {
             Err(CallError::Refused(error)) => vec![Err(error); requests.len()],
             Err(CallError::UnknownScript) => {
                 // Open calls may still run, if another client loads the script. So the next call waits for them.
-                self.must_load = true;
                 self.state.known.lock().handshake_at = Some(self.last_answer);
-                self.again.extend(requests);
+                self.replay.add(requests);
                 return Ok(());
             }
             Err(CallError::Broken(error)) => {
@@ -230,39 +212,43 @@ impl<'a, S: Session> Exchange<'a, S> {
         };
         let mut outcome = Ok(());
         for (pending, reply) in requests.into_iter().zip(replies) {
-            self.reloads = 0;
-            outcome = self.settle(pending, reply).and(outcome);
+            self.replay.replied();
+            let handled = match reply {
+                Ok(reply) => self.settle(pending, reply),
+                Err(error) => self.refused(pending, error),
+            };
+            outcome = handled.and(outcome);
         }
         outcome
     }
 
-    /// Handles the reply to one request. An error means that the node cannot release, or is a replica. The
-    /// next connection asks for its `INFO` first.
-    fn settle(&mut self, mut pending: Pending, reply: Answered) -> Result<(), NodeError> {
+    /// Handles the failure of one request. Only a replica ends the connection, because a new one may
+    /// lead to the new primary.
+    fn refused(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
+        let release = pending.fail(&error).filter(|_| !error.is_lasting());
+        if *error.cause() == Cause::Replica {
+            self.inbox.keep(release);
+            return Err(error);
+        }
+        if let Some(release) = release.and_then(|release| release.postpone(&self.state.backlog)) {
+            self.postponed.add(release);
+        }
+        Ok(())
+    }
+
+    /// Handles the reply to one request. An error means that the node is a replica.
+    fn settle(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
-        let mut reply = match reply {
-            Ok(reply) => reply,
-            Err(error) => {
-                let release = pending.fail(&error);
-                if error.is_lasting() || !is_release && *error.cause() != Cause::Replica {
-                    return Ok(());
-                }
-                self.inbox.keep(release);
-                return Err(error);
-            }
-        };
-        if self.must_load
-            && pending.is_repeated
-            && matches!(pending.request, Request::Acquire { .. })
-        {
+        let is_acquire = matches!(pending.request, Request::Acquire { .. });
+        if self.replay.is_due() && is_acquire && pending.is_repeated() {
             // The release that precedes this acquire is sent again, and would delete the key. So the acquire follows it.
-            self.again.push(pending);
+            self.replay.add([pending]);
             return Ok(());
         }
         let mut outcome = Ok(());
         match &mut reply {
             // The release that was sent first may have deleted the key.
-            reply @ Reply::NotHeld if is_release && pending.is_repeated => {
+            reply @ Reply::NotHeld if is_release && pending.is_repeated() => {
                 *reply = Reply::Released { listeners: 0 }
             }
             Reply::Released { listeners } if *listeners > 0 => {
@@ -280,9 +266,9 @@ impl<'a, S: Session> Exchange<'a, S> {
             _ => {}
         }
         pending.answer(Ok(reply));
-        if self.must_load && is_release {
+        if self.replay.is_due() && is_release {
             // The acquire may be among the requests that are sent again, so the release must follow it again.
-            self.again.push(pending);
+            self.replay.add([pending]);
         }
         outcome
     }

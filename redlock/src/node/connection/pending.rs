@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::State;
+use super::backlog::{Backlog, Slot};
 use crate::error::NodeError;
 use crate::node::{Answered, Request, Responder};
 
@@ -14,26 +14,53 @@ pub(crate) struct Pending {
     responder: Option<Responder>,
     /// When the keys of a release have expired.
     expires: Option<Instant>,
-    /// Whether the request was sent before, without a usable answer.
-    pub(crate) is_repeated: bool,
-    /// Counts the request until it is dropped.
-    _open: Arc<()>,
+    purpose: Purpose,
+    /// Counts the request in the backlog. The worker sends its own requests also without a slot.
+    _slot: Option<Slot>,
+    /// Counts a release that the node has refused.
+    postponed: Option<Slot>,
+}
+
+/// Why a request is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    First,
+    /// It was sent before, without a usable answer.
+    Repeat,
+    /// It is a release that goes before a repeated acquire, and must never come after it.
+    Undo,
 }
 
 impl Pending {
-    pub(super) fn new(request: Request, responder: Option<Responder>, state: &State) -> Self {
+    /// Returns the request of a caller.
+    pub(super) fn new(request: Request, responder: Responder, slot: Slot) -> Self {
+        Self::with(request, Some(responder), Some(slot))
+    }
+
+    /// Returns a request of the worker itself.
+    pub(super) fn own(request: Request, backlog: &Backlog) -> Self {
+        let slot = backlog.slots(&request).take();
+        Self::with(request, None, slot)
+    }
+
+    fn with(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
         let expires = match &request {
             Request::Release { ttl, .. } => Some(Instant::now() + *ttl),
             _ => None,
         };
-        let open = Arc::clone(state.open(&request).0);
         Self {
             request,
             responder,
             expires,
-            is_repeated: false,
-            _open: open,
+            purpose: Purpose::First,
+            _slot: slot,
+            postponed: None,
         }
+    }
+
+    /// Whether the request was sent before, without a usable answer.
+    pub(crate) fn is_repeated(&self) -> bool {
+        self.purpose == Purpose::Repeat
     }
 
     /// Answers the caller, if one still waits.
@@ -46,8 +73,21 @@ impl Pending {
     /// Answers the caller with `error`. Returns a release, which is to be sent again until its keys have expired.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
         self.answer(Err(error.clone()));
-        self.is_repeated = true;
+        if self.purpose == Purpose::First {
+            self.purpose = Purpose::Repeat;
+        }
         self.expires.is_some().then_some(self)
+    }
+
+    /// Counts a release as refused. Returns it if it may be sent again behind later requests.
+    pub(super) fn postpone(mut self, backlog: &Backlog) -> Option<Self> {
+        if self.purpose == Purpose::Undo {
+            return None;
+        }
+        if self.postponed.is_none() {
+            self.postponed = Some(backlog.postponed.take()?);
+        }
+        Some(self)
     }
 
     pub(super) fn has_caller(&self) -> bool {
@@ -56,13 +96,13 @@ impl Pending {
 
     /// Whether the request may be sent again, because its connection was closed. Only once: it may be the cause.
     pub(super) fn can_repeat(&self) -> bool {
-        self.has_caller() && !self.is_repeated
+        self.has_caller() && !self.is_repeated()
     }
 
     /// Returns what to send over the next connection. An acquire may have been carried out already, so its release goes
     /// before it.
-    pub(super) fn again(mut self, state: &State) -> impl Iterator<Item = Self> + use<> {
-        self.is_repeated = true;
+    pub(super) fn again(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
+        self.purpose = Purpose::Repeat;
         let release = match &self.request {
             Request::Acquire { claim, ttl, .. } => {
                 let claim = Arc::clone(claim);
@@ -75,10 +115,11 @@ impl Pending {
             }
             _ => None,
         };
-        release
-            .map(|release| Self::new(release, None, state))
-            .into_iter()
-            .chain([self])
+        let undo = release.map(|release| Self {
+            purpose: Purpose::Undo,
+            ..Self::own(release, backlog)
+        });
+        undo.into_iter().chain([self])
     }
 
     /// Whether this is a release whose keys have expired.

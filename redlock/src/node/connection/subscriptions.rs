@@ -15,7 +15,8 @@ pub(super) struct Subscriptions {
     by_key: HashMap<String, Vec<Waiting>>,
     /// The keys whose channels this connection is subscribed to.
     active: BTreeSet<String>,
-    /// The keys whose subscribers have changed since the server was told.
+    /// The keys whose subscribers have changed since the server was told. Each of them has a
+    /// subscriber or is active, so that the set is bounded while the server is down.
     changed: BTreeSet<String>,
 }
 
@@ -38,9 +39,13 @@ impl Subscriptions {
             subscribers.retain(|(_, other)| !Arc::ptr_eq(other, subscriber));
             if subscribers.is_empty() {
                 self.by_key.remove(key);
+                if self.active.contains(key) {
+                    self.changed.insert(key.clone());
+                } else {
+                    self.changed.remove(key);
+                }
             }
         }
-        self.changed.extend(keys.iter().cloned());
     }
 
     /// Forgets the active subscriptions, because a new connection has none.
@@ -115,6 +120,18 @@ mod tests {
         assert_eq!(subscriptions.changes(), (vec![], vec![]));
         subscriptions.remove(&keys(["a"]), &second);
         assert_eq!(subscriptions.changes(), (vec![], vec!["a".to_owned()]));
+    }
+
+    #[test]
+    fn names_that_were_waited_for_while_the_server_was_down_take_no_memory() {
+        let mut subscriptions = Subscriptions::default();
+        let subscriber: Subscriber = Arc::new(|_| ());
+        for number in 0..1_000 {
+            let keys = keys([&format!("order:{number}")]);
+            subscriptions.add(&keys, &subscriber);
+            subscriptions.remove(&keys, &subscriber);
+        }
+        assert_eq!(subscriptions.by_key.len() + subscriptions.changed.len(), 0);
     }
 
     #[test]

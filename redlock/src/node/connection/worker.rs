@@ -128,7 +128,7 @@ impl<S: Session> Worker<S> {
         let unsent = std::mem::take(&mut self.inbox.first);
         for pending in open.into_iter().chain(unsent) {
             match was_closed && pending.can_repeat() {
-                true => self.inbox.first.extend(pending.again(&self.state)),
+                true => self.inbox.first.extend(pending.again(&self.state.backlog)),
                 false => self.inbox.keep(pending.fail(error)),
             }
         }

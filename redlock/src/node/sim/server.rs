@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::sharing::Reading;
 use crate::error::{Cause, NodeError};
 use crate::mutex::Mutex;
 use crate::node::{KeyState, NodeInfo, Reply, Request};
@@ -220,8 +219,8 @@ impl Server {
         request: &Request,
     ) -> Result<Reply, NodeError> {
         let now = self.expire();
-        if let Some(reading) = Reading::of(request) {
-            return self.share(&reading, now, own);
+        if let Some(answer) = self.answer_reader(request, now, own) {
+            return answer;
         }
         Ok(match request {
             Request::Acquire {

@@ -12,7 +12,7 @@ use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, SHARED};
 
 /// The request of a reader.
-pub(super) struct Reading<'a> {
+struct Reading<'a> {
     claim: &'a Claim,
     verb: Verb,
     /// The proposed token of a reader that joins, or the one of its lease.
@@ -32,7 +32,7 @@ enum Verb {
 
 impl<'a> Reading<'a> {
     /// Returns what `request` means for a shared lock, if a reader makes it.
-    pub(super) fn of(request: &'a Request) -> Option<Self> {
+    fn of(request: &'a Request) -> Option<Self> {
         let claim = request.claim().filter(|claim| claim.is_shared())?;
         let (verb, token, time) = match *request {
             Request::Acquire { ttl, proposal, .. } => (Verb::Join, proposal, ttl),
@@ -61,14 +61,18 @@ struct Lock<'a> {
 }
 
 impl Server {
-    /// Carries out the request of a reader at the node's time `now`. The waiter `own` does not
-    /// count as a subscriber.
-    pub(super) fn share(
+    /// Carries out `request` at the node's time `now`, if a reader makes it. The waiter `own` does
+    /// not count as a subscriber.
+    pub(super) fn answer_reader(
         &mut self,
-        reading: &Reading<'_>,
+        request: &Request,
         now: Duration,
         own: Option<usize>,
-    ) -> Answer {
+    ) -> Option<Answer> {
+        Some(self.share(&Reading::of(request)?, now, own))
+    }
+
+    fn share(&mut self, reading: &Reading<'_>, now: Duration, own: Option<usize>) -> Answer {
         let Reading { claim, verb, .. } = *reading;
         let mut locks = Vec::new();
         for (key, mark) in claim.keys().iter().zip(claim.marks()) {

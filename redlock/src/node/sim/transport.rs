@@ -164,7 +164,7 @@ impl Session for SimSession {
         let repeated = requests
             .iter()
             .filter(is_release)
-            .filter(|pending| pending.is_repeated)
+            .filter(|pending| pending.is_repeated())
             .count();
         self.connection
             .transport

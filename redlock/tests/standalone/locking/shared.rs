@@ -1,7 +1,7 @@
 //! The order of readers and writers in one process.
 
 use futures_util::future::join_all;
-use redlock::{Redlock, SimNode};
+use redlock::{Redlock, SimNetwork, SimNode};
 
 use crate::support::millis;
 
@@ -32,4 +32,31 @@ async fn tasks_of_a_process_keep_their_order() {
             .all(|reader| reader.unwrap().unwrap().is_valid()),
         "all of them at once"
     );
+}
+
+fn at_a_distance() -> Redlock {
+    let network = SimNetwork::new().latency(millis(5)..=millis(5));
+    let node = SimNode::new("a").over(network, 1);
+    Redlock::builder().node(node).build().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn readers_that_cannot_wait_all_get_a_free_lock() {
+    for wait in [millis(0), millis(1)] {
+        let redlock = at_a_distance();
+        assert!(redlock.ready(millis(1_000)).await);
+        let readers = join_all((0..3).map(|_| redlock.lock_shared("free").wait(wait))).await;
+        assert!(readers.iter().all(Result::is_ok), "{readers:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_cannot_wait_does_not_pass_a_writer() {
+    let redlock = at_a_distance();
+    assert!(redlock.ready(millis(1_000)).await);
+    let reader = || redlock.lock_shared("free").wait(millis(0));
+    let (first, writer, last) =
+        tokio::join!(reader(), redlock.lock("free").wait(millis(1)), reader());
+    assert!(first.is_ok() && writer.is_err());
+    assert!(last.unwrap_err().is_contended());
 }

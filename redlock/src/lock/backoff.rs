@@ -1,0 +1,108 @@
+//! The pauses between the attempts of a waiting task.
+
+use std::time::Duration;
+
+use crate::clock::Moment;
+use crate::queue::poll_interval;
+use crate::rng::Rng;
+
+/// Longest pause between attempts: a release is noticed within it.
+const LONGEST: Duration = Duration::from_millis(100);
+/// The same while a quorum of nodes sends release notices. Other Redlock clients do not publish
+/// their releases.
+const LONGEST_SUBSCRIBED: Duration = Duration::from_secs(1);
+/// Shortest pause: about the round trip that another client needs to finish its attempt.
+const SHORTEST: Duration = Duration::from_millis(2);
+
+/// Whether the nodes tell a waiting task of releases.
+#[derive(Clone, Copy)]
+pub(super) enum Notices {
+    /// A quorum of nodes has confirmed the subscription.
+    Subscribed,
+    /// The nodes send notices, but the task has no subscription yet.
+    Expected,
+    /// The nodes send none.
+    Missing,
+}
+
+/// Exponential backoff with jitter, so that clients which collided once do not collide again
+/// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
+pub(super) struct Backoff {
+    most: Duration,
+    /// The value that held the lock at the last attempt, and when it was first seen.
+    holder: Option<(Vec<u8>, Moment)>,
+}
+
+impl Backoff {
+    pub(super) fn new() -> Self {
+        Self {
+            most: SHORTEST,
+            holder: None,
+        }
+    }
+
+    /// Notes the value that an attempt has found on the nodes, if any.
+    pub(super) fn saw(&mut self, holder: Option<Vec<u8>>, now: Moment) {
+        if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
+            self.holder = holder.map(|value| (value, now));
+        }
+    }
+
+    /// Returns the next pause. It ends soon after `free_in`, when the holder's lease is over.
+    pub(super) fn next(
+        &mut self,
+        free_in: Option<Duration>,
+        notices: Notices,
+        now: Moment,
+        rng: &Rng,
+    ) -> Duration {
+        let longest = match (notices, &self.holder) {
+            (Notices::Subscribed, _) => LONGEST_SUBSCRIBED,
+            (Notices::Missing, Some((_, since))) => poll_interval(now.since(*since)),
+            (Notices::Missing | Notices::Expected, _) => LONGEST,
+        };
+        self.most = (self.most * 3).min(longest);
+        let pause = rng.between(self.most / 2, self.most);
+        free_in.map_or(pause, |free_in| pause.min(free_in.saturating_add(SHORTEST)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+
+    #[test]
+    fn pauses_grow_differ_and_stay_in_bounds() {
+        let now = Clock::System.now();
+        for (notices, longest) in [
+            (Notices::Expected, LONGEST),
+            (Notices::Subscribed, LONGEST_SUBSCRIBED),
+        ] {
+            let mut backoff = Backoff::new();
+            let pauses: Vec<_> = (0..200)
+                .map(|_| backoff.next(None, notices, now, &Rng::System))
+                .collect();
+            assert!(
+                pauses
+                    .iter()
+                    .all(|pause| (SHORTEST..=longest).contains(pause))
+            );
+            assert!(pauses.iter().any(|pause| *pause > longest / 3), "they grow");
+            assert!(
+                pauses.windows(2).any(|pair| pair[0] != pair[1]),
+                "they have jitter"
+            );
+        }
+    }
+
+    #[test]
+    fn a_lease_about_to_end_is_not_slept_over() {
+        let (mut backoff, now) = (Backoff::new(), Clock::System.now());
+        let free_in = Some(Duration::from_millis(1));
+        for _ in 0..50 {
+            let pause = backoff.next(free_in, Notices::Subscribed, now, &Rng::System);
+            assert!(pause <= Duration::from_millis(3));
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Requests that found no script on the server. They are sent again once it is loaded.
+
+use super::Pending;
+use crate::error::{Cause, NodeError};
+
+/// How often in a row a server may forget the script before its connection is given up.
+const RELOADS: u32 = 20;
+
+/// Whether the script must be loaded, and what to send then.
+#[derive(Default)]
+pub(super) struct Replay {
+    script: Script,
+    /// How often the script was loaded since the last reply.
+    reloads: u32,
+}
+
+#[derive(Default)]
+enum Script {
+    #[default]
+    Loaded,
+    /// The requests to send again, oldest first. They are older than open and unsent ones.
+    Missing(Vec<Pending>),
+}
+
+impl Replay {
+    /// Whether the script must be loaded before the next call.
+    pub(super) fn is_due(&self) -> bool {
+        matches!(self.script, Script::Missing(_))
+    }
+
+    /// Asks for the script to be loaded, and for `requests` to be sent after that.
+    pub(super) fn add(&mut self, requests: impl IntoIterator<Item = Pending>) {
+        match &mut self.script {
+            Script::Loaded => self.script = Script::Missing(requests.into_iter().collect()),
+            Script::Missing(again) => again.extend(requests),
+        }
+    }
+
+    /// Counts a load of the script. Fails if the server has forgotten it too often in a row.
+    pub(super) fn count_reload(&mut self) -> Result<(), NodeError> {
+        self.reloads += 1;
+        if self.reloads > RELOADS {
+            let detail = "the server forgets the lock script again and again";
+            return Err(NodeError::new(Cause::Protocol, detail));
+        }
+        Ok(())
+    }
+
+    /// Notes that the server has replied to a request.
+    pub(super) fn replied(&mut self) {
+        self.reloads = 0;
+    }
+
+    /// Ends the replay, and returns its requests.
+    pub(super) fn finish(&mut self) -> Vec<Pending> {
+        match std::mem::take(&mut self.script) {
+            Script::Loaded => Vec::new(),
+            Script::Missing(again) => again,
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Decides whether a task gets its lease from another task of the process, without the nodes.
+
+use std::time::Duration;
+
+use crate::clock::Moment;
+use crate::failpoint::planted;
+use crate::protocol::fencing::{FencingToken, TokenRange};
+use crate::protocol::limits::{Access, LockOptions};
+
+/// The lease that a task would follow, or share with other readers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Predecessor {
+    pub(crate) access: Access,
+    pub(crate) token: FencingToken,
+    pub(crate) range: TokenRange,
+    /// The lease time that its renewals ask for.
+    pub(crate) ttl: Duration,
+    /// How long its keys must stay on the nodes.
+    pub(crate) at_least: Duration,
+    pub(crate) deadline: Moment,
+    /// The validity that it began with. `None` if it was extended since.
+    pub(crate) first_validity: Option<Duration>,
+}
+
+impl Predecessor {
+    /// Returns the token for a task that asks with `options`: the next one for a writer, the same
+    /// one for a reader. `None` if the task must ask the nodes.
+    pub(crate) fn token_for(&self, options: &LockOptions, now: Moment) -> Option<FencingToken> {
+        // A lease that began with little time and was not extended since cannot be extended.
+        let is_stuck = self
+            .first_validity
+            .is_some_and(|validity| validity <= options.ttl / 2);
+        let fits = options.ttl == self.ttl && options.at_least.is_zero();
+        if is_stuck || !fits || now >= self.deadline {
+            return None;
+        }
+        let shared = (self.range.is_open(now) && self.at_least.is_zero()).then_some(self.token);
+        let token = match (self.access, options.access) {
+            (Access::Exclusive, Access::Exclusive) => self.range.next(self.token, now),
+            (Access::Shared, Access::Shared) => shared,
+            (Access::Shared, Access::Exclusive) if planted("readers-hand-over") => shared,
+            _ => None,
+        };
+        token.filter(|token| token.get() > options.floor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+
+    const TTL: Duration = Duration::from_secs(10);
+
+    fn pair(held: Access, wanted: Access, now: Moment) -> (Predecessor, LockOptions) {
+        let predecessor = Predecessor {
+            access: held,
+            token: FencingToken::new(7).unwrap(),
+            range: TokenRange::new(FencingToken::new(9).unwrap(), now, false),
+            ttl: TTL,
+            at_least: Duration::ZERO,
+            deadline: now.after(TTL),
+            first_validity: Some(TTL),
+        };
+        let options = LockOptions {
+            ttl: TTL,
+            floor: 0,
+            renew: true,
+            max_hold: None,
+            at_least: Duration::ZERO,
+            access: wanted,
+        };
+        (predecessor, options)
+    }
+
+    #[test]
+    fn writers_follow_writers_and_readers_join_readers() {
+        let now = Clock::System.now();
+        for (held, wanted, expected) in [
+            (Access::Exclusive, Access::Exclusive, Some(8)),
+            (Access::Shared, Access::Shared, Some(7)),
+            (Access::Exclusive, Access::Shared, None),
+            (Access::Shared, Access::Exclusive, None),
+        ] {
+            let (predecessor, options) = pair(held, wanted, now);
+            let token = predecessor.token_for(&options, now);
+            assert_eq!(
+                token.map(FencingToken::get),
+                expected,
+                "{held:?} {wanted:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_lease_that_does_not_fit_the_request_is_not_handed_over() {
+        let now = Clock::System.now();
+        let changes: [fn(&mut Predecessor, &mut LockOptions, Moment); 5] = [
+            |_, options, _| options.ttl = TTL / 2,
+            |_, options, _| options.at_least = TTL,
+            |_, options, _| options.floor = 8,
+            |predecessor, _, _| predecessor.first_validity = Some(TTL / 2),
+            |predecessor, _, now| predecessor.deadline = now,
+        ];
+        for change in changes {
+            let (mut predecessor, mut options) = pair(Access::Exclusive, Access::Exclusive, now);
+            change(&mut predecessor, &mut options, now);
+            let token = predecessor.token_for(&options, now);
+            assert_eq!(token, None, "{predecessor:?} {options:?}");
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Fair turns between processes on nodes that send no release notices.
+//!
+//! A process cannot know then whether others wait. So it leaves a lock free for a moment after it
+//! has had it for some time, and waiting processes poll often enough to meet that moment. Both times
+//! grow with the time that the lock is held, which bounds the polls and the share of the pauses.
+
+use std::time::Duration;
+
+use crate::clock::Moment;
+use crate::key_cache::KeyCache;
+
+/// How long a process may have a lock, again and again, before it must pause.
+const STREAK: Duration = Duration::from_millis(100);
+const SHORTEST_POLL: Duration = Duration::from_millis(8);
+const LONGEST_POLL: Duration = Duration::from_millis(100);
+
+/// Returns the longest time between the attempts of a waiting process that has seen the same holder
+/// for the time `held`.
+pub(crate) fn poll_interval(held: Duration) -> Duration {
+    (held / 16).clamp(SHORTEST_POLL, LONGEST_POLL)
+}
+
+/// When this process had its locks last.
+#[derive(Default)]
+pub(super) struct Pauses {
+    streaks: KeyCache<Streak>,
+}
+
+/// A time in which this process had a lock, with gaps that a waiting process may have missed.
+#[derive(Clone, Copy)]
+struct Streak {
+    start: Moment,
+    end: Moment,
+}
+
+impl Streak {
+    /// Returns the end of a pause that every waiting process notices.
+    fn pause_end(self) -> Moment {
+        self.end
+            .after(2 * poll_interval(self.end.since(self.start)))
+    }
+}
+
+impl Pauses {
+    /// Notes that this process releases the lock on `keys`, which it has had since `claimed_at`.
+    pub(super) fn released(&self, keys: &[String], claimed_at: Moment, now: Moment) {
+        self.streaks.update(keys, |last| {
+            let continued = last.filter(|last| claimed_at < last.pause_end());
+            Some(Streak {
+                start: continued.map_or(claimed_at, |last| last.start),
+                end: now,
+            })
+        });
+    }
+
+    /// Returns how long this process must still leave the lock on `keys` to others.
+    pub(super) fn remaining(&self, keys: &[String], now: Moment) -> Option<Duration> {
+        let streak = self.streaks.get(keys)?;
+        let left = streak.pause_end().since(now);
+        (streak.end.since(streak.start) >= STREAK && !left.is_zero()).then_some(left)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+
+    #[test]
+    fn a_pause_follows_a_long_streak_only_and_outlasts_a_poll() {
+        let start = Clock::System.now();
+        let at = |millis| start.after(Duration::from_millis(millis));
+        let (pauses, keys) = (Pauses::default(), ["job".to_owned()]);
+        pauses.released(&keys, at(0), at(60));
+        assert_eq!(pauses.remaining(&keys, at(60)), None);
+        pauses.released(&keys, at(61), at(120));
+        assert_eq!(pauses.remaining(&keys, at(120)), Some(2 * SHORTEST_POLL));
+        assert_eq!(pauses.remaining(&keys, at(136)), None);
+        pauses.released(&keys, at(136), at(140));
+        assert_eq!(pauses.remaining(&keys, at(140)), None, "a new streak");
+        pauses.released(&keys, at(200), at(60_000));
+        assert_eq!(pauses.remaining(&keys, at(60_000)), Some(2 * LONGEST_POLL));
+    }
+}

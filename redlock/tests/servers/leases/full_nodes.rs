@@ -1,0 +1,62 @@
+//! Held leases on nodes that refuse writes.
+
+use redlock::RedisNode;
+use redlock::node::Request;
+use redlock::node::suite::ask;
+use testkit::RedisServer;
+
+use crate::support::full_node::serves_held_leases_when_full;
+use crate::support::{SECOND, command, commands_run, connected, lock_keys};
+
+#[tokio::test]
+async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
+    serves_held_leases_when_full(&RedisServer::start().await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn a_full_node_gets_back_the_leases_that_it_has_lost() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    let writer = redlock.lock("order").renew(false).await.unwrap();
+    let reader = redlock.lock_shared("catalog").renew(false).await.unwrap();
+    testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 6).await;
+    command(&servers[0], &["CONFIG", "SET", "maxmemory", "1"]).await;
+    command(&servers[0], &["FLUSHALL"]).await;
+    for (guard, key) in [(writer, "order"), (reader, "catalog")] {
+        guard.extend(10 * SECOND).await.unwrap();
+        testkit::eventually(5 * SECOND, async || servers[0].keys(key).await == [key]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_full_node_still_learns_the_longest_lease_time() {
+    let server = RedisServer::start().await.unwrap();
+    command(&server, &["CONFIG", "SET", "maxmemory", "1"]).await;
+    let max_ttl = Some(60 * SECOND);
+    let node = RedisNode::open(&server.url()).unwrap();
+    ask(&node, Request::Info { max_ttl }).await.unwrap();
+    let told = command(&server, &["GET", "redlock:max_ttl"]).await;
+    assert_eq!(told.text(), Some("60000"));
+}
+
+#[tokio::test]
+async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let (redlock, refusing) = (connected(&servers).await, &servers[0]);
+    let guard = redlock.lock("job").await.unwrap();
+    testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 3).await;
+    let logins = commands_run(refusing, "hello").await;
+    command(refusing, &["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+    let reads = commands_run(refusing, "get").await;
+
+    guard.release().await.unwrap();
+    // Each try of the release reads the key.
+    let was_repeated = async || commands_run(refusing, "get").await >= reads + 5;
+    testkit::eventually(5 * SECOND, was_repeated).await;
+    assert_eq!(commands_run(refusing, "hello").await, logins);
+    assert!(redlock.close(5 * SECOND).await, "a quorum has released");
+    assert_eq!(lock_keys(&servers).await, ["job"]);
+
+    command(refusing, &["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
+    testkit::eventually(3 * SECOND, async || lock_keys(&servers).await.is_empty()).await;
+}

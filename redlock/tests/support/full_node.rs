@@ -1,0 +1,36 @@
+//! What a server at `maxmemory` must still do for held leases.
+
+use std::time::Instant;
+
+use redlock::{Cause, LockError};
+use testkit::RedisServer;
+
+use crate::support::{SECOND, command, connected, lock_keys};
+
+/// Fills `server` while a writer and two readers hold leases on it. Checks that they are renewed
+/// and released, and that new locks are refused.
+pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
+    let (servers, ttl) = (std::slice::from_ref(server), 2 * SECOND);
+    let (one, other) = (connected(servers).await, connected(servers).await);
+    let writer = one.lock("order").ttl(ttl).await.unwrap();
+    let leaving = one.lock_shared("catalog").ttl(ttl).await.unwrap();
+    let staying = other.lock_shared("catalog").ttl(ttl).await.unwrap();
+    command(server, &["CONFIG", "SET", "maxmemory", "1"]).await;
+
+    staying.extend(ttl).await.unwrap();
+    leaving.release().await.unwrap();
+    let readers = command(server, &["GET", "catalog"]).await;
+    assert_eq!(readers.text().unwrap().lines().count(), 3, "{readers:?}");
+    let start = Instant::now();
+    testkit::eventually(10 * SECOND, async || start.elapsed() > ttl).await;
+    assert!(writer.is_valid() && staying.is_valid());
+
+    writer.release().await.unwrap();
+    staying.release().await.unwrap();
+    assert_eq!(lock_keys(servers).await, Vec::<String>::new());
+    let refused = one.try_lock("order").await.unwrap_err();
+    assert!(
+        matches!(&refused, LockError::Unavailable { nodes, .. } if nodes[0].cause == Cause::NotReady),
+        "{refused}"
+    );
+}

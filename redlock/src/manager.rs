@@ -1,6 +1,7 @@
 //! The lock manager and its operations.
 
 pub(crate) mod builder;
+mod former_names;
 pub(crate) mod inspect;
 pub(crate) mod preflight;
 

@@ -3,6 +3,7 @@
 mod cli;
 mod diagnostics;
 mod documents;
+mod former_names;
 mod leases;
 mod locking;
 mod nodes;

@@ -40,6 +40,9 @@ pub struct NodePreflight {
     pub info: Result<Option<NodeInfo>, NodeFailure>,
     /// Why the node does not vote on new locks now; `None` if it votes.
     pub ineligible: Option<Cause>,
+    #[doc(hidden)]
+    #[deprecated(note = "use `ineligible`")]
+    pub barred: Option<Cause>,
 }
 
 impl Preflight {
@@ -109,10 +112,13 @@ impl Redlock {
                 ineligible.as_ref(),
                 max_ttl,
             ));
+            let ineligible = ineligible.or(failure.map(|failure| failure.cause));
+            #[expect(deprecated, reason = "earlier programs read it")]
             NodePreflight {
                 node: node.to_owned(),
                 info,
-                ineligible: ineligible.or(failure.map(|failure| failure.cause)),
+                barred: ineligible.clone(),
+                ineligible,
             }
         });
         let states: Vec<_> = states.collect();

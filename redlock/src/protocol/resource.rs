@@ -66,6 +66,11 @@ impl Resource {
         Self { names }
     }
 
+    /// The names, sorted and each once.
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+
     /// The lock keys: prefix and name, checked.
     pub(crate) fn keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
         let refuse = |name: &str, reason: String| InvalidName {

@@ -71,6 +71,8 @@ fn node(node: &NodePreflight) -> Value {
         "node": node.node,
         "votes": votes_now(node),
         "ineligible": node.ineligible.as_ref().map(output::cause),
+        // The former name of `ineligible`.
+        "barred": node.ineligible.as_ref().map(output::cause),
         "error": node.info.as_ref().err().map(output::node_failure),
         "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info),
     })

@@ -21,6 +21,7 @@
 //! Answers to locks have the version that was written last. Redis knows the last 500,000 request ids. An older id is
 //! recognised when its request is written.
 
+mod journal;
 mod order;
 mod reconcile;
 mod redis;
@@ -103,12 +104,13 @@ impl Drop for Resident {
 }
 
 impl Resident {
-    /// A repository on this store, which writes under leases of these locks.
+    /// A repository on this store, which writes under leases of these locks. First writes the
+    /// requests that release cbd55d1 has left in its journal.
     ///
     /// # Errors
     ///
     /// [`RepositoryError::ResidentUnavailable`] if Redis does not answer or cannot keep records: it evicts, or it is a
-    /// replica or a cluster.
+    /// replica or a cluster. [`RepositoryError::Store`] if the journal cannot be written; it is kept then.
     pub async fn open(
         store: Arc<Store>,
         redlock: Redlock,
@@ -117,6 +119,7 @@ impl Resident {
         let redis = config.redis.map_err(redis::unavailable)?;
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
         redis.backlog().await?;
+        journal::carry_over(&redis, &store).await?;
         let writer = Redlocked::new(store, redlock.clone());
         let sync = SyncTask::new(
             redis.clone(),

@@ -9,7 +9,7 @@ use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, Res
 /// Where an order is in the stream. Later orders have larger places.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Place {
-    milliseconds: u64,
+    pub(super) milliseconds: u64,
     number: u64,
 }
 

@@ -22,10 +22,10 @@ use crate::redis_record::{self, FIELDS, Hint, channel};
 const ORDERS: &str = "product_stock:resident:orders";
 
 /// The stream of orders that the database has refused.
-const REFUSED: &str = "product_stock:resident:refused";
+pub(super) const REFUSED: &str = "product_stock:resident:refused";
 
 /// The ids of the newest requests, by their time.
-const REQUESTS: &str = "product_stock:resident:requests";
+pub(super) const REQUESTS: &str = "product_stock:resident:requests";
 
 /// The `run_id` of a record that is being released.
 const LEAVING: &str = "leaving";
@@ -68,9 +68,11 @@ impl CachedRow {
         };
         let number = |value| redis::from_redis_value_ref(value).ok();
         let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
+        // Release cbd55d1 stored records without `pending`. They have to be loaded again.
+        let counts_pending = *pending != Value::Nil;
         Self {
             epoch: number(epoch),
-            is_open: holder.as_deref() == Some(run_id),
+            is_open: holder.as_deref() == Some(run_id) && counts_pending,
             is_leaving: holder.as_deref() == Some(LEAVING),
             record: redis_record::record(key, record),
             pending: number(pending).unwrap_or_default(),
@@ -143,7 +145,7 @@ impl ResidentRedis {
     }
 
     /// Runs commands. `work` gets the connection and the `run_id` of the server.
-    async fn run<T>(
+    pub(super) async fn run<T>(
         &self,
         work: impl AsyncFnOnce(&mut MultiplexedConnection, &str) -> RedisResult<T>,
     ) -> Result<T, RepositoryError> {
@@ -155,7 +157,7 @@ impl ResidentRedis {
         })
     }
 
-    async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RepositoryError> {
+    pub(super) async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RepositoryError> {
         self.run(async |commands, _| command.query_async(commands).await)
             .await
     }
@@ -404,7 +406,7 @@ impl ResidentRedis {
 }
 
 /// An entry of a stream.
-type Entry = (String, HashMap<String, String>);
+pub(super) type Entry = (String, HashMap<String, String>);
 
 /// The hash of a record.
 fn hash(key: StockKey) -> String {

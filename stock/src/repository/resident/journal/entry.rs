@@ -1,0 +1,110 @@
+//! Reads an entry of the journal: the requests of one script call, and what became of each.
+
+use std::collections::HashMap;
+use std::time::{Duration, UNIX_EPOCH};
+
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId, ResidentAccess};
+
+/// The field `r`: variant, warehouse and epoch of each record.
+type Records = Vec<(u64, u64, String)>;
+
+/// The field `q`: id, an unused number, and the changes of each request.
+type Requests = Vec<(String, u64, Vec<StoredChange>)>;
+
+/// Index in [`Records`], index in [`Operation::ALL`], quantity, order, seconds until the expiry, an
+/// unused number, and for the unlock of an expired hold its end in microseconds.
+type StoredChange = (
+    usize,
+    usize,
+    u64,
+    Option<String>,
+    Option<u64>,
+    Option<i64>,
+    Option<u64>,
+);
+
+/// The letter in the field `v` for a request that was carried out.
+const DONE: u8 = b'y';
+
+/// Request id, changes and reason, as the stream of refused orders has them.
+pub(super) type Refused = [String; 3];
+
+/// A request that was carried out in Redis, and answered.
+#[derive(Debug)]
+pub(super) struct Accepted {
+    /// The id of its entry.
+    pub(super) place: String,
+    pub(super) request: Request,
+    /// The epoch of each of its records.
+    pub(super) epochs: Vec<(StockKey, u64)>,
+}
+
+impl Accepted {
+    pub(super) fn refused(&self, reason: String) -> Refused {
+        let describe = |change: &Change| {
+            let what = format!(
+                "{} {} of {}",
+                change.operation,
+                change.quantity.get(),
+                change.key
+            );
+            match &change.order_id {
+                Some(order) => format!("{what} for order {order}"),
+                None => what,
+            }
+        };
+        let changes: Vec<_> = self.request.changes.iter().map(describe).collect();
+        let id = self.request.request_id.to_string();
+        [id, changes.join("; "), reason]
+    }
+}
+
+/// The accepted requests of an entry, in their order. `None` if the entry is damaged.
+pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec<Accepted>> {
+    let records: Records = serde_json::from_str(fields.get("r")?).ok()?;
+    let requests: Requests = serde_json::from_str(fields.get("q")?).ok()?;
+    let outcomes = fields.get("v").filter(|it| it.len() == requests.len())?;
+    let accepted = |(id, _, stored): (String, u64, Vec<StoredChange>)| {
+        let mut epochs = Vec::new();
+        let mut changes = Vec::new();
+        for stored in stored {
+            let (variant, warehouse, epoch) = records.get(stored.0)?;
+            let key = StockKey::new(*variant, *warehouse).ok()?;
+            epochs.push((key, epoch.parse().ok()?));
+            changes.push(change(key, stored)?);
+        }
+        let request = Request {
+            request_id: RequestId::stored(id),
+            changes,
+            resident_access: ResidentAccess::AnyEpoch,
+        };
+        Some(Accepted {
+            place: place.to_owned(),
+            request,
+            epochs,
+        })
+    };
+    requests
+        .into_iter()
+        .zip(outcomes.bytes())
+        .filter(|(_, outcome)| *outcome == DONE)
+        .map(|(request, _)| accepted(request))
+        .collect()
+}
+
+/// Keeps all fields of a damaged entry.
+pub(super) fn unreadable(place: &str, fields: &HashMap<String, String>) -> Refused {
+    let reason = format!("the entry {place} of the journal cannot be read");
+    [String::new(), serde_json::json!(fields).to_string(), reason]
+}
+
+fn change(key: StockKey, stored: StoredChange) -> Option<Change> {
+    let (_, operation, quantity, order, expires_in, _, ended_at) = stored;
+    let operation = *Operation::ALL.get(operation)?;
+    let mut change = Change::new(key, operation, Quantity::new(quantity).ok()?);
+    change.order_id = order.map(OrderId::stored);
+    change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
+    change.ended_at = ended_at.map(|micros| UNIX_EPOCH + Duration::from_micros(micros));
+    Some(change)
+}

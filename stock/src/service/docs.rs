@@ -64,7 +64,8 @@ pub(super) fn pages(description: &OpenApi) -> Router<App> {
     let page = get(Html(include_str!("page/docs.html")));
     Router::from(assets)
         .route("/docs", page.clone())
-        .route("/docs/", page)
+        .route("/docs/", page.clone())
+        .route("/docs/index.html", page)
 }
 
 /// Gives each field the example for its name, unless it has its own. Many answers share their field names.

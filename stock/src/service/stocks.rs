@@ -44,7 +44,7 @@ pub(super) struct NewRecord {
 /// Create a record
 ///
 /// Can be repeated safely. If the record exists with another product, or was created with another stock, nothing changes
-/// (`already_exists`).
+/// (`already_exists`). If the log no longer has the creation, only the product is compared.
 #[utoipa::path(
     put, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath), request_body = NewRecord,
     responses(
@@ -73,7 +73,7 @@ async fn put_record(
         return Err(Problem::exists(record));
     }
     if record.levels.stock() != stock.get() {
-        // The entry of version 0 is the creation.
+        // The entry of version 0 is the creation. Without it, the request may be a repeat.
         let first = app.read(async {
             Ok(app
                 .repository()
@@ -82,9 +82,9 @@ async fn put_record(
                 .await?)
         });
         let first = first.await?.items;
-        if !first
+        if first
             .iter()
-            .any(|logged| logged.entry.after.stock() == stock.get())
+            .any(|logged| logged.entry.after.stock() != stock.get())
         {
             return Err(Problem::exists(record));
         }

@@ -27,6 +27,11 @@ const SERVICE_LOG: &str = "info,sqlx=error,redlock=warn,stock::service::layers=w
 /// Exit status for an invalid setting, the same as for an unknown flag.
 const USAGE: u8 = 2;
 
+/// What replaces a configuration file.
+const NO_FILE: &str = "stock reads no configuration file. Give each of its settings as a variable \
+    or a flag, such as DATABASE_URL or --database-url for `database_url`. Without STOCK_CONFIG and \
+    --config, `stock config` lists them all";
+
 /// The end of `stock --help`.
 const STATUSES: &str = "\
 Exit status:
@@ -100,6 +105,10 @@ impl Command {
 /// Runs the command that the arguments name.
 #[tokio::main]
 pub async fn main() -> ExitCode {
+    if let Some(name) = configuration_file() {
+        eprintln!("stock: {name} cannot be used: {NO_FILE}");
+        return ExitCode::from(USAGE);
+    }
     let matches = without_unusable_variables(Cli::command())
         .try_get_matches()
         .unwrap_or_else(|error| misused(&error));
@@ -114,6 +123,17 @@ pub async fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The variable or flag that names a configuration file, as release cbd55d1 had it. If it were
+/// ignored, the service would start on an empty database and without its token.
+fn configuration_file() -> Option<&'static str> {
+    let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
+    if std::env::args_os().any(|word| is_flag(&word.to_string_lossy())) {
+        return Some("--config");
+    }
+    let file = std::env::var_os("STOCK_CONFIG").filter(|file| !file.is_empty());
+    file.map(|_| "STOCK_CONFIG")
 }
 
 /// Formats an error and its causes. Skips a repeated cause, because errors of sqlx have their cause in their message.

@@ -35,6 +35,14 @@ pub(crate) struct Reconcile {
 /// Resident records.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Residents {
+    /// Lists resident records, and orders that were accepted but that the database refused later.
+    ///
+    /// The exit status is 1 if there is such an order.
+    #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
+    List {
+        #[command(flatten)]
+        settings: Settings,
+    },
     /// Moves resident records from Redis back to the database, so that STOCK_REPOSITORY can be changed.
     ///
     /// Stop all instances first: an instance that still sells a record makes it resident again.
@@ -51,18 +59,22 @@ pub(crate) enum Residents {
 impl Residents {
     /// The settings of the command.
     pub(crate) fn settings(&self) -> &Settings {
-        let Self::Release { settings, .. } = self;
+        let (Self::List { settings } | Self::Release { settings, .. }) = self;
         settings
     }
 
     /// `stock residents …`.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
-        let Self::Release { records, .. } = self;
         let instance = open(settings).await?;
-        let released = release(&instance, records).await;
+        let status = match self {
+            Self::List { .. } => list(&instance).await,
+            Self::Release { records, .. } => release(&instance, records).await.map(|released| {
+                println!("{released} records released");
+                ExitCode::SUCCESS
+            }),
+        };
         instance.close(LAST_STEPS).await;
-        println!("{} records released", released?);
-        Ok(ExitCode::SUCCESS)
+        status
     }
 }
 
@@ -125,6 +137,32 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
             break;
         }
     }
+    outcome.refused = print_refused(resident).await?;
+    Ok(outcome)
+}
+
+async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
+    let mut after = None;
+    loop {
+        let store = instance.store();
+        let page = store.residents(after, PageSize::default()).await?;
+        for row in &page.items {
+            let record = row.record;
+            println!("{}: version {} is written", record.key, record.version);
+        }
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    Ok(match print_refused(resident(instance)?).await? {
+        0 => ExitCode::SUCCESS,
+        _ => ExitCode::FAILURE,
+    })
+}
+
+/// Prints the orders that the database has refused, and returns their number.
+async fn print_refused(resident: &Resident) -> anyhow::Result<usize> {
     let refused = resident.refused().await?;
     for order in &refused {
         println!(
@@ -132,8 +170,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
             order.request_id, order.order, order.reason
         );
     }
-    outcome.refused = refused.len();
-    Ok(outcome)
+    Ok(refused.len())
 }
 
 /// What is wrong with a record.

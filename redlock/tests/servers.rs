@@ -1,6 +1,7 @@
 //! Tests that need `redis-server`. Each takes seconds.
 
 mod cli;
+mod compatibility;
 mod diagnostics;
 mod leases;
 mod locking;

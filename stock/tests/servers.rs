@@ -2,6 +2,7 @@
 //! the server or use its global state.
 
 pub(crate) mod cache;
+mod compatibility;
 mod every_database;
 mod expiry;
 mod program;

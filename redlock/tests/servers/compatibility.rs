@@ -1,0 +1,62 @@
+//! What the releases offered, and the keys that they left on a node.
+
+mod beside;
+
+use std::path::Path;
+use std::time::Duration;
+
+use redlock::{Redlock, RestartGuard};
+use releases::{Release, commands, locks};
+
+fn program() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_redlock"))
+}
+
+fn manager(urls: &[String]) -> Redlock {
+    let builder = Redlock::builder().nodes(urls);
+    builder.restart_guard(RestartGuard::Off).build().unwrap()
+}
+
+#[tokio::test]
+async fn commands_flags_and_variables_of_each_release_are_accepted() -> anyhow::Result<()> {
+    Release::check_all(async |release| commands::gone(release, "redlock", program()).await).await
+}
+
+#[tokio::test]
+async fn the_command_answers_as_each_release_did_about_its_keys() -> anyhow::Result<()> {
+    Release::check_all(async |release| locks::replay(release, program()).await).await
+}
+
+#[tokio::test]
+async fn locks_of_each_release_exclude_and_its_counters_go_on() -> anyhow::Result<()> {
+    Release::check_all(async |release| {
+        let node = locks::restore(release).await?;
+        let redlock = manager(&[node.url()]);
+        let writer = redlock.try_lock(locks::HELD).await;
+        assert!(writer.unwrap_err().is_contended());
+        let reader = redlock.lock_shared(locks::HELD).wait(Duration::ZERO).await;
+        assert!(reader.unwrap_err().is_contended());
+        assert!(redlock.lock(locks::FREE).await?.fence().get() > locks::AHEAD + 1);
+        Ok(Vec::new())
+    })
+    .await
+}
+
+#[tokio::test]
+async fn readers_of_a_release_keep_writers_out_and_its_waiting_writer_keeps_readers_out()
+-> anyhow::Result<()> {
+    let node = locks::restore(&Release::named("171aedf")).await?;
+    let redlock = manager(&[node.url()]);
+    let read = || redlock.lock_shared(locks::READ).wait(Duration::ZERO);
+    assert!(read().await.unwrap_err().is_contended());
+
+    let marks = node.keys("redlock:wanted:*").await;
+    node.command(&["DEL", &marks[0]]).await?;
+    read().await?.release().await?;
+    let writer = redlock.try_lock(locks::READ).await;
+    assert!(
+        writer.unwrap_err().is_contended(),
+        "the readers of the release stay"
+    );
+    Ok(())
+}

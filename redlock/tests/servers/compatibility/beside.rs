@@ -1,0 +1,99 @@
+//! Clients of a release and of the present version on one name. `cargo xtask beside` builds the
+//! release, and runs these tests.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use releases::locks::{self, Holder};
+use releases::programs;
+use testkit::RedisServer;
+
+use super::{manager, program};
+
+async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
+    let servers = RedisServer::fleet(3).await?;
+    let urls = servers.iter().map(RedisServer::url).collect();
+    Ok((servers, urls))
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn jobs_of_both_versions_never_overlap_and_their_tokens_grow() -> anyhow::Result<()> {
+    const JOB: &str = "echo $REDLOCK_FENCE >>jobs; sleep 0.02; echo $REDLOCK_FENCE >>jobs";
+    let (_servers, urls) = nodes().await?;
+    let folder = tempfile::tempdir()?;
+    let versions = [programs::of_release("redlock")?, program().to_owned()];
+    let host = async |number: usize| {
+        for _ in 0..10 {
+            let mut run = locks::command(&versions[number % 2], &urls);
+            run.args(["run", "-r", "job", "--wait", "50s", "--", "sh", "-c", JOB]);
+            run.current_dir(&folder);
+            let output = programs::output(run).await?;
+            assert!(output.status.success(), "{output:?}");
+        }
+        anyhow::Ok(())
+    };
+    try_join_all((0..4).map(host)).await?;
+
+    let jobs = std::fs::read_to_string(folder.path().join("jobs"))?;
+    let tokens: Vec<u64> = jobs.lines().map(str::parse).collect::<Result<_, _>>()?;
+    assert_eq!(tokens.len(), 80);
+    assert!(tokens.chunks(2).all(|job| job[0] == job[1]), "{jobs}");
+    assert!(tokens.chunks(2).is_sorted_by(|a, b| a[0] < b[0]), "{jobs}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyhow::Result<()> {
+    let (_servers, urls) = nodes().await?;
+    let (old, present) = (programs::of_release("redlock")?, manager(&urls));
+    let old_writer_gets = async |name| {
+        let mut run = locks::command(&old, &urls);
+        run.args(["run", "-r", name, "--wait", "0", "--", "true"]);
+        let status = programs::output(run).await?.status.code();
+        assert!(matches!(status, Some(0 | 75)), "{status:?}");
+        anyhow::Ok(status == Some(0))
+    };
+
+    let mut writer = Holder::exclusive(&old, &urls, "written")?;
+    let token = writer.token()?;
+    let refused = present.lock_shared("written").wait(Duration::ZERO).await;
+    assert!(refused.unwrap_err().is_contended());
+    writer.release().await;
+    let reader = present.lock_shared("written").await?;
+    assert!(reader.fence().get() > token);
+    assert!(!old_writer_gets("written").await?);
+
+    let old_reader = programs::of_release("reader")?;
+    if !old_reader.exists() {
+        // This release has no shared locks.
+        return Ok(());
+    }
+    for is_release_last in [true, false] {
+        let name = if is_release_last { "read-1" } else { "read-2" };
+        let mut old = Holder::shared(&old_reader, &urls, name)?;
+        old.token()?;
+        let new = present.lock_shared(name).await?;
+        // Each version renews its own entry, and keeps that of the other.
+        new.extend(Duration::from_secs(10)).await?;
+        let is_read = async || {
+            let is_refused = manager(&urls)
+                .try_lock(name)
+                .await
+                .is_err_and(|it| it.is_contended());
+            anyhow::Ok(is_refused && !old_writer_gets(name).await?)
+        };
+        if is_release_last {
+            new.release().await?;
+            assert!(is_read().await?);
+            old.release().await;
+        } else {
+            old.release().await;
+            assert!(is_read().await?);
+            new.release().await?;
+        }
+        manager(&urls).lock(name).await?.release().await?;
+    }
+    Ok(())
+}

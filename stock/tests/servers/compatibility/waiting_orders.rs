@@ -1,0 +1,168 @@
+//! Orders that a release accepted in Redis, and had not written to the database before the upgrade.
+
+use releases::Release;
+use releases::keys::{self, Commands};
+use releases::script::{get, order};
+use releases::site::{Instance, Servers, Site};
+
+use super::stock;
+
+const RESIDENT: [&str; 2] = ["--repository", "resident"];
+const JOURNAL: &str = "product_stock:resident:journal";
+
+/// What waits for the record 9/0, which has 30 units.
+const IN_JOURNAL: [&str; 3] = ["waiting-basket", "waiting-1", "waiting-2"];
+const IN_STREAM: [&str; 2] = ["waiting-1", "waiting-2"];
+
+/// The data of a release, on a Redis that was not restarted for the upgrade.
+async fn upgraded(name: &str, servers: Servers) -> anyhow::Result<Site> {
+    let site = Site::restore(servers, &Release::named(name)).await?;
+    let redis = site.redis()?;
+    let info = redis.command(&["INFO", "server"]).await?;
+    let mut lines = info.text().unwrap().lines();
+    let run_id = lines.find_map(|line| line.strip_prefix("run_id:")).unwrap();
+    for record in redis.keys("product_stock:resident:*:0").await {
+        if !record.contains("requests") {
+            redis.command(&["HSET", &record, "run_id", run_id]).await?;
+        }
+    }
+    Ok(site)
+}
+
+/// The locks in the log of 9/0, the oldest first.
+async fn logged(instance: &Instance) -> anyhow::Result<Vec<String>> {
+    let log = instance.expect(&get("/v1/stocks/9/0/logs")).await?;
+    let entries = log["items"].as_array().unwrap().iter().rev();
+    let entries = entries.filter(|entry| entry["action"] == "lock");
+    Ok(entries
+        .map(|it| it["request_id"].as_str().unwrap().to_owned())
+        .collect())
+}
+
+/// The exit status and the output of a command.
+async fn run(site: &Site, arguments: &[&str]) -> anyhow::Result<(Option<i32>, String)> {
+    let output = site.run(stock(), arguments).await?;
+    Ok((output.status.code(), String::from_utf8(output.stdout)?))
+}
+
+async fn journal(site: &Site) -> anyhow::Result<Commands> {
+    keys::dump(site.redis()?, JOURNAL, 0).await
+}
+
+#[tokio::test]
+async fn waiting_orders_are_written_once_and_their_units_are_not_sold_again() -> anyhow::Result<()>
+{
+    for (name, waiting, left) in [
+        ("cbd55d1", &IN_JOURNAL[..], 21),
+        ("171aedf", &IN_STREAM, 25),
+    ] {
+        let site = upgraded(name, Servers::MariaDb).await?;
+        let start = || site.serve(stock(), &RESIDENT);
+        let (first, second) = tokio::try_join!(start(), start())?;
+        let too_many = order("too-many", "9/0/lock", left + 1, "new");
+        let refusal = first.ask(&too_many).await?;
+        assert_eq!(
+            refusal["body"]["code"], "insufficient_stock",
+            "{name}: {refusal}"
+        );
+        second
+            .expect(&order("rest", "9/0/lock", left, "new"))
+            .await?;
+        assert_eq!(
+            logged(&first).await?,
+            [waiting, &["rest"]].concat(),
+            "{name}"
+        );
+        let (status, said) = run(&site, &["reconcile"]).await?;
+        assert_eq!(status, Some(0), "{name}: {said}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_start_that_was_cut_off_after_its_commit_writes_nothing_twice() -> anyhow::Result<()> {
+    let site = upgraded("cbd55d1", Servers::Redis).await?;
+    let entries = journal(&site).await?;
+    for _ in 0..2 {
+        let (status, said) = run(&site, &["reconcile"]).await?;
+        assert_eq!(status, Some(0), "{said}");
+        let mut left = site.redis()?.keys("product_stock:resident:*").await;
+        left.retain(|key| key != "product_stock:resident:requests");
+        left.sort();
+        assert_eq!(
+            left,
+            ["product_stock:resident:10:0", "product_stock:resident:9:0"]
+        );
+        keys::restore(site.redis()?, &entries).await?;
+    }
+    let instance = site.serve(stock(), &RESIDENT).await?;
+    assert_eq!(logged(&instance).await?, IN_JOURNAL);
+    Ok(())
+}
+
+#[tokio::test]
+async fn releasing_the_records_writes_the_journal_first() -> anyhow::Result<()> {
+    let site = upgraded("cbd55d1", Servers::Redis).await?;
+    assert_eq!(run(&site, &["residents", "release"]).await?.0, Some(0));
+    let instance = site.serve(stock(), &[]).await?;
+    assert_eq!(logged(&instance).await?, IN_JOURNAL);
+    Ok(())
+}
+
+#[tokio::test]
+async fn orders_whose_units_may_be_sold_again_are_listed_and_not_written() -> anyhow::Result<()> {
+    // Release 171aedf did not read the journal, and began a new epoch or released the record.
+    for is_released in [false, true] {
+        let site = upgraded("cbd55d1", Servers::Redis).await?;
+        let entries = journal(&site).await?;
+        site.redis()?.command(&["DEL", JOURNAL]).await?;
+        let instance = site.serve(stock(), &RESIDENT).await?;
+        instance
+            .expect(&order("later", "9/0/lock", 1, "later"))
+            .await?;
+        assert_eq!(logged(&instance).await?, ["later"]);
+        drop(instance);
+        if is_released {
+            run(&site, &["residents", "release", "9/0"]).await?;
+        }
+        keys::restore(site.redis()?, &entries).await?;
+
+        for command in [&["reconcile"][..], &["residents", "list"]] {
+            let (status, said) = run(&site, command).await?;
+            assert_eq!(status, Some(1), "{said}");
+            for id in IN_JOURNAL {
+                assert_eq!(said.matches(&format!("request {id},")).count(), 1, "{said}");
+            }
+            assert!(said.contains("lock 2 of variant 9"), "{said}");
+            assert!(
+                !said.contains("waiting-add"),
+                "10/0 has kept its epoch: {said}"
+            );
+        }
+        let instance = site.serve(stock(), &RESIDENT).await?;
+        assert_eq!(logged(&instance).await?, ["later"]);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_damaged_entry_is_listed_and_entries_that_were_set_apart_are_written()
+-> anyhow::Result<()> {
+    let site = upgraded("cbd55d1", Servers::Redis).await?;
+    let redis = site.redis()?;
+    redis
+        .command(&["RENAME", JOURNAL, "product_stock:resident:9:0:kept"])
+        .await?;
+    redis
+        .command(&["HSET", "product_stock:resident:diverged", "9:0:1", "why"])
+        .await?;
+    redis
+        .command(&["XADD", JOURNAL, "*", "q", "damaged-text"])
+        .await?;
+    let (status, said) = run(&site, &["reconcile"]).await?;
+    assert_eq!(status, Some(1), "{said}");
+    assert!(said.contains("damaged-text"), "{said}");
+    let instance = site.serve(stock(), &RESIDENT).await?;
+    assert_eq!(logged(&instance).await?, IN_JOURNAL);
+    Ok(())
+}

@@ -1,0 +1,81 @@
+//! What releases offered and stored, as far as SQLite can show it.
+
+use std::path::Path;
+
+use releases::script::{change, create, get};
+use releases::site::{Servers, Site};
+use releases::{Release, commands, conversation, programs};
+
+fn stock() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_stock"))
+}
+
+#[tokio::test]
+async fn commands_flags_and_variables_of_each_release_are_accepted() -> anyhow::Result<()> {
+    Release::check_all(async |release| commands::gone(release, "stock", stock()).await).await
+}
+
+#[tokio::test]
+async fn the_sqlite_file_of_each_release_opens_and_gets_the_same_answers() -> anyhow::Result<()> {
+    Release::check_all(async |release| conversation::replay(release, Servers::None, stock()).await)
+        .await
+}
+
+#[tokio::test]
+async fn a_configuration_file_is_refused_and_not_ignored() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    for (name, variable, flags) in [
+        ("STOCK_CONFIG", "stock.toml", &[][..]),
+        ("--config", "", &["--config", "stock.toml"]),
+        ("--config", "", &["--config=stock.toml"]),
+    ] {
+        let mut migrate = programs::command(stock());
+        migrate.arg("migrate").args(flags).current_dir(&folder);
+        migrate.env("STOCK_CONFIG", variable);
+        let output = programs::output(migrate).await?;
+        let said = String::from_utf8(output.stderr)?;
+        assert_eq!(output.status.code(), Some(2), "{said}");
+        assert!(
+            said.contains(name) && said.contains("DATABASE_URL"),
+            "{said}"
+        );
+        assert_eq!(
+            std::fs::read_dir(&folder)?.count(),
+            0,
+            "no database is made"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_creation_can_be_repeated_after_its_log_entry_was_pruned() -> anyhow::Result<()> {
+    // The log of 1/0 is pruned. It was created with 100 units of product 7.
+    let site = Site::restore(Servers::None, &Release::named("171aedf")).await?;
+    let instance = site.serve(stock(), &[]).await?;
+    instance.expect(&change("more", "1/0/add", 5)).await?;
+    let before = instance.expect(&get("/v1/stocks/1/0")).await?;
+    for (request, status) in [
+        (create("1/0", 7, 100), 200),
+        (create("1/0", 7, 1), 200),
+        (create("1/0", 8, 100), 409),
+        // The log has the creation of 1/5, with 20 units.
+        (create("1/5", 7, 20), 200),
+        (create("1/5", 7, 21), 409),
+    ] {
+        assert_eq!(instance.ask(&request).await?["status"], status, "{request}");
+    }
+    assert_eq!(instance.expect(&get("/v1/stocks/1/0")).await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_page_for_trying_requests_keeps_its_addresses() -> anyhow::Result<()> {
+    let site = Site::start(Servers::None).await?;
+    let instance = site.serve(stock(), &[]).await?;
+    let page = instance.expect(&get("/docs")).await?;
+    for path in ["/docs/", "/docs/index.html"] {
+        assert_eq!(instance.expect(&get(path)).await?, page);
+    }
+    Ok(())
+}

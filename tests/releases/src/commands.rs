@@ -1,0 +1,96 @@
+//! The commands, flags and variables of a program, as its help shows them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Output;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Release, programs};
+
+/// The file of a release, with an [`Offer`] for each command, such as `stock logs prune`.
+pub const FILE: &str = "commands.json";
+
+/// What one command accepts.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Offer {
+    flags: BTreeSet<String>,
+    variables: BTreeSet<String>,
+}
+
+/// All commands of the program `name`.
+pub async fn list(name: &str, program: &Path) -> anyhow::Result<BTreeMap<String, Offer>> {
+    let mut found = BTreeMap::new();
+    let mut unread = vec![name.to_owned()];
+    while let Some(command) = unread.pop() {
+        let help = String::from_utf8(ask(program, &command, &["--help"]).await?.stdout)?;
+        unread.extend(subcommands(&help).map(|word| format!("{command} {word}")));
+        found.insert(command, offer(&help));
+    }
+    Ok(found)
+}
+
+/// What the program `name` of a release accepted, and `program` does not.
+pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Result<Vec<String>> {
+    let mut recorded: BTreeMap<String, Offer> = release.json(FILE)?;
+    recorded.retain(|command, _| command.split(' ').next() == Some(name));
+    anyhow::ensure!(!recorded.is_empty(), "{FILE} does not have `{name}`");
+    // The help of a command leaves out the variables that this command does not use.
+    let present = list(name, program).await?.into_values();
+    let variables: BTreeSet<_> = present.flat_map(|offer| offer.variables).collect();
+    let mut gone = Vec::new();
+    for (command, recorded) in recorded {
+        let help = ask(program, &command, &["--help"]).await?;
+        if !help.status.success() {
+            gone.push(format!("`{command}` is gone"));
+            continue;
+        }
+        let shown = offer(&String::from_utf8(help.stdout)?);
+        for flag in recorded.flags.difference(&shown.flags) {
+            // A hidden flag keeps the promise. It may take the first --help as its value.
+            let answer = ask(program, &command, &[flag, "--help", "--help"]).await?;
+            if String::from_utf8(answer.stderr)?.contains("unexpected argument") {
+                gone.push(format!("`{command}` has no flag {flag}"));
+            }
+        }
+        let variables = recorded.variables.difference(&variables);
+        gone.extend(variables.map(|variable| format!("`{command}` has no variable {variable}")));
+    }
+    Ok(gone)
+}
+
+async fn ask(program: &Path, command: &str, flags: &[&str]) -> anyhow::Result<Output> {
+    let mut call = programs::command(program);
+    call.args(command.split(' ').skip(1)).args(flags);
+    programs::output(call).await
+}
+
+fn subcommands(help: &str) -> impl Iterator<Item = &str> {
+    let section = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    section
+        .take_while(|line| !line.is_empty())
+        .filter(|line| !line.starts_with("   "))
+        .filter_map(|line| line.split_whitespace().next())
+        .filter(|word| *word != "help")
+}
+
+fn offer(help: &str) -> Offer {
+    // Descriptions are indented further than the flags that they describe.
+    let options = help.lines().filter(|line| {
+        let indent = line.len() - line.trim_start().len();
+        (2..=6).contains(&indent)
+    });
+    let flags = options.flat_map(|line| {
+        let words = line.split([' ', ',', '[']).filter(|word| !word.is_empty());
+        words.take_while(|word| word.starts_with('-') && *word != "-")
+    });
+    let words = help.split(|letter: char| !letter.is_ascii_uppercase() && letter != '_');
+    let is_variable = |word: &&str| {
+        let (start, rest) = word.split_once('_').unwrap_or_default();
+        ["DATABASE", "REDIS", "REDLOCK", "RUST", "STOCK"].contains(&start) && !rest.is_empty()
+    };
+    Offer {
+        flags: flags.map(str::to_owned).collect(),
+        variables: words.filter(is_variable).map(str::to_owned).collect(),
+    }
+}

@@ -1,0 +1,185 @@
+//! Records the keys that a release of `redlock` leaves on a node and what its command answers, and
+//! replays both.
+
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::Stdio;
+
+use anyhow::{Context, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use testkit::{Process, RedisServer};
+
+use crate::differences::differences;
+use crate::{PATIENCE, Release, keys, programs};
+
+/// The keys of the node, as commands. The locks [`HELD`] and perhaps [`READ`] are held.
+pub const KEYS: &str = "lock-keys.jsonl";
+const CONVERSATION: &str = "lock-conversation.jsonl";
+
+/// The name of an exclusive lock that is held.
+pub const HELD: &str = "held";
+/// The name of a lock with readers and a waiting writer, if the release has shared locks.
+pub const READ: &str = "read";
+/// The name of a free lock. Its counter is far ahead of the clock.
+pub const FREE: &str = "free";
+/// The token that the release gave for [`FREE`] is the next one after this.
+pub const AHEAD: u64 = 4_000_000_000_000_000;
+
+/// Fields that depend on the server, the time, or the wording of a message.
+const VARYING: [&str; 10] = [
+    "clock_ahead_ms",
+    "message",
+    "node",
+    "remaining_ms",
+    "retry_after_ms",
+    "run_id",
+    "ttl_ms",
+    "uptime_seconds",
+    "version",
+    "warnings",
+];
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Exchange {
+    arguments: Vec<String>,
+    answer: Value,
+}
+
+/// Starts a node with the keys of a release.
+pub async fn restore(release: &Release) -> anyhow::Result<RedisServer> {
+    let node = RedisServer::start().await?;
+    keys::restore(&node, &release.lines(KEYS)?).await?;
+    Ok(node)
+}
+
+/// Repeats the commands with `redlock`, on the keys of a release.
+pub async fn replay(release: &Release, redlock: &Path) -> anyhow::Result<Vec<String>> {
+    let node = restore(release).await?;
+    let mut found = Vec::new();
+    for Exchange { arguments, answer } in release.lines(CONVERSATION)? {
+        let place = format!("redlock {}: answer", arguments.join(" "));
+        let present = ask(redlock, &node, &arguments).await?;
+        found.extend(differences(&place, &answer, &present, &VARYING));
+    }
+    Ok(found)
+}
+
+/// Takes locks with the programs in this folder, and records the keys and the answers about them.
+pub async fn record(release: &Release, folder: &Path) -> anyhow::Result<()> {
+    let (redlock, reader) = (folder.join("redlock"), folder.join("reader"));
+    release.write_lines(KEYS, &take_locks(&redlock, &reader).await?)?;
+    let node = restore(release).await?;
+    let mut commands = vec![
+        "preflight --json",
+        "inspect held --json",
+        "inspect free --json",
+        "run -r held --wait 0 --json -- true",
+        "run -r held --ttl never -- true",
+        "release held --json",
+        "release held --force --json",
+        "run -r held --wait 0 -- false",
+        "run -r held --wait 0 -- no-such-program",
+        "run -r free -- printenv REDLOCK_FENCE",
+    ];
+    if reader.exists() {
+        commands.push("run -r read --wait 0 --json -- true");
+    }
+    let mut exchanges = Vec::new();
+    for command in commands {
+        let arguments: Vec<_> = command.split(' ').map(str::to_owned).collect();
+        let answer = ask(&redlock, &node, &arguments).await?;
+        exchanges.push(Exchange { arguments, answer });
+    }
+    release.write_lines(CONVERSATION, &exchanges)
+}
+
+async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Commands> {
+    let node = RedisServer::start().await?;
+    let urls = [node.url()];
+    let counter = format!("redlock:fence:{{{FREE}}}");
+    node.command(&["SET", &counter, &AHEAD.to_string()]).await?;
+    let mut free = Holder::exclusive(redlock, &urls, FREE)?;
+    ensure!(free.token()? > AHEAD, "{counter} is not the counter");
+    free.release().await;
+
+    let mut holders = vec![Holder::exclusive(redlock, &urls, HELD)?];
+    if reader.exists() {
+        holders.push(Holder::shared(reader, &urls, READ)?);
+        holders.push(Holder::shared(reader, &urls, READ)?);
+    }
+    for holder in &mut holders {
+        holder.token()?;
+    }
+    if reader.exists() {
+        holders.push(Holder::exclusive(redlock, &urls, READ)?);
+        let has_mark = async || !node.keys("redlock:wanted:*").await.is_empty();
+        testkit::eventually(PATIENCE, has_mark).await;
+    }
+    keys::dump(&node, "*", 600_000).await
+}
+
+/// The exit status, and each line of JSON in the output.
+async fn ask(redlock: &Path, node: &RedisServer, arguments: &[String]) -> anyhow::Result<Value> {
+    let mut command = command(redlock, &[node.url()]);
+    command.args(arguments);
+    let output = programs::output(command).await?;
+    let lines = |bytes: &[u8]| -> Vec<Value> {
+        let lines = bytes.split(|byte| *byte == b'\n');
+        lines
+            .filter_map(|line| serde_json::from_slice(line).ok())
+            .collect()
+    };
+    let (stdout, stderr) = (lines(&output.stdout), lines(&output.stderr));
+    Ok(json!({"status": output.status.code(), "stdout": stdout, "stderr": stderr}))
+}
+
+/// The command `redlock` on nodes that vote at once.
+#[must_use]
+pub fn command(redlock: &Path, urls: &[String]) -> std::process::Command {
+    let mut command = programs::command(redlock);
+    command.env("REDLOCK_NODES", urls.join(","));
+    command.env("REDLOCK_RESTART_GUARD", "off");
+    command
+}
+
+/// A process that waits for a lock, and then holds it until it is released or dropped.
+#[derive(Debug)]
+pub struct Holder(Process);
+
+impl Holder {
+    /// Starts `redlock run`.
+    pub fn exclusive(redlock: &Path, urls: &[String], name: &str) -> anyhow::Result<Self> {
+        let mut command = command(redlock, urls);
+        command.args([
+            "run", "-r", name, "--owner", "release", "--wait", "60s", "--",
+        ]);
+        command.args(["sh", "-c", "echo $REDLOCK_FENCE; exec cat"]);
+        Self::start(command)
+    }
+
+    /// Starts the program `reader`.
+    pub fn shared(reader: &Path, urls: &[String], name: &str) -> anyhow::Result<Self> {
+        let mut command = programs::command(reader);
+        command.arg(name).args(urls);
+        Self::start(command)
+    }
+
+    fn start(mut command: std::process::Command) -> anyhow::Result<Self> {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        Ok(Self(Process::spawn(&mut command)?))
+    }
+
+    /// Blocks until the process has the lock, and returns its token. Call it once.
+    pub fn token(&mut self) -> anyhow::Result<u64> {
+        let output = self.0.take_output().context("the token was read before")?;
+        let line = BufReader::new(output).lines().next();
+        Ok(line.context("the process did not get the lock")??.parse()?)
+    }
+
+    /// Lets the process release the lock, and waits for its end.
+    pub async fn release(mut self) {
+        drop(self.0.take_input());
+        testkit::eventually(PATIENCE, || std::future::ready(self.0.has_ended())).await;
+    }
+}

@@ -1,0 +1,103 @@
+//! The folder of a recorded release.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/recorded");
+
+/// The recording of a release.
+#[derive(Debug, Clone)]
+pub struct Release {
+    folder: PathBuf,
+}
+
+impl Release {
+    /// The recording in this folder.
+    pub fn at(folder: impl Into<PathBuf>) -> Self {
+        let folder = folder.into();
+        Self { folder }
+    }
+
+    /// The recording of this release.
+    #[must_use]
+    pub fn named(name: &str) -> Self {
+        Self::at(Path::new(RECORDED).join(name))
+    }
+
+    /// Runs a check for every release, and fails if it finds a difference without an upgrade step.
+    pub async fn check_all(
+        check: impl AsyncFn(&Self) -> anyhow::Result<Vec<String>>,
+    ) -> anyhow::Result<()> {
+        let folders = fs::read_dir(RECORDED)?.collect::<Result<Vec<_>, _>>()?;
+        ensure!(!folders.is_empty(), "no release is recorded");
+        let mut breaks = Vec::new();
+        for folder in folders {
+            let name = folder.file_name().to_string_lossy().into_owned();
+            let release = Self::named(&name);
+            let waivers = release.waivers()?;
+            let mut found = check(&release).await.with_context(|| name.clone())?;
+            found.retain(|line| !waivers.iter().any(|waiver| line.contains(waiver)));
+            breaks.extend(found.iter().map(|line| format!("{name}: {line}")));
+        }
+        ensure!(
+            breaks.is_empty(),
+            "a promise is broken:\n{}",
+            breaks.join("\n")
+        );
+        Ok(())
+    }
+
+    /// The breaks that have an upgrade step instead, each as a part of its sentences.
+    fn waivers(&self) -> anyhow::Result<Vec<String>> {
+        if !self.path("upgrade-steps.txt").exists() {
+            return Ok(Vec::new());
+        }
+        let text = self.text("upgrade-steps.txt")?;
+        let lines = text
+            .lines()
+            .filter(|it| !it.is_empty() && !it.starts_with('#'));
+        Ok(lines.map(str::to_owned).collect())
+    }
+
+    /// The path of one of its files.
+    #[must_use]
+    pub fn path(&self, file: &str) -> PathBuf {
+        self.folder.join(file)
+    }
+
+    /// Reads a text file.
+    pub fn text(&self, file: &str) -> anyhow::Result<String> {
+        fs::read_to_string(self.path(file)).with_context(|| format!("cannot read {file}"))
+    }
+
+    /// Reads a JSON file.
+    pub fn json<T: DeserializeOwned>(&self, file: &str) -> anyhow::Result<T> {
+        serde_json::from_str(&self.text(file)?).with_context(|| format!("cannot read {file}"))
+    }
+
+    /// Reads a file with a JSON value on each line.
+    pub fn lines<T: DeserializeOwned>(&self, file: &str) -> anyhow::Result<Vec<T>> {
+        let text = self.text(file)?;
+        let values: Result<_, _> = text.lines().map(serde_json::from_str).collect();
+        values.with_context(|| format!("cannot read {file}"))
+    }
+
+    /// Writes a text file.
+    pub fn write(&self, file: &str, text: &str) -> anyhow::Result<()> {
+        fs::write(self.path(file), text).with_context(|| format!("cannot write {file}"))
+    }
+
+    /// Writes a file with a JSON value on each line.
+    pub fn write_lines<T: Serialize>(&self, file: &str, values: &[T]) -> anyhow::Result<()> {
+        let mut text = String::new();
+        for value in values {
+            text += &serde_json::to_string(value)?;
+            text.push('\n');
+        }
+        self.write(file, &text)
+    }
+}

@@ -1,0 +1,206 @@
+//! The requests with which a release of `stock` is recorded. A new route or field belongs here.
+
+use serde_json::{Value, json};
+
+const TEN_YEARS: u64 = 315_360_000;
+const LARGEST: u64 = (1 << 53) - 1;
+
+/// A request that reads.
+#[must_use]
+pub fn get(path: &str) -> Value {
+    json!({"method": "GET", "path": path})
+}
+
+/// A request that creates the record `VARIANT/WAREHOUSE`.
+#[must_use]
+pub fn create(record: &str, product_id: u64, stock: u64) -> Value {
+    let body = json!({"product_id": product_id, "stock": stock});
+    json!({"method": "PUT", "path": format!("/v1/stocks/{record}"), "body": body})
+}
+
+/// A request that changes a record. `route` is `VARIANT/WAREHOUSE/OPERATION`.
+#[must_use]
+pub fn change(id: &str, route: &str, quantity: u64) -> Value {
+    let body = json!({"request_id": id, "quantity": quantity});
+    json!({"method": "POST", "path": format!("/v1/stocks/{route}"), "body": body})
+}
+
+/// The same for an order.
+#[must_use]
+pub fn order(id: &str, route: &str, quantity: u64, order: &str) -> Value {
+    with(change(id, route, quantity), "order_id", order)
+}
+
+/// A request that changes several variants, each with its quantity, for an order.
+#[must_use]
+pub fn basket(id: &str, operation: &str, order: &str, lines: &[(u64, u64)]) -> Value {
+    let line = |(variant, quantity): &(u64, u64)| {
+        json!({
+            "variant_id": variant, "warehouse_id": 0, "operation": operation,
+            "quantity": quantity, "order_id": order,
+        })
+    };
+    let lines: Vec<_> = lines.iter().map(line).collect();
+    let body = json!({"request_id": id, "operations": lines});
+    json!({"method": "POST", "path": "/v1/operations", "body": body})
+}
+
+/// The request with one more field in its body.
+pub fn with(mut request: Value, field: &str, value: impl Into<Value>) -> Value {
+    request["body"][field] = value.into();
+    request
+}
+
+fn lasting(request: Value) -> Value {
+    with(request, "expires_in", TEN_YEARS)
+}
+
+/// Stored first. Their log entries are then pruned.
+pub(crate) fn pruned() -> Vec<Value> {
+    vec![
+        create("1/0", 7, 100),
+        order("pruned-lock", "1/0/lock", 2, "pruned"),
+        order("pruned-unlock", "1/0/unlock", 2, "pruned"),
+    ]
+}
+
+/// Stored next. The last hold expires, and then a consumer gets its cursor.
+pub(crate) fn before_cursor() -> Vec<Value> {
+    vec![
+        create("1/5", 7, 20),
+        create("2/0", 7, 50),
+        create("3/0", 8, 0),
+        create("9/0", 9, 30),
+        create("10/0", 9, 12),
+        create(&format!("{LARGEST}/{LARGEST}"), LARGEST, LARGEST),
+        order("open-lock", "1/0/lock", 3, "open"),
+        lasting(order("long-lock", "1/0/lock", 4, "long")),
+        lasting(order("paid-lock", "1/0/lock", 5, "paid")),
+        order("paid-reserve", "1/0/reserve", 5, "paid"),
+        order("shipped-lock", "1/5/lock", 6, "shipped"),
+        order("shipped-reserve", "1/5/reserve", 6, "shipped"),
+        order("shipped-release", "1/5/release", 2, "shipped"),
+        order("shipped-deduct", "1/5/deduct", 4, "shipped"),
+        with(
+            order("expired-lock", "2/0/lock", 7, "expired"),
+            "expires_in",
+            1,
+        ),
+    ]
+}
+
+/// Stored after the cursor.
+pub(crate) fn after_cursor() -> Vec<Value> {
+    let odd = "Aa'\"\\%_~".repeat(8);
+    vec![
+        basket("basket-lock", "lock", "basket", &[(1, 1), (2, 2)]),
+        change("no-order-lock", "2/0/lock", 3),
+        change("no-order-unlock", "2/0/unlock", 1),
+        with(change("goods", "3/0/add", 9), "version", 0),
+        with(change("counted", "3/0/reset", 4), "expected_stock", 9),
+        order(&odd, &format!("{LARGEST}/{LARGEST}/lock"), LARGEST, &odd),
+    ]
+}
+
+/// Stored last, with resident records. At least the last orders wait in Redis.
+pub(crate) fn waiting() -> Vec<Value> {
+    vec![
+        basket(
+            "waiting-basket",
+            "lock",
+            "waiting-basket",
+            &[(9, 4), (10, 5)],
+        ),
+        order("waiting-reserve", "10/0/reserve", 5, "waiting-basket"),
+        order("waiting-deduct", "10/0/deduct", 2, "waiting-basket"),
+        change("waiting-add", "10/0/add", 7),
+        order("waiting-1", "9/0/lock", 2, "waiting-1"),
+        lasting(order("waiting-2", "9/0/lock", 3, "waiting-2")),
+    ]
+}
+
+/// Asked of the stored data. None of them changes it.
+pub(crate) fn questions(cursor: &str) -> Vec<Value> {
+    let reads = [
+        "/v1/stocks",
+        "/v1/stocks?limit=2&cursor=2",
+        "/v1/stocks?product_id=7",
+        "/v1/stocks?variant_id=1",
+        "/v1/stocks?variant_ids=1,3&warehouse_id=0",
+        "/v1/stocks?available_below=5",
+        "/v1/stocks/1/0",
+        &format!("/v1/stocks/{LARGEST}/{LARGEST}"),
+        "/v1/stocks/1/0/logs?limit=3",
+        "/v1/stocks/1/5/logs?limit=2&cursor=4",
+        "/v1/requests/basket-lock",
+        "/v1/requests/pruned-lock",
+        "/v1/changes",
+        &format!("/v1/changes?after={cursor}"),
+        &format!("/v1/changes?after={}", pruned().len()),
+        "/v1/changes?after=1",
+    ];
+    let orders = [
+        "open", "long", "paid", "shipped", "expired", "basket", "pruned",
+    ];
+    let holds = orders.map(|order| get(&format!("/v1/orders/{order}/holds")));
+    let repeats = [vec![create("1/0", 7, 100)], before_cursor(), after_cursor()].concat();
+    [reads.map(get).to_vec(), holds.to_vec(), repeats, refusals()].concat()
+}
+
+fn refusals() -> Vec<Value> {
+    let mut stranger = get("/v1/stocks/1/0");
+    stranger["headers"] = json!({"Authorization": "Bearer wrong"});
+    vec![
+        order("open-lock", "1/0/lock", 4, "open"),
+        change("refused", "3/0/lock", 5),
+        change("refused", "1/0/unlock", 1),
+        change("refused", "1/0/deduct", 1),
+        order("refused", "1/0/reserve", 1, "unknown"),
+        order("refused", "1/0/reserve", 4, "open"),
+        order("refused", "2/0/reserve", 7, "expired"),
+        change("refused", &format!("{LARGEST}/{LARGEST}/add"), 1),
+        change("refused", "1/0/reset", 1),
+        change("refused", "3/0/lock", 0),
+        change("refused", "3/0/steal", 1),
+        change("refused", "9/0/lock", 1),
+        basket("refused", "lock", "refused", &[(1, 1), (3, 5)]),
+        get("/v1/stocks/4/0"),
+        get("/v1/stocks?limit=0"),
+        json!({"method": "DELETE", "path": "/v1/stocks/1/0"}),
+        stranger,
+    ]
+}
+
+/// They change the stored data.
+pub(crate) fn changes() -> Vec<Value> {
+    vec![
+        create("4/0", 8, 10),
+        order("new-reserve", "1/0/reserve", 4, "long"),
+        order("new-unlock", "1/0/unlock", 3, "open"),
+        order("new-release", "1/0/release", 1, "paid"),
+        order("new-deduct", "1/0/deduct", 4, "paid"),
+        lasting(order("new-lock", "4/0/lock", 1, "new")),
+        with(change("new-add", "3/0/add", 6), "version", 2),
+        with(change("new-reset", "3/0/reset", 0), "expected_stock", 10),
+        basket("new-basket", "reserve", "basket", &[(1, 1), (2, 2)]),
+        get("/v1/stocks/1/0/logs?limit=2"),
+        get("/v1/orders/basket/holds"),
+    ]
+}
+
+/// They show that the waiting orders are in the database, each once.
+pub(crate) fn about_residents() -> Vec<Value> {
+    let reads = [
+        "/v1/stocks/9/0",
+        "/v1/stocks/9/0/logs",
+        "/v1/stocks/10/0/logs",
+        "/v1/orders/waiting-2/holds",
+        "/v1/orders/waiting-basket/holds",
+    ];
+    let last = vec![
+        order("waiting-paid", "9/0/reserve", 3, "waiting-2"),
+        get("/v1/stocks/9/0/logs"),
+        get("/v1/stocks"),
+    ];
+    [reads.map(get).to_vec(), waiting(), last].concat()
+}

@@ -1,12 +1,14 @@
--- Removes entries of a journal, and lists their refused requests unless another instance has done so.
+-- Removes entries of a journal. Lists their refused requests, unless another instance has done so.
 --
 -- KEYS: the journal, the stream of refused orders
--- ARGV: {id in the journal: [[request id, changes, reason], …], …}
+-- ARGV: {id in the journal: [[request id, changes, reason], ...], ...}
+-- luacheck: read globals cjson
 
 for id, requests in pairs(cjson.decode(ARGV[1])) do
   if redis.call('XRANGE', KEYS[1], id, id)[1] then
     for _, refused in ipairs(requests) do
-      redis.call('XADD', KEYS[2], '*', 'reason', refused[3], 'request', refused[1], 'order', refused[2])
+      local request, changes, reason = unpack(refused)
+      redis.call('XADD', KEYS[2], '*', 'reason', reason, 'request', request, 'order', changes)
     end
     redis.call('XDEL', KEYS[1], id)
   end

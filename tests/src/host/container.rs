@@ -157,7 +157,10 @@ impl ContainerHost {
         let container = self.container.lock().await.take();
         // The drop blocks until the engine has removed the container. If that fails, the next
         // start reports that the name is in use.
-        let _ = tokio::task::spawn_blocking(move || drop(container)).await;
+        let remove = move || {
+            let _removed = container;
+        };
+        let _ = tokio::task::spawn_blocking(remove).await;
     }
 
     async fn container(&self) -> Result<MappedMutexGuard<'_, Container>, FaultError> {

@@ -23,6 +23,7 @@ async fn preflight_tells_what_could_drop_locks() {
     let blind = format!("redis://blind:pw@{}", servers[1].addr());
     let redlock = Redlock::builder()
         .nodes([servers[0].url(), blind])
+        .node_timeout(2 * SECOND)
         .build()
         .unwrap();
     let preflight = redlock.preflight().await;

@@ -54,6 +54,7 @@ async fn a_wrapper_around_a_node_keeps_the_restart_guard() {
     let server = RedisServer::start().await.unwrap();
     let redlock = Redlock::builder()
         .node(Wrapper(RedisNode::open(&server.url()).unwrap()))
+        .node_timeout(2 * SECOND)
         .build()
         .unwrap();
     let error = redlock.try_lock("job").await.unwrap_err();

@@ -1,9 +1,9 @@
 //! Servers that refuse requests, for a while or for ever.
 
-use redlock::{Cause, LockError, Redlock, RestartGuard};
+use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
-use crate::support::{command, connected, millis};
+use crate::support::{command, connected, millis, unguarded};
 
 /// Two of three nodes refuse, and work again while a lock waits.
 #[tokio::test]
@@ -57,8 +57,8 @@ async fn a_server_with_too_many_clients_is_no_wrong_password() {
     command(&server, &["CONFIG", "SET", "maxclients", "1"]).await;
     let _only = tokio::net::TcpStream::connect(server.addr()).await.unwrap();
     tokio::time::sleep(millis(100)).await;
-    let builder = Redlock::builder().nodes([format!("redis://:right@{}", server.addr())]);
-    let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
+    let builder = unguarded().nodes([format!("redis://:right@{}", server.addr())]);
+    let redlock = builder.build().unwrap();
     let failures = async || match redlock.try_lock("job").await {
         Err(LockError::Unavailable { nodes, .. }) => nodes,
         other => panic!("{other:?}"),

@@ -1,0 +1,79 @@
+//! `cargo xtask test` prepares only what the chosen tests need, and says what it left out. Here
+//! scripts replace cargo and docker, and no other program can be found.
+
+#![allow(missing_docs, reason = "a test's name says what it shows")]
+#![allow(
+    clippy::unwrap_used,
+    reason = "in a test a failed unwrap is a failed test"
+)]
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+const STANDALONE: &str = "redlock::redlock-tests standalone::settings::ttls";
+const CONTAINER: &str = "redlock::redlock-tests containers::nodes::conformance::redis_8";
+
+const CARGO: &str = r#"#!/bin/sh
+case $2 in
+  list) echo "$CHOSEN" ;;
+  run) echo "cargo $* with Python '$TESTKIT_PYTHON'" >&2; echo 'Summary [1s]' >&2 ;;
+esac
+"#;
+
+/// An engine that does not answer.
+const DOCKER: &str = "#!/bin/sh\nexit 1\n";
+
+/// Runs the command as if its arguments chose these tests. Returns its success and its messages.
+fn xtask(chosen: &[&str], options: &[&str]) -> (bool, String) {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, script) in [("cargo", CARGO), ("docker", DOCKER)] {
+        let path = folder.path().join(name);
+        fs::write(&path, script).unwrap();
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let output = Command::new(env!("CARGO_BIN_EXE_xtask"))
+        .arg("test")
+        .args(options)
+        .args(["--", "filter"])
+        .env_clear()
+        .env("PATH", folder.path())
+        .env("CHOSEN", chosen.join("\n"))
+        .output()
+        .unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    (output.status.success(), said)
+}
+
+#[test]
+fn standalone_tests_need_no_program() {
+    let (success, said) = xtask(&[STANDALONE], &[]);
+    assert!(success, "{said}");
+    assert!(
+        said.contains("--profile default filter with Python ''"),
+        "{said}"
+    );
+    assert!(
+        !said.contains("missing") && !said.contains("container"),
+        "{said}"
+    );
+}
+
+#[test]
+fn container_tests_without_an_engine_are_listed_as_not_run() {
+    let (success, said) = xtask(&[STANDALONE, CONTAINER], &[]);
+    assert!(success, "{said}");
+    assert!(said.contains("--profile without-containers"), "{said}");
+    assert!(
+        said.contains(&format!("NOT RUN {CONTAINER}: no container engine")),
+        "{said}"
+    );
+    assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");
+}
+
+#[test]
+fn required_container_tests_without_an_engine_are_a_failure() {
+    let (success, said) = xtask(&[CONTAINER], &["--require", "containers"]);
+    assert!(!success && said.contains("are required"), "{said}");
+    assert!(!said.contains("nextest run"), "{said}");
+}

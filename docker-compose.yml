@@ -15,9 +15,10 @@
 
 # Five independent masters, not a cluster and not replicas. Nothing is evicted, because two clients could then hold the
 # same lock. Nothing is written to disk: a restarted node is empty, and does not vote until the longest lease is over.
+# 192 MB hold the token counters of about a million names.
 x-lock-node: &lock-node
   image: redis:7
-  command: ["redis-server", "--save", "", "--appendonly", "no", "--maxmemory-policy", "noeviction"]
+  command: ["redis-server", "--save", "", "--appendonly", "no", "--maxmemory", "192mb", "--maxmemory-policy", "noeviction"]
   restart: unless-stopped
   healthcheck:
     test: ["CMD", "redis-cli", "ping"]

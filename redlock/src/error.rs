@@ -15,8 +15,7 @@ use crate::protocol::resource::InvalidName;
 #[non_exhaustive]
 pub enum LockError {
     /// Another client holds the resource.
-    #[error("`{resource}` is held by {}; its lease runs another {} unless renewed",
-        holder.as_deref().unwrap_or("another client"), shown(*retry_after))]
+    #[error("`{resource}` {}", held(holder.as_deref(), *retry_after, *never_expires))]
     #[non_exhaustive]
     Contended {
         /// The requested resource.
@@ -27,6 +26,9 @@ pub enum LockError {
         /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client has set it. `None` if
         /// no client is known to hold a quorum of nodes, for example because several ask at the same moment.
         holder: Option<String>,
+        /// Whether keys that never expire are in the way. Such a key is no lease, and may be data of
+        /// an application, so the message does not show it.
+        never_expires: bool,
     },
     /// No quorum of nodes granted the lock, because nodes did not answer or do not vote.
     #[error("no quorum of lock nodes granted `{resource}`: {}", list(nodes))]
@@ -36,6 +38,8 @@ pub enum LockError {
         resource: String,
         /// Each node that failed, with its own cause.
         nodes: Vec<NodeFailure>,
+        /// Whether no retry can succeed until settings change, for example a password.
+        is_lasting: bool,
     },
     /// The lock was not free within the time to wait.
     #[error("`{resource}` was not acquired within {waited:.1?}: {last}")]
@@ -193,6 +197,19 @@ impl From<InvalidName> for LockError {
             reason,
         }
     }
+}
+
+fn held(holder: Option<&str>, retry_after: Duration, never_expires: bool) -> String {
+    if never_expires {
+        return "has a key that never expires, so it is no lease and may be data; \
+            `Builder::key_prefix` keeps locks apart"
+            .to_owned();
+    }
+    format!(
+        "is held by {}; its lease runs another {} unless renewed",
+        holder.unwrap_or("another client"),
+        shown(retry_after)
+    )
 }
 
 /// Writes a time for people: whole seconds, rounded up, or milliseconds below one second.

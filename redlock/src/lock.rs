@@ -199,6 +199,7 @@ impl LockRequest {
                 Err(LockError::Unavailable {
                     resource: self.resource.to_string(),
                     nodes,
+                    is_lasting: false,
                 })
             }
         }

@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::error::{Cause, LockError};
+use crate::error::{Cause, LockError, NodeFailure};
 use crate::lock::{Guard, LockRequest, Patience};
 use crate::node::Request;
 use crate::protocol::fencing::FencingToken;
@@ -41,6 +41,8 @@ const LOOK: Duration = Duration::from_millis(1);
 #[derive(Clone)]
 pub struct Redlock {
     shared: Arc<Shared>,
+    /// As it was set. In the limits of an observer it is zero.
+    max_ttl: Duration,
 }
 
 impl Redlock {
@@ -160,6 +162,12 @@ impl Redlock {
     /// configuration. Sends no request.
     pub fn node_status(&self) -> Vec<(String, Option<Cause>)> {
         self.shared.nodes.ineligible().collect()
+    }
+
+    /// Returns the nodes that do not vote on new locks now, each with its cause and what to change.
+    /// Sends no request.
+    pub fn node_failures(&self) -> Vec<NodeFailure> {
+        self.shared.nodes.refusals().flatten().collect()
     }
 
     /// Returns the leases that this manager holds now, at most `most` of them, in any order. Sends no request.

@@ -16,6 +16,7 @@ use std::fmt;
 use std::sync::Arc;
 
 pub use self::eligibility::Peers;
+pub(crate) use self::info::UNVERIFIED;
 pub use self::info::{NodeInfo, Role};
 #[cfg(feature = "redis")]
 #[doc(hidden)]
@@ -78,6 +79,8 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
 pub struct NodeStatus {
     /// Why the node does not vote on new locks now; `None` if it votes.
     pub ineligible: Option<Cause>,
+    /// Text for people on why the node does not vote, and what to change. May be empty.
+    pub detail: String,
     /// The state of the connection.
     pub connection: ConnectionState,
     /// The last time that the handle connected, found its script missing, or loaded it. A round that began earlier
@@ -91,6 +94,19 @@ pub struct NodeStatus {
     pub publishes: bool,
     /// Whether restarts of the node go unnoticed, so that the restart guard would protect nothing.
     pub hides_restarts: bool,
+    /// Whether the handle accepts any TLS certificate from the server.
+    pub is_unverified: bool,
+}
+
+impl NodeStatus {
+    /// Returns the status of a node that refuses new locks with `refusal`, or votes.
+    fn of(refusal: Option<&NodeError>) -> Self {
+        Self {
+            ineligible: refusal.map(|refusal| refusal.cause().clone()),
+            detail: refusal.map_or("", NodeError::detail).to_owned(),
+            ..Self::default()
+        }
+    }
 }
 
 /// Whether a node is connected.

@@ -193,6 +193,14 @@ impl Verdict {
         self.lasting() > nodes - quorum(nodes)
     }
 
+    /// Whether keys that never expire are the only holders, or leave no quorum by themselves.
+    pub(crate) fn is_blocked_by_data(&self) -> bool {
+        let leases = self.held().filter(|(_, left)| left.is_some()).count();
+        let data = self.held().count() - leases;
+        let nodes = self.answers.len();
+        data > 0 && (leases == 0 || data > nodes - quorum(nodes))
+    }
+
     /// The tokens of the nodes that granted.
     pub(crate) fn tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
         self.answers.iter().filter_map(|answer| match answer {

@@ -13,6 +13,9 @@ pub(crate) mod queue;
 mod redis;
 pub(crate) mod secrets;
 mod time;
+pub(crate) mod tls;
+pub(crate) mod topologies;
+pub(crate) mod users;
 
 pub(crate) use self::managers::{
     connected, count_lost, failures, impatient, over, status, take_many, unguarded, warm_up,

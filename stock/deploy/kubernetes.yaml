@@ -109,7 +109,8 @@ spec:
       containers:
         - name: redis
           image: redis:8
-          args: ["--save", "", "--appendonly", "no", "--maxmemory-policy", "noeviction", "--protected-mode", "no"]
+          # Below the limit of the container, so that a full node refuses new locks and is not killed.
+          args: ["--save", "", "--appendonly", "no", "--maxmemory", "192mb", "--maxmemory-policy", "noeviction", "--protected-mode", "no"]
           ports:
             - { name: redis, containerPort: 6379 }
           readinessProbe:

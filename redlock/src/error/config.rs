@@ -35,6 +35,15 @@ pub enum ConfigError {
         /// What is wrong with it, and what is allowed.
         reason: String,
     },
+    /// A certificate or a key for TLS that cannot be used.
+    #[error("the {what} cannot be used: {reason}")]
+    #[non_exhaustive]
+    InvalidCertificate {
+        /// Which one: `CA certificate`, `client certificate` or `client key`.
+        what: &'static str,
+        /// What is wrong with it, and what is expected.
+        reason: String,
+    },
     /// A default ttl that cannot make a lease.
     #[error("ttl of {ttl:?} is invalid: {problem}")]
     InvalidTtl {

@@ -79,16 +79,20 @@ impl NodeFailure {
             detail: format!("{answer:?}"),
         }
     }
+
+    /// Returns the cause and the detail, for people.
+    pub(crate) fn reason(&self) -> String {
+        if self.detail.is_empty() {
+            self.cause.to_string()
+        } else {
+            format!("{} ({})", self.cause, self.detail)
+        }
+    }
 }
 
 impl fmt::Display for NodeFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.node, self.cause)?;
-        if self.detail.is_empty() {
-            Ok(())
-        } else {
-            write!(f, " ({})", self.detail)
-        }
+        write!(f, "{}: {}", self.node, self.reason())
     }
 }
 
@@ -136,6 +140,16 @@ impl NodeError {
             is_lasting: true,
             ..self
         }
+    }
+
+    /// The same failure, with a sentence on what to change.
+    pub(crate) fn with_advice(self, advice: &str) -> Self {
+        let detail = format!("{}; {advice}", self.detail);
+        Self { detail, ..self }
+    }
+
+    pub(crate) fn detail(&self) -> &str {
+        &self.detail
     }
 
     /// Whether only a change of settings can fix it. A lock does not wait if this leaves no quorum.

@@ -230,6 +230,7 @@ impl Attempt<'_> {
                 .min()
                 .unwrap_or(limits.max_ttl),
             holder: on_quorum(held().map(|(value, _)| value), verdict.answers.len()).map(owner_of),
+            never_expires: verdict.is_blocked_by_data(),
         }
     }
 
@@ -238,6 +239,7 @@ impl Attempt<'_> {
         LockError::Unavailable {
             resource: self.acquisition.name.to_owned(),
             nodes,
+            is_lasting: verdict.is_hopeless(),
         }
     }
 }

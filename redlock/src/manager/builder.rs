@@ -46,6 +46,7 @@ pub struct Builder {
     key_prefix: String,
     owner: Option<String>,
     restart_guard: RestartGuard,
+    is_observer: bool,
     seed: Option<u64>,
 }
 
@@ -66,6 +67,7 @@ impl Redlock {
             key_prefix: String::new(),
             owner: None,
             restart_guard: RestartGuard::MaxTtl,
+            is_observer: false,
             seed: None,
         }
     }
@@ -159,6 +161,14 @@ impl Builder {
         self
     }
 
+    /// Builds a manager that only looks, for tools and monitors. It does not tell the nodes its
+    /// [`max_ttl`](Self::max_ttl), so it cannot prolong the quarantine for other clients. In return
+    /// it takes no locks: every ttl is too long for it.
+    pub fn observer(mut self) -> Self {
+        self.is_observer = true;
+        self
+    }
+
     /// Derives all random choices and the time of day from `seed`, so that a simulation on a paused clock replays.
     /// Managers with the same seed use the same owner values: never use this with real nodes.
     #[cfg(feature = "sim")]
@@ -184,8 +194,13 @@ impl Builder {
         let wait = self
             .wait
             .unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
-        let peers = Peers::new(limits, guard);
+        let peers = Peers::new(limits, guard).observing(self.is_observer);
         nodes.iter().for_each(|node| node.join(&peers));
+        // No lease may be longer than the nodes are told.
+        let limits = Limits {
+            max_ttl: peers.max_ttl(),
+            ..limits
+        };
         let is_simulated = nodes.iter().any(|node| node.is_simulated());
         let (clock, rng) = match self.seed {
             Some(seed) => (Clock::replayed(), Rng::seeded(seed)),
@@ -201,6 +216,7 @@ impl Builder {
         );
         Ok(Redlock {
             shared: Arc::new(shared),
+            max_ttl: self.limits.max_ttl,
         })
     }
 }

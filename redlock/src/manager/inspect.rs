@@ -173,7 +173,8 @@ impl fmt::Display for NodeInspection {
         };
         match remaining {
             Some(remaining) => write!(f, "{}: held by {value} for {remaining:?}", self.node),
-            None => write!(f, "{}: held by {value} for ever", self.node),
+            // The value may be the data of an application.
+            None => write!(f, "{}: a key that never expires, so no lease", self.node),
         }
     }
 }

@@ -1,24 +1,19 @@
 //! Checks the state of every node before a lock needs it, and warns about problems.
 
-use std::fmt;
-use std::sync::Arc;
-use std::time::Duration;
+mod trial;
 
+use std::fmt;
+
+use self::trial::{Outcome, Report, Trial};
 use super::Redlock;
 use crate::error::{Cause, NodeFailure};
-use crate::node::{NodeInfo, Reply, Request, Role};
-use crate::protocol::fencing::FencingToken;
-use crate::protocol::limits::Access;
+use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED};
 use crate::protocol::quorum::quorum;
-use crate::protocol::resource::owner_value;
+use crate::round::Until;
 use crate::round::nodes::CONNECTING;
-use crate::round::{Until, Verdict};
 
-/// How long the key lives that [`Redlock::preflight`] writes, if its release does not arrive.
-const TRIAL: Duration = Duration::from_secs(1);
-
-/// How many late answers in a row show that a node is too slow. One late answer may be a pause of the client.
-const ATTEMPTS: usize = 3;
+const NO_NOTICES: &str = "it sends no notices of releases, so waiting clients poll; notices need \
+    RESP3, and the permissions &redlock:released:* +publish +subscribe";
 
 /// The state of every node, with warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +35,9 @@ pub struct NodePreflight {
     pub info: Result<Option<NodeInfo>, NodeFailure>,
     /// Why the node does not vote on new locks now; `None` if it votes.
     pub ineligible: Option<Cause>,
+    /// Whether the user may lock only some of the names behind the
+    /// [key prefix](crate::Builder::key_prefix). No lock could be tried then.
+    pub restricts_names: bool,
     #[doc(hidden)]
     #[deprecated(note = "use `ineligible`")]
     pub barred: Option<Cause>,
@@ -57,9 +55,12 @@ impl Preflight {
 }
 
 impl Redlock {
-    /// Checks every node: role, version, run_id, persistence, eviction, clock, and whether it votes within the node
-    /// timeout. The warnings say what to fix. Waits for connections to come up, about two seconds at most. A slow node
-    /// adds up to four node timeouts.
+    /// Checks every node: role, version, run_id, persistence, eviction, memory and clock. Then tries
+    /// a lock with a short-lived key, which shows missing permissions and notices, shards of a
+    /// cluster, and nodes that exceed the node timeout. The warnings say what to fix.
+    ///
+    /// Waits for connections to come up, at most two seconds longer than the node timeout. A slow
+    /// node adds a few node timeouts.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -70,132 +71,119 @@ impl Redlock {
     /// ```
     pub async fn preflight(&self) -> Preflight {
         let nodes = &self.shared.nodes;
-        let max_ttl = nodes.limits.max_ttl;
-        let reports = nodes.ask(|_| {
-            Some(Request::Info {
-                max_ttl: Some(max_ttl),
-            })
-        });
-        // Waits longer than a lock does, because the state of a slow node is useful too.
-        let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
-        let reports = nodes
-            .wait(&reports, Until::Complete, limit, CONNECTING)
-            .await;
-        let written = self.try_writing(&reports).await;
-        let answers = reports
-            .replies(nodes)
-            .zip(written.replies(nodes))
-            .zip(nodes.ineligible());
-        let mut warnings = Vec::new();
-        let states = answers.map(|(((node, report), (_, write)), (_, ineligible))| {
-            let info = match report {
-                Ok(Reply::Info(info)) => Ok(info.map(|info| *info)),
-                Ok(other) => Err(NodeFailure::unexpected(node, &other)),
-                Err(failure) => Err(failure),
+        let reports = self.reports().await;
+        let outcomes = Trial::run(&self.shared, &reports).await;
+        let mut preflight = Preflight {
+            nodes: Vec::new(),
+            warnings: Vec::new(),
+        };
+        let handles = nodes.names().zip(nodes.refusals()).zip(nodes.statuses());
+        for ((report, outcome), ((node, refusal), status)) in
+            reports.into_iter().zip(outcomes).zip(handles)
+        {
+            let findings = Findings {
+                report,
+                outcome,
+                refusal,
+                is_unverified: status.is_unverified,
             };
-            let failure = info
-                .as_ref()
-                .err()
-                .cloned()
-                .or(write.err())
-                .filter(|failure| match failure.cause {
-                    // A fresh node that is too slow will not vote later either.
-                    Cause::Timeout => true,
-                    // The user's ACL may forbid the test key but allow the real keys.
-                    Cause::Auth => false,
-                    _ => ineligible.is_none(),
-                });
-            warnings.extend(warnings_of(
-                node,
-                &info,
-                failure.as_ref(),
-                ineligible.as_ref(),
-                max_ttl,
-            ));
-            let ineligible = ineligible.or(failure.map(|failure| failure.cause));
-            #[expect(deprecated, reason = "earlier programs read it")]
-            NodePreflight {
-                node: node.to_owned(),
-                info,
-                barred: ineligible.clone(),
-                ineligible,
-            }
-        });
-        let states: Vec<_> = states.collect();
+            preflight.warnings.extend(self.warnings(node, &findings));
+            preflight.nodes.push(findings.into_state(node));
+        }
         if nodes.len().is_multiple_of(2) {
             let (all, fewer) = (nodes.len(), nodes.len() - 1);
-            warnings.push(format!(
+            preflight.warnings.push(format!(
                 "{all} nodes survive no more failures than {fewer} would: use an odd number"
             ));
         }
-        Preflight {
-            nodes: states,
-            warnings,
-        }
+        preflight
     }
 
-    /// Writes and deletes a key on each node that has sent its report. Each attempt has the node timeout.
-    async fn try_writing(&self, reports: &Verdict) -> Verdict {
-        let (shared, nodes) = (&self.shared, &self.shared.nodes);
-        let key = owner_value(
-            &format!("{}redlock-preflight", shared.prefix),
-            nodes.rng.bytes(),
-        );
-        let claim = shared.claim(&Arc::from([key]), Access::Exclusive);
-        // Unlike an acquire, a heal also reaches a node that does not vote yet.
-        let heal = Request::Heal {
-            claim: Arc::clone(&claim),
-            ttl: TRIAL,
-            token: FencingToken::ZERO,
+    /// Asks every node what it is.
+    async fn reports(&self) -> Vec<Report> {
+        let nodes = &self.shared.nodes;
+        let max_ttl = Some(nodes.limits.max_ttl);
+        let round = nodes.ask(|_| Some(Request::Info { max_ttl }));
+        // Waits longer than a lock does, because the state of a slow node is useful too.
+        let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
+        let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
+        let report = |(node, reply)| match reply {
+            Ok(Reply::Info(info)) => Ok(info.map(|info| *info)),
+            Ok(other) => Err(NodeFailure::unexpected(node, &other)),
+            Err(failure) => Err(failure),
         };
-        let has_reported = |node: usize| matches!(reports.answers[node], Some(Ok(_)));
-        let attempt = async || {
-            let round = nodes.ask(|node| has_reported(node).then(|| heal.clone()));
-            nodes
-                .wait(
-                    &round,
-                    Until::Complete,
-                    nodes.limits.node_timeout,
-                    Duration::ZERO,
-                )
-                .await
+        verdict.replies(nodes).map(report).collect()
+    }
+
+    fn warnings(&self, node: &str, findings: &Findings) -> Vec<String> {
+        let info = match &findings.report {
+            Err(failure) => return vec![failure.to_string()],
+            Ok(info) => info.as_ref(),
         };
-        let mut written = attempt().await;
-        for _ in 1..ATTEMPTS {
-            if written.answers.iter().any(Option::is_none) {
-                let answers = written.answers.into_iter().zip(attempt().await.answers);
-                written.answers = answers.map(|(earlier, later)| earlier.or(later)).collect();
-            }
+        let mut problems = Vec::new();
+        if let Some(refusal) = &findings.refusal {
+            problems.push(format!("does not vote: {}", refusal.reason()));
         }
-        shared.release(&claim, Duration::ZERO, has_reported, None);
-        written
+        match &findings.outcome {
+            Outcome::Failed(failure) if failure.cause == Cause::Timeout => {
+                let detail = &failure.detail;
+                problems.push(format!("does not vote, because it is too slow: {detail}"));
+            }
+            Outcome::Failed(failure) if !findings.is_explained() => {
+                let detail = &failure.detail;
+                problems.push(format!(
+                    "does not vote, because it refuses to write: {detail}"
+                ));
+            }
+            Outcome::NameForbidden => problems.push(format!(
+                "the user may not use the key `{}:…`; set the key prefix that it may use, or allow \
+                 `~{}*`",
+                trial::name(&self.shared),
+                self.shared.prefix,
+            )),
+            Outcome::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
+            Outcome::Failed(_) | Outcome::Locked | Outcome::NotTried => {}
+        }
+        problems.extend(findings.is_unverified.then(|| UNVERIFIED.to_owned()));
+        problems.extend(NodeInfo::problems(info, self.max_ttl));
+        let named = |problem| format!("{node}: {problem}");
+        problems.into_iter().map(named).collect()
     }
 }
 
-fn warnings_of(
-    node: &str,
-    info: &Result<Option<NodeInfo>, NodeFailure>,
-    failure: Option<&NodeFailure>,
-    ineligible: Option<&Cause>,
-    max_ttl: Duration,
-) -> Vec<String> {
-    let info = match info {
-        Err(failure) => return vec![failure.to_string()],
-        Ok(info) => info.as_ref(),
-    };
-    let failed = failure.map(|failure| {
-        let problem = if failure.cause == Cause::Timeout {
-            "is too slow"
-        } else {
-            "refuses to write"
+/// What is known about one node.
+struct Findings {
+    report: Report,
+    outcome: Outcome,
+    /// Why the handle refuses new locks by itself.
+    refusal: Option<NodeFailure>,
+    is_unverified: bool,
+}
+
+impl Findings {
+    /// Whether the refusal already says why the trial has failed. A quarantine does not: the node
+    /// will still fail after it.
+    fn is_explained(&self) -> bool {
+        let explains = |refusal: &NodeFailure| !matches!(refusal.cause, Cause::Quarantined { .. });
+        self.refusal.as_ref().is_some_and(explains)
+    }
+
+    fn into_state(self, node: &str) -> NodePreflight {
+        let restricts_names = matches!(self.outcome, Outcome::NameForbidden);
+        let failure = match self.outcome {
+            Outcome::Failed(failure) => Some(failure),
+            _ => self.report.as_ref().err().cloned(),
         };
-        format!("does not vote, because it {problem}: {}", failure.detail)
-    });
-    let reason = failed.or_else(|| ineligible.map(|cause| format!("does not vote: {cause}")));
-    let problems = reason.into_iter().chain(NodeInfo::problems(info, max_ttl));
-    problems
-        .map(|problem| format!("{node}: {problem}"))
-        .collect()
+        let ineligible = self.refusal.or(failure).map(|failure| failure.cause);
+        #[expect(deprecated, reason = "earlier programs read it")]
+        NodePreflight {
+            node: node.to_owned(),
+            info: self.report,
+            barred: ineligible.clone(),
+            ineligible,
+            restricts_names,
+        }
+    }
 }
 
 impl fmt::Display for Preflight {
@@ -247,6 +235,9 @@ impl fmt::Display for NodePreflight {
                         .to_owned(),
                     ),
                     info.eviction.clone(),
+                    info.used_memory
+                        .zip(info.max_memory)
+                        .map(|(used, limit)| format!("{used} of {limit} bytes used")),
                     info.clock_ahead_ms
                         .map(|ahead| format!("clock {ahead:+} ms")),
                 ];

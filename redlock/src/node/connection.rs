@@ -2,10 +2,12 @@
 //!
 //! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the [`State`].
 
+mod attempts;
 mod backlog;
 mod exchange;
 mod pending;
 mod postponed;
+mod progress;
 mod replay;
 mod subscriptions;
 #[cfg(test)]
@@ -22,6 +24,9 @@ use tokio::time::Instant;
 
 use self::backlog::Backlog;
 pub(crate) use self::pending::Pending;
+pub(crate) use self::progress::Progress;
+#[cfg(feature = "redis")]
+pub(crate) use self::progress::Step;
 use self::subscriptions::{Subscriptions, Unsubscribe};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
@@ -56,7 +61,7 @@ struct Known {
     connection: ConnectionState,
     handshake_at: Option<Instant>,
     /// Why there is no connection, if the last attempt failed.
-    outage: Option<Cause>,
+    outage: Option<NodeError>,
     /// Whether the current outage was logged.
     has_warned: bool,
     /// The problems of the server that were logged.
@@ -96,6 +101,12 @@ impl<S: Session + 'static> Connection<S> {
         self.state.known.lock().eligibility.join(peers);
     }
 
+    /// Opens a further connection, which the worker does not use.
+    #[cfg(feature = "redis")]
+    pub(crate) async fn open_another(&self) -> Result<S, NodeError> {
+        (self.transport.connect)(Progress::new()).await
+    }
+
     /// Queues `request`, or refuses it at once if too many wait.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
         let slots = self.state.backlog.slots(&request);
@@ -123,17 +134,16 @@ impl<S: Session + 'static> Connection<S> {
 
     pub(crate) fn status(&self) -> NodeStatus {
         let known = self.state.known.lock();
+        let ineligible = || known.eligibility.ineligible(&self.state.name);
+        let refusal = known.outage.clone().or_else(ineligible);
         NodeStatus {
-            ineligible: known
-                .outage
-                .clone()
-                .or_else(|| known.eligibility.ineligible(&self.state.name)),
             connection: known.connection,
             handshake_at: known.handshake_at,
             undelivered: self.state.backlog.releases.taken(),
             postponed: self.state.backlog.postponed.taken(),
             publishes: !self.transport.is_cluster,
             hides_restarts: self.transport.is_cluster,
+            ..NodeStatus::of(refusal.as_ref())
         }
     }
 
@@ -174,9 +184,17 @@ impl State {
     async fn introduce(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();
         let info = session.introduce(max_ttl).await?;
-        self.known.lock().handshake_at = Some(Instant::now());
-        self.informed(info.as_ref());
+        self.introduced(session, info.as_ref());
         Ok(())
+    }
+
+    /// Notes what the introduction of `session` has found.
+    fn introduced(&self, session: &impl Session, info: Option<&NodeInfo>) {
+        let mut known = self.known.lock();
+        known.handshake_at = Some(Instant::now());
+        known.eligibility.missing_permission = session.missing_permission();
+        drop(known);
+        self.informed(info);
     }
 
     /// Notes the `INFO` of the connected server. Logs each of its problems once, and the end of an outage once the node
@@ -187,10 +205,7 @@ impl State {
         (known.connection, known.outage) = (ConnectionState::Up, None);
         let votes_again = known.eligibility.ineligible(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
-        let max_ttl = known.eligibility.max_ttl();
-        let mut problems = max_ttl
-            .map(|max_ttl| NodeInfo::problems(info, max_ttl))
-            .unwrap_or_default();
+        let mut problems = known.eligibility.problems(&self.name, info);
         problems.retain(|problem| known.problems.insert(problem.clone()));
         drop(known);
         if votes_again {
@@ -204,7 +219,7 @@ impl State {
     /// Notes a failed attempt to connect. The log gets one warning for each outage.
     fn disconnected(&self, error: &NodeError) {
         let mut known = self.known.lock();
-        (known.connection, known.outage) = (ConnectionState::Down, Some(error.cause().clone()));
+        (known.connection, known.outage) = (ConnectionState::Down, Some(error.clone()));
         let is_first = !std::mem::replace(&mut known.has_warned, true);
         drop(known);
         if is_first {

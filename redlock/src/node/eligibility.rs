@@ -12,6 +12,7 @@ use crate::failpoint::planted;
 use crate::mutex::Mutex;
 use crate::node::{NodeInfo, Request, Role};
 use crate::protocol::limits::Limits;
+use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::{Quarantine, RestartGuard};
 
 /// The right to vote of one node, as its handle knows it.
@@ -19,7 +20,11 @@ pub(crate) struct Eligibility {
     clock: Clock,
     peers: Option<Peers>,
     quarantine: Quarantine,
+    /// The `max_ttl` of another client, if it has made the quarantine longer.
+    prolonged_by: Option<Duration>,
     is_replica: bool,
+    /// The error for new locks, if the user may not run a command that they need.
+    pub(crate) missing_permission: Option<NodeError>,
 }
 
 impl Eligibility {
@@ -28,12 +33,20 @@ impl Eligibility {
             clock,
             peers: None,
             quarantine: Quarantine::default(),
+            prolonged_by: None,
             is_replica: false,
+            missing_permission: None,
         }
     }
 
     pub(crate) fn join(&mut self, peers: &Peers) {
         self.peers = Some(peers.clone());
+    }
+
+    /// The node timeout of the manager. Zero if the node belongs to none.
+    pub(crate) fn node_timeout(&self) -> Duration {
+        let timeout = |peers: &Peers| peers.limits.node_timeout;
+        self.peers.as_ref().map(timeout).unwrap_or_default()
     }
 
     /// The longest lease of this client. `None` if the node belongs to no manager.
@@ -50,6 +63,7 @@ impl Eligibility {
         };
         // A restarted server has forgotten what it had told of longer leases.
         let before = peers.quarantine();
+        let longer_before = peers.longer_max_ttl();
         peers.meet(name, info);
         let was_replica = std::mem::replace(&mut self.is_replica, info.role == Role::Replica);
         if let Some(length) = peers.quarantine().max(before) {
@@ -57,6 +71,20 @@ impl Eligibility {
             self.quarantine
                 .observe(info.start(), was_promoted, length, self.clock.now());
         }
+        let longer = longer_before.max(peers.longer_max_ttl());
+        self.prolonged_by = self.quarantined().and(self.prolonged_by.max(longer));
+    }
+
+    /// Returns what an operator should change about the node called `name`, which reports `info`.
+    pub(crate) fn problems(&self, name: &str, info: Option<&NodeInfo>) -> Vec<String> {
+        let Some(peers) = &self.peers else {
+            return Vec::new();
+        };
+        let mut problems = NodeInfo::problems(info, peers.limits.max_ttl);
+        let duplicate = peers.duplicate_of(name);
+        problems.extend(duplicate.map(|other| Cause::SameServer { other }.to_string()));
+        problems.extend(self.missing_permission.as_ref().map(NodeError::to_string));
+        problems
     }
 
     /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if it is not.
@@ -70,35 +98,52 @@ impl Eligibility {
     }
 
     /// Why the node called `name` does not vote on new locks, if it does not.
-    pub(crate) fn ineligible(&self, name: &str) -> Option<Cause> {
-        let quarantined = || {
-            Some(Cause::Quarantined {
-                remaining: self.quarantined()?,
-            })
-        };
-        self.unusable(name).or_else(quarantined)
+    pub(crate) fn ineligible(&self, name: &str) -> Option<NodeError> {
+        let duplicate = self
+            .peers
+            .as_ref()
+            .and_then(|peers| peers.duplicate_of(name));
+        self.unusable(duplicate)
+            .or_else(|| self.missing_permission.clone())
+            .or_else(|| self.in_quarantine())
     }
 
     /// Why the node called `name` may not carry out `request`, if it may not.
     ///
     /// A node in quarantine may extend leases, and get back those that a quorum of all nodes has extended. It may not
-    /// grant new ones.
+    /// grant new ones. Of two names for one server, the first one that reached it goes on extending
+    /// leases: it may have granted them before the second one was known.
     pub(crate) fn refusal(&self, name: &str, request: &Request) -> Option<NodeError> {
-        let cause = match request {
+        match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
             Request::Acquire { .. } => self.ineligible(name),
-            _ => self.unusable(name),
-        };
-        cause.map(|cause| NodeError::unsent(cause, ""))
+            _ => self.unusable(
+                self.peers
+                    .as_ref()
+                    .and_then(|peers| peers.earlier_name(name)),
+            ),
+        }
     }
 
-    /// Returns why the node is no independent master, if it is not.
-    fn unusable(&self, name: &str) -> Option<Cause> {
+    /// Returns why the node is no independent master, if it is a replica or has a `duplicate`.
+    fn unusable(&self, duplicate: Option<String>) -> Option<NodeError> {
         if self.is_replica {
-            return Some(Cause::Replica);
+            return Some(NodeError::unsent(Cause::Replica, ""));
         }
-        let other = self.peers.as_ref()?.duplicate_of(name)?;
-        Some(Cause::SameServer { other })
+        duplicate.map(|other| NodeError::unsent(Cause::SameServer { other }, ""))
+    }
+
+    fn in_quarantine(&self) -> Option<NodeError> {
+        let remaining = self.quarantined()?;
+        let detail = self.prolonged_by.map(|max_ttl| {
+            format!(
+                "another client has a max_ttl of {max_ttl:?}; if that is a mistake, stop that \
+                 client, wait until its leases are over, delete the key {MAX_TTL_KEY} on every \
+                 node, and restart this client"
+            )
+        });
+        let cause = Cause::Quarantined { remaining };
+        Some(NodeError::unsent(cause, detail.unwrap_or_default()))
     }
 }
 
@@ -107,6 +152,8 @@ impl Eligibility {
 pub struct Peers {
     limits: Limits,
     guard: RestartGuard,
+    /// Whether the manager takes no locks.
+    is_observer: bool,
     servers: Arc<Mutex<BTreeMap<String, Server>>>,
 }
 
@@ -114,6 +161,8 @@ pub struct Peers {
 #[derive(Debug)]
 struct Server {
     run_id: Option<String>,
+    /// The order in which the nodes have reached their present servers.
+    rank: u64,
     max_ttl: Duration,
 }
 
@@ -122,35 +171,66 @@ impl Peers {
         Self {
             limits,
             guard,
+            is_observer: false,
             servers: Arc::default(),
         }
     }
 
-    /// The longest lease of this client, which each node is told in [`Request::Info`](super::Request::Info).
+    /// Makes these the nodes of a manager that takes no locks, if `is_observer`.
+    pub(crate) fn observing(self, is_observer: bool) -> Self {
+        Self {
+            is_observer,
+            ..self
+        }
+    }
+
+    /// The longest lease of this client, which each node is told in
+    /// [`Request::Info`](super::Request::Info). Zero for an [observer](crate::Builder::observer).
     pub fn max_ttl(&self) -> Duration {
-        self.limits.max_ttl
+        if self.is_observer {
+            Duration::ZERO
+        } else {
+            self.limits.max_ttl
+        }
     }
 
     /// How long a node does not vote after its start, by the longest lease of which any node has told. `None` if the
     /// restart guard is off.
     pub fn quarantine(&self) -> Option<Duration> {
-        let told = self
-            .servers
-            .lock()
-            .values()
-            .map(|server| server.max_ttl)
-            .max();
-        let told = told.filter(|_| !planted("max-ttl-of-others-ignored"));
-        self.limits.quarantine(self.guard, told.unwrap_or_default())
+        let told = self.longer_max_ttl().unwrap_or_default();
+        self.limits.quarantine(self.guard, told)
+    }
+
+    /// The longest `max_ttl` of other clients, if it makes quarantines longer.
+    fn longer_max_ttl(&self) -> Option<Duration> {
+        let servers = self.servers.lock();
+        let told = servers.values().map(|server| server.max_ttl).max()?;
+        let counts = self.guard == RestartGuard::MaxTtl && !planted("max-ttl-of-others-ignored");
+        (counts && told > self.limits.max_ttl).then_some(told)
     }
 
     /// Notes what the node called `name` reports.
     pub fn meet(&self, name: &str, info: &NodeInfo) {
+        let mut servers = self.servers.lock();
+        let rank = match servers.get(name) {
+            Some(known) if known.run_id == info.run_id => known.rank,
+            _ => servers.values().map(|it| it.rank + 1).max().unwrap_or(0),
+        };
         let server = Server {
             run_id: info.run_id.clone(),
+            rank,
             max_ttl: info.max_ttl.unwrap_or_default(),
         };
-        self.servers.lock().insert(name.to_owned(), server);
+        servers.insert(name.to_owned(), server);
+    }
+
+    /// Returns a node that has reached the server of the one called `name` before it.
+    fn earlier_name(&self, name: &str) -> Option<String> {
+        let servers = self.servers.lock();
+        let own = servers.get(name).filter(|own| own.run_id.is_some())?;
+        let is_earlier = |server: &Server| server.run_id == own.run_id && server.rank < own.rank;
+        let earlier = servers.iter().find(|(_, server)| is_earlier(server));
+        earlier.map(|(other, _)| other.clone())
     }
 
     /// Returns another node that is the same server as the one called `name`.

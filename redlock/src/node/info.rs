@@ -5,6 +5,13 @@ use crate::protocol::restart::Start;
 /// A larger clock difference is a problem. A restarted node stays in quarantine longer by twice the difference.
 const CLOCK_DIFFERENCE_MS: u64 = 1_000;
 
+/// From this share of `maxmemory` on, in percent, the memory of a server is a problem.
+const FULL: u64 = 80;
+
+/// The problem of a node whose URL ends in `#insecure`.
+pub(crate) const UNVERIFIED: &str =
+    "its certificate is not checked (#insecure): any server on the way can pose as this node";
+
 /// What a server reports about itself. A field is `None` if the server does not tell: Redis-compatible services leave
 /// some out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +31,10 @@ pub struct NodeInfo {
     pub append_only: bool,
     /// The `maxmemory-policy`. Any other than `noeviction` can drop locks.
     pub eviction: Option<String>,
+    /// How many bytes of memory the server uses.
+    pub used_memory: Option<u64>,
+    /// The `maxmemory` in bytes, if one is set. A full server grants no new locks.
+    pub max_memory: Option<u64>,
     /// How many milliseconds the server's wall clock is ahead of the client's; negative if it is behind.
     pub clock_ahead_ms: Option<i64>,
     /// The longest `max_ttl` that clients have told the server; zero if none has. `None` if the user may not use the key
@@ -76,6 +87,7 @@ impl NodeInfo {
                 "maxmemory-policy {policy} can drop locks; use noeviction"
             ));
         }
+        problems.extend(info.memory_problem());
         if let Some(ahead) = info
             .clock_ahead_ms
             .filter(|ahead| ahead.unsigned_abs() > CLOCK_DIFFERENCE_MS)
@@ -86,6 +98,8 @@ impl NodeInfo {
             ));
         }
         match info.max_ttl {
+            // The key belongs to one shard.
+            None if info.cluster => {}
             None => problems.push(
                 "the key redlock:max_ttl is not permitted: longer leases of other clients stay unknown".to_owned(),
             ),
@@ -95,5 +109,18 @@ impl NodeInfo {
             Some(_) => {}
         }
         problems
+    }
+
+    /// The text changes only in steps of ten percent, because the log shows each text once.
+    fn memory_problem(&self) -> Option<String> {
+        let limit = self.max_memory?;
+        let percent = self.used_memory?.saturating_mul(100).checked_div(limit)?;
+        (percent >= FULL).then(|| {
+            format!(
+                "it uses {} % or more of its maxmemory of {limit} bytes, and grants no locks when \
+                 it is full; raise maxmemory, or shorten remember_tokens",
+                percent.min(100) / 10 * 10
+            )
+        })
     }
 }

@@ -1,7 +1,13 @@
+mod advice;
 mod call;
+mod dial;
+mod permissions;
 mod reply;
 mod script;
 mod session;
+mod threads;
+#[cfg(feature = "tls")]
+mod tls;
 mod url;
 
 use std::fmt;
@@ -10,15 +16,16 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use redis::aio::ConnectionLike;
-use redis::{Client, RedisResult};
-use tokio::runtime::Handle;
+use redis::{Client, Cmd, ConnectionInfo, RedisResult, Value};
 
+use self::dial::Dialer;
 pub use self::script::script;
 use self::session::RedisSession;
+use self::threads::Threads;
 pub use self::url::{mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
-use crate::node::connection::{Connection, Transport};
+use crate::node::connection::{Connection, Progress, Step, Transport};
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber};
 use crate::rng::Rng;
 
@@ -26,12 +33,7 @@ use crate::rng::Rng;
 ///
 /// The node connects at its first use, and sends all requests in order over one connection. After a break it
 /// reconnects, with growing pauses. While the server cannot be reached, requests fail at once. It needs Redis 6.2 or
-/// Valkey, and a user with these permissions:
-///
-/// ```text
-/// ACL SETUSER locks on >password ~* &redlock:released:* +script|load +evalsha
-///     +set +get +del +type +pttl +pexpire +publish +subscribe +unsubscribe +info +time
-/// ```
+/// Valkey, and a user with the permissions that the guide lists under "Passwords and permissions".
 ///
 /// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but restarts are not
 /// recognised: the node logs a warning, and a restarted server votes at once. A Redis Cluster of one shard works like a
@@ -59,6 +61,7 @@ use crate::rng::Rng;
 /// | `deadpool-redis` | `Config::from_connection_info(client.get_connection_info().clone())` |
 pub struct RedisNode {
     connection: Connection<RedisSession>,
+    dialer: Arc<Dialer>,
 }
 
 impl RedisNode {
@@ -68,26 +71,50 @@ impl RedisNode {
     ///
     /// [`ConfigError::InvalidUrl`].
     pub fn open(url: &str) -> Result<Self, ConfigError> {
-        let info = url::parse(url)?;
-        let name = url::name(info.addr());
-        let client = Client::open(info).map_err(|error| ConfigError::InvalidUrl {
-            url: name,
-            reason: error.to_string(),
-        })?;
-        Ok(Self::from_client(client))
+        Ok(Self::at(url::parse(url)?, Dialer::new()))
     }
 
-    /// Returns a node by a client of the redis crate, for settings that no URL has, such as your own TLS certificates.
+    /// Returns a node by a `rediss://` URL, with the certificate of a private authority, a client
+    /// certificate, or both.
+    ///
+    /// # Errors
+    ///
+    /// [`ConfigError::InvalidUrl`], also for a URL without TLS, and
+    /// [`ConfigError::InvalidCertificate`].
+    #[cfg(feature = "tls")]
+    pub fn open_with_tls(
+        url: &str,
+        certificates: &redis::TlsCertificates,
+    ) -> Result<Self, ConfigError> {
+        let info = url::parse(url)?;
+        if !matches!(info.addr(), redis::ConnectionAddr::TcpTls { .. }) {
+            return Err(ConfigError::InvalidUrl {
+                url: url::name(info.addr()),
+                reason: "certificates need a URL that begins with rediss://".to_owned(),
+            });
+        }
+        let mut dialer = Dialer::new();
+        dialer.tls = tls::Tls::with(certificates)?;
+        Ok(Self::at(info, dialer))
+    }
+
+    /// Returns a node by a client of the redis crate, for settings that no URL has. The node turns on
+    /// `TCP_NODELAY`, and keep-alive probes unless the client has its own.
+    #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
-        let name = url::name(client.get_connection_info().addr());
-        let connect = move || {
-            let client = client.clone();
-            async move { RedisSession::open(&client).await }.boxed()
-        };
-        Self::new(name, false, connect)
+        Self::at(client.get_connection_info().clone(), Dialer::new())
+    }
+
+    fn at(info: ConnectionInfo, dialer: Dialer) -> Self {
+        let name = url::name(info.addr());
+        Self::new(name, false, dialer, move |dialer, progress| {
+            let info = info.clone();
+            async move { RedisSession::open(&dialer, &info, &progress).await }.boxed()
+        })
     }
 
     /// Returns a node whose server is looked up before each connection, for example by Sentinel. `find` may block.
+    /// At most four calls of it run at a time.
     ///
     /// A failover can lose locks that the new master has not received, and no guard detects that in time; see
     /// [`safety`](crate::safety).
@@ -96,12 +123,19 @@ impl RedisNode {
         F: Fn() -> R + Send + Sync + 'static,
         R: Future<Output = RedisResult<Client>> + Send + 'static,
     {
-        let find = Arc::new(find);
-        let connect = move || {
-            let finding = callers_own(&find);
-            async move { RedisSession::open(&finding.await?).await }.boxed()
-        };
-        Self::new(name.into(), false, connect)
+        let (find, threads) = (Arc::new(find), Threads::new());
+        Self::new(
+            name.into(),
+            false,
+            Dialer::new(),
+            move |dialer, progress| {
+                let finding = callers_own(&find, &threads, &progress);
+                Box::pin(async move {
+                    let client = finding.await?;
+                    RedisSession::open(&dialer, client.get_connection_info(), &progress).await
+                })
+            },
+        )
     }
 
     /// Returns a node that is a whole Redis Cluster. Its connection must send each command to the right server
@@ -116,65 +150,61 @@ impl RedisNode {
         R: Future<Output = RedisResult<C>> + Send + 'static,
         C: ConnectionLike + Clone + Send + Sync + 'static,
     {
-        let factory = Arc::new(connect);
-        Self::new(name.into(), true, move || {
-            callers_own(&factory).map_ok(RedisSession::routed).boxed()
+        let (factory, threads) = (Arc::new(connect), Threads::new());
+        Self::new(name.into(), true, Dialer::new(), move |_, progress| {
+            let connecting = callers_own(&factory, &threads, &progress);
+            connecting.map_ok(RedisSession::routed).boxed()
         })
+    }
+
+    /// Sends `command` over a connection of its own, without a time limit. For the `redlock` command.
+    #[doc(hidden)]
+    pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
+        self.connection.open_another().await?.query(command).await
     }
 
     fn new(
         name: String,
         is_cluster: bool,
-        connect: impl Fn() -> BoxFuture<'static, Result<RedisSession, NodeError>>
-        + Send
-        + Sync
-        + 'static,
+        dialer: Dialer,
+        connect: impl Fn(Arc<Dialer>, Progress) -> Connecting + Send + Sync + 'static,
     ) -> Self {
-        let (connect, rng) = (Box::new(connect), Arc::new(Rng::System));
+        let dialer = Arc::new(dialer);
+        let shared = Arc::clone(&dialer);
         let transport = Transport {
-            connect,
+            connect: Box::new(move |progress| connect(Arc::clone(&shared), progress)),
             clock: Clock::System,
-            rng,
+            rng: Arc::new(Rng::System),
             is_cluster,
         };
         Self {
             connection: Connection::new(name.into(), transport),
+            dialer,
         }
     }
 }
 
-/// Runs a function of the caller on a blocking thread, because it may block or wait for a lock of this crate.
+type Connecting = BoxFuture<'static, Result<RedisSession, NodeError>>;
+
+/// Runs a function of the caller on one of `threads`, because it may block or wait for a lock of
+/// this crate.
 fn callers_own<F, R, T>(
     function: &Arc<F>,
+    threads: &Threads,
+    progress: &Progress,
 ) -> impl Future<Output = Result<T, NodeError>> + Send + use<F, R, T>
 where
     F: Fn() -> R + Send + Sync + 'static,
     R: Future<Output = RedisResult<T>> + Send + 'static,
     T: Send + 'static,
 {
-    let function = Arc::clone(function);
+    progress.begin(Step::Factory);
+    let (function, threads) = (Arc::clone(function), threads.clone());
     async move {
-        match tokio::task::spawn_blocking(move || Handle::current().block_on(function())).await {
+        match threads.run(move || function()).await {
             Ok(made) => made.map_err(|error| script::node_error(&error, None, true).into_unsent()),
-            Err(_) => Err(NodeError::unsent(
-                Cause::Refused,
-                "the function that connects has panicked",
-            )),
+            Err(panicked) => Err(NodeError::unsent(Cause::Refused, panicked.to_string())),
         }
-    }
-}
-
-/// Installs a crypto provider if `client` uses TLS and the process has none. rustls panics if several are compiled in and
-/// none is installed.
-#[cfg(feature = "tls")]
-fn choose_crypto(client: &Client) {
-    let is_tls = matches!(
-        client.get_connection_info().addr(),
-        redis::ConnectionAddr::TcpTls { .. }
-    );
-    if is_tls && rustls::crypto::CryptoProvider::get_default().is_none() {
-        // Another thread may have installed one meanwhile.
-        let _ = rustls::crypto::ring::default_provider().install_default();
     }
 }
 
@@ -196,7 +226,10 @@ impl Node for RedisNode {
     }
 
     fn status(&self) -> NodeStatus {
-        self.connection.status()
+        NodeStatus {
+            is_unverified: self.dialer.is_unverified(),
+            ..self.connection.status()
+        }
     }
 }
 

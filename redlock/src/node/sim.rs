@@ -313,9 +313,8 @@ impl Node for SimNode {
                 }
                 let ineligible = direct.eligibility.ineligible(&self.name);
                 NodeStatus {
-                    ineligible,
                     publishes: true,
-                    ..NodeStatus::default()
+                    ..NodeStatus::of(ineligible.as_ref())
                 }
             }
             Route::Network(connection, _) => connection.status(),

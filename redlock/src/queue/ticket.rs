@@ -297,6 +297,7 @@ impl<'a> Ticket<'a> {
                 resource: name.to_owned(),
                 retry_after,
                 holder,
+                never_expires: false,
             }
         })
     }

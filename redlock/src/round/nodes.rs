@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
-use crate::error::{Cause, NodeError};
+use crate::error::{Cause, NodeError, NodeFailure};
 use crate::node::{ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
 use crate::protocol::limits::Limits;
 use crate::protocol::quorum::quorum;
@@ -69,6 +69,17 @@ impl Nodes {
         self.nodes
             .iter()
             .map(|node| (node.name().to_owned(), node.status().ineligible))
+    }
+
+    /// For each node, why it does not vote, if it does not.
+    pub(crate) fn refusals(&self) -> impl Iterator<Item = Option<NodeFailure>> {
+        self.names().zip(self.statuses()).map(|(node, status)| {
+            Some(NodeFailure {
+                node: node.to_owned(),
+                cause: status.ineligible?,
+                detail: status.detail,
+            })
+        })
     }
 
     /// Whether a quorum of nodes is connected and votes.

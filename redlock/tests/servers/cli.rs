@@ -1,11 +1,15 @@
 //! The command `redlock` as a process: its exit status and its output.
 
 mod cron;
+mod data;
 mod documents;
 mod inspect;
+mod max_ttl;
 mod preflight;
 mod process_tree;
 mod release;
 mod run;
 mod secrets;
 mod signals;
+mod tls;
+mod users_and_servers;

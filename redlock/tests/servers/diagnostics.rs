@@ -2,5 +2,6 @@
 
 mod errors;
 mod inspect;
+mod memory;
 mod metrics;
 mod preflight;

@@ -2,3 +2,4 @@
 
 #[cfg(feature = "metrics")]
 mod metrics;
+mod observer;

@@ -1,7 +1,7 @@
 //! The TLS example of the guide.
 
 use redlock::RedisNode;
-use redlock::redis::{Client, TlsCertificates};
+use redlock::redis::TlsCertificates;
 
 /// Returns a node for `Builder::node` that trusts the CA in this PEM file.
 pub(crate) fn tls_node(url: &str, ca_file: &str) -> Result<RedisNode, Box<dyn std::error::Error>> {
@@ -9,8 +9,5 @@ pub(crate) fn tls_node(url: &str, ca_file: &str) -> Result<RedisNode, Box<dyn st
         client_tls: None,
         root_cert: Some(std::fs::read(ca_file)?),
     };
-    Ok(RedisNode::from_client(Client::build_with_tls(
-        url,
-        certificates,
-    )?))
+    Ok(RedisNode::open_with_tls(url, &certificates)?)
 }

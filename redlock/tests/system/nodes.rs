@@ -3,3 +3,4 @@
 mod long_outage;
 mod outage_logs;
 mod several_addresses;
+mod slow_lookup;

@@ -3,11 +3,12 @@
 use std::future::pending;
 use std::time::{Duration, Instant};
 
-use redlock::{Cause, Guard, LockError, LockRequest, Redlock};
+use redlock::{Cause, Guard, LockError, LockRequest, NodeFailure, Redlock};
 use tokio::time::sleep;
 
+use crate::data;
 use crate::options::{IfHeld, Patience, Run};
-use crate::output::Output;
+use crate::output::{Failure, Output};
 
 /// A longer wait for the lock is explained.
 const MOMENT: Duration = Duration::from_secs(1);
@@ -17,7 +18,7 @@ pub(crate) async fn acquire(
     redlock: &Redlock,
     options: &Run,
     output: Output,
-) -> Result<Option<Guard>, LockError> {
+) -> Result<Option<Guard>, Failure> {
     let acquiring = async {
         let names = options.resources();
         let request = match options.wait {
@@ -29,19 +30,39 @@ pub(crate) async fn acquire(
             Some(Patience::For(wait)) => redlock.lock(names).wait(wait),
             Some(Patience::Forever) => redlock.lock(names).wait(None),
         };
-        with_limits(request, options).await.map(Some)
+        Ok(Some(with_limits(request, options).await?))
     };
     let explaining = async {
         sleep(MOMENT).await;
-        if let Some(reason) = obstacle(redlock, options).await {
+        if let Some(reason) = too_few_nodes(redlock) {
             output.warn(&reason);
+            return pending().await;
+        }
+        let resource = options.resources().join(", ");
+        let inspection = redlock.inspect(options.resources()).await;
+        if data::blocks_quorum(&inspection) {
+            return Failure::data(&resource);
+        }
+        if let Some(holder) = inspection.holder()
+            && options.if_held == IfHeld::Wait
+        {
+            output.warn(&format!("waiting for `{resource}`, held by {holder}"));
         }
         pending().await
     };
     tokio::select! {
         biased;
         acquired = acquiring => acquired,
-        never = explaining => never,
+        failure = explaining => Err(failure),
+    }
+}
+
+/// Warns if two URLs lead to one server. That is only known once both are connected, which may be
+/// after the lock was won.
+pub(crate) fn warn_of_duplicates(redlock: &Redlock, output: Output) {
+    let mut failures = redlock.node_failures().into_iter();
+    if let Some(failure) = failures.find(|it| matches!(it.cause, Cause::SameServer { .. })) {
+        output.warn(&format!("{failure}; list each server once"));
     }
 }
 
@@ -55,7 +76,7 @@ fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
 
 /// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a short command would
 /// then run again on each host.
-async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<Guard>, LockError> {
+async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<Guard>, Failure> {
     let limit = match options.wait {
         None => Duration::from_secs(15),
         // Clients that ask at the same moment may take the nodes from each other. One of them wins soon.
@@ -70,58 +91,53 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
             Err(error) => error,
         };
         match &error {
-            LockError::Contended { holder, .. } => {
+            LockError::Contended {
+                holder,
+                never_expires: false,
+                ..
+            } => {
                 // Counted from the first refusal. If slow nodes used up the time before, all hosts could skip.
                 let is_over = contended_since.get_or_insert_with(Instant::now).elapsed() >= limit;
+                if holder.is_some() {
+                    return Ok(None);
+                }
                 // With an even number of nodes a failed attempt does not tell.
-                if is_over
-                    || holder.is_some()
-                    || redlock
-                        .inspect(options.resources())
-                        .await
-                        .holder()
-                        .is_some()
-                {
+                let inspection = redlock.inspect(options.resources()).await;
+                if data::blocks_quorum(&inspection) {
+                    return Err(Failure::data(&options.resources().join(", ")));
+                }
+                if is_over || inspection.holder().is_some() {
                     return Ok(None);
                 }
             }
+            LockError::Unavailable {
+                is_lasting: true, ..
+            } => return Err(error.into()),
             // Nodes that have just started vote soon.
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
             LockError::Unavailable { .. }
                 if options.wait.is_none() && error.retry_after().is_some() => {}
-            _ => return Err(error),
+            _ => return Err(error.into()),
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;
     }
 }
 
-/// Returns why the lock cannot be acquired now: nodes that do not vote, or its holder.
-async fn obstacle(redlock: &Redlock, options: &Run) -> Option<String> {
-    let nodes = redlock.node_status();
-    let ineligible = nodes
-        .iter()
-        .filter_map(|(node, cause)| Some(format!("{node}: {}", cause.as_ref()?)));
-    let ineligible: Vec<_> = ineligible.collect();
-    if nodes.len() - ineligible.len() <= nodes.len() / 2 {
-        let is_fresh = nodes
-            .iter()
-            .any(|(_, cause)| matches!(cause, Some(Cause::Quarantined { .. })));
-        let hint = if is_fresh {
-            " (in tests, `--restart-guard off` skips this wait)"
-        } else {
-            ""
-        };
-        return Some(format!(
-            "waiting for lock nodes: {}{hint}",
-            ineligible.join("; ")
-        ));
-    }
-    if options.if_held == IfHeld::Skip {
+/// Explains the wait, if the nodes that vote are no quorum.
+fn too_few_nodes(redlock: &Redlock) -> Option<String> {
+    let failures = redlock.node_failures();
+    if 2 * failures.len() < redlock.node_status().len() {
         return None;
     }
-    let holder = redlock.inspect(options.resources()).await.holder()?;
+    let is_fresh = |failure: &NodeFailure| matches!(failure.cause, Cause::Quarantined { .. });
+    let hint = if failures.iter().any(is_fresh) {
+        " (in tests, `--restart-guard off` skips this wait)"
+    } else {
+        ""
+    };
+    let failures: Vec<_> = failures.iter().map(ToString::to_string).collect();
     Some(format!(
-        "waiting for `{}`, held by {holder}",
-        options.resources().join(", ")
+        "waiting for lock nodes: {}{hint}",
+        failures.join("; ")
     ))
 }

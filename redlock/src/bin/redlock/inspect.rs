@@ -5,23 +5,33 @@ use std::collections::BTreeMap;
 use redlock::{Cause, Inspection, NodeInspection, NodeState};
 use serde_json::{Value, json};
 
+use crate::data;
 use crate::options;
 use crate::output::{self, Failure, Output};
 use crate::settings::Urls;
 use crate::status::OK;
 
 pub(crate) async fn inspect(options: &options::Inspect, output: Output) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.manager(&options.nodes, |builder| builder)?;
+    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
     let inspection = redlock.inspect(options.resource.as_str()).await;
-    let verdict = Verdict::of(&inspection)?;
+    let hides_data = !options.include_data;
+    let verdict = match Verdict::of(&inspection)? {
+        unknown @ Verdict::Unknown { .. } => unknown,
+        _ if hides_data && data::blocks_quorum(&inspection) => Verdict::Data,
+        verdict => verdict,
+    };
+    let nodes = || inspection.nodes.iter();
     output.answer(
-        || format!("{}: {verdict}\n{inspection}", options.resource),
+        || {
+            let lines: Vec<_> = nodes().map(|it| line(it, options)).collect();
+            format!("{}: {verdict}\n{}", options.resource, lines.join("\n"))
+        },
         || {
             json!({
                 "resource": options.resource,
                 "state": verdict.word(),
                 "holder": verdict.holder().map(output::value),
-                "nodes": inspection.nodes.iter().map(node).collect::<Vec<_>>(),
+                "nodes": nodes().map(|it| node(it, options)).collect::<Vec<_>>(),
             })
         },
     );
@@ -41,6 +51,8 @@ pub(crate) enum Verdict {
         on: usize,
         of: usize,
     },
+    /// Keys that never expire leave no quorum.
+    Data,
     /// A quorum of nodes answered, and no value is on a quorum of them.
     Free { held_on: usize },
     /// Too few nodes answered to say.
@@ -86,13 +98,13 @@ impl Verdict {
     fn holder(&self) -> Option<&[u8]> {
         match self {
             Self::Held { value, .. } => Some(value),
-            Self::Free { .. } | Self::Unknown { .. } => None,
+            Self::Data | Self::Free { .. } | Self::Unknown { .. } => None,
         }
     }
 
     fn word(&self) -> &'static str {
         match self {
-            Self::Held { .. } => "held",
+            Self::Held { .. } | Self::Data => "held",
             Self::Free { .. } => "free",
             Self::Unknown { .. } => "unknown",
         }
@@ -110,6 +122,10 @@ impl std::fmt::Display for Verdict {
             Self::Held { value, on, of } => {
                 write!(f, "held by {} on {on} of {of} nodes", output::value(value))
             }
+            Self::Data => f.write_str(
+                "the key never expires, so it is no lease and may be data; --include-data shows \
+                 it, and --key-prefix keeps locks apart",
+            ),
             Self::Free { held_on: 0 } => f.write_str("free"),
             Self::Free { held_on } => {
                 write!(
@@ -153,14 +169,24 @@ pub(crate) fn unanswered(inspection: &Inspection) -> Failure {
     .with("nodes", nodes)
 }
 
-fn node(node: &NodeInspection) -> Value {
+fn line(node: &NodeInspection, options: &options::Inspect) -> String {
+    match &node.state {
+        NodeState::Held { value, .. } if options.include_data && data::is_data(&node.state) => {
+            format!("{node}: {}", output::value(value))
+        }
+        _ => node.to_string(),
+    }
+}
+
+fn node(node: &NodeInspection, options: &options::Inspect) -> Value {
+    let is_shown = options.include_data || !data::is_data(&node.state);
     match &node.state {
         NodeState::Held {
             value, remaining, ..
         } => json!({
             "node": node.node,
             "state": "held",
-            "value": output::value(value),
+            "value": is_shown.then(|| output::value(value)),
             "remaining_ms": remaining.map(output::millis),
         }),
         NodeState::Error(failure) => {

@@ -4,6 +4,7 @@
 
 mod acquire;
 mod child;
+mod data;
 mod family;
 mod inspect;
 mod options;

@@ -1,6 +1,7 @@
 //! The options of the command line.
 
 use std::ffi::OsString;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
@@ -129,6 +130,9 @@ pub(crate) struct Inspect {
     /// The resource.
     #[arg(value_name = "NAME")]
     pub(crate) resource: String,
+    /// Also show the value of a key that never expires. Such a key is no lease, and may be data.
+    #[arg(long)]
+    pub(crate) include_data: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
@@ -139,7 +143,7 @@ pub(crate) struct Inspect {
 /// stays. The holder is not notified. It may continue to work until its next renewal fails.
 ///
 /// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was free; 75 if another
-/// client took it meanwhile; 69 if no quorum of nodes answers.
+/// client took it meanwhile, or the key never expires; 69 if no quorum of nodes answers.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The resource.
@@ -148,11 +152,16 @@ pub(crate) struct Release {
     /// Required: confirms that you take the lock from its holder.
     #[arg(long)]
     pub(crate) force: bool,
+    /// Also delete and show a key that never expires. Such a key is no lease, and may be data.
+    #[arg(long)]
+    pub(crate) include_data: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
 
 /// Show the state of every node, whether it votes, and what to fix.
+///
+/// It tries a lock with a short-lived key of its own, so give it the --key-prefix of `run`.
 ///
 /// Exit status: 0 if a quorum of nodes votes, else 69.
 #[derive(Debug, Args)]
@@ -183,6 +192,19 @@ pub(crate) struct NodeOptions {
     /// How long a restarted node does not vote: max-ttl, off, or seconds. Default: REDLOCK_RESTART_GUARD, else max-ttl.
     #[arg(long, value_parser = restart_guard, value_name = "GUARD")]
     pub(crate) restart_guard: Option<RestartGuard>,
+    /// How long nodes remember the last fencing token of a name. Each name takes memory for this
+    /// time [default: 24h].
+    #[arg(long, value_parser = time, value_name = "TIME")]
+    pub(crate) remember_tokens: Option<Duration>,
+    /// PEM file with the authorities to trust for rediss:// nodes, instead of the system's.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) cacert: Option<PathBuf>,
+    /// PEM file with the client certificate for rediss:// nodes.
+    #[arg(long, value_name = "FILE", requires = "key")]
+    pub(crate) cert: Option<PathBuf>,
+    /// PEM file with the private key of --cert.
+    #[arg(long, value_name = "FILE", requires = "cert")]
+    pub(crate) key: Option<PathBuf>,
     /// Print JSON, one object per line: answers on standard output, events and errors on standard error.
     #[arg(long)]
     pub(crate) json: bool,

@@ -171,6 +171,16 @@ impl Failure {
         Self::new(CONTENDED, "contended", message)
     }
 
+    /// The key of `resource` never expires.
+    pub(crate) fn data(resource: &str) -> Self {
+        Self::contended(format!(
+            "the key of `{resource}` never expires, so it is no lease and may be data of another \
+             program. Keep locks apart from data with --key-prefix. If it is a forgotten lock, \
+             `redlock release --force --include-data` deletes it"
+        ))
+        .with("never_expires", json!(true))
+    }
+
     /// The lock was lost. `what` says what happened to the command.
     pub(crate) fn lost(resource: &str, reason: LossReason, what: &str) -> Self {
         let failure = Self::new(
@@ -224,12 +234,27 @@ impl From<LockError> for Failure {
         let message = error.to_string();
         match reason(&error) {
             LockError::Contended {
+                resource,
                 retry_after,
                 holder,
+                never_expires,
                 ..
-            } => Self::contended(message)
-                .with("retry_after_ms", json!(millis(*retry_after)))
-                .with("holder", json!(holder)),
+            } => {
+                let failure = if *never_expires {
+                    Self::data(resource)
+                } else {
+                    Self::contended(message)
+                };
+                failure
+                    .with("retry_after_ms", json!(millis(*retry_after)))
+                    .with("holder", json!(holder.as_ref().filter(|_| !never_expires)))
+            }
+            LockError::Unavailable { nodes, .. }
+                if nodes.iter().any(|node| node.cause == Cause::WrongType) =>
+            {
+                let advice = "--key-prefix keeps locks apart from data";
+                Self::unavailable(format!("{message}; {advice}")).with_nodes(nodes)
+            }
             LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),
             // The ttl of the manager is checked before.
             LockError::InvalidTtl {

@@ -1,7 +1,7 @@
 //! `redlock preflight`: shows the state of every node, and whether it votes.
 
 use redlock::node::{NodeInfo, Role};
-use redlock::{NodePreflight, Preflight};
+use redlock::{Cause, NodePreflight, Preflight};
 use serde_json::{Value, json};
 
 use crate::options;
@@ -10,8 +10,12 @@ use crate::settings::Urls;
 use crate::status::OK;
 
 pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> Result<u8, Failure> {
-    let redlock = Urls::read(&options.nodes)?.manager(&options.nodes, |builder| builder)?;
-    let preflight = redlock.preflight().await;
+    let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
+    let mut preflight = redlock.preflight().await;
+    // With these options, `run` would fail for some names.
+    for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
+        node.ineligible = Some(Cause::Auth);
+    }
     let quorum = preflight.has_quorum();
     output.answer(
         || {
@@ -87,6 +91,8 @@ fn info(info: &NodeInfo) -> Value {
         "uptime_seconds": info.uptime_seconds,
         "append_only": info.append_only,
         "eviction": info.eviction,
+        "used_memory": info.used_memory,
+        "max_memory": info.max_memory,
         "clock_ahead_ms": info.clock_ahead_ms,
     })
 }

@@ -6,11 +6,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use redis::aio::MultiplexedConnection;
-use redis::{AsyncConnectionConfig, Client, RedisResult, Script};
-use redlock::{NodeInspection, NodeState};
+use redis::{Cmd, Script};
+use redlock::node::NodeError;
+use redlock::{NodeInspection, NodeState, RedisNode};
 use serde_json::{Value, json};
 
+use crate::data;
 use crate::inspect::{Verdict, unanswered};
 use crate::options;
 use crate::output::{self, Failure, Output};
@@ -18,6 +19,8 @@ use crate::settings::Urls;
 use crate::status::OK;
 
 const RELEASE: &str = include_str!("release.lua");
+/// How much longer than the node timeout a release may take, because it opens a connection.
+const CONNECTING: Duration = Duration::from_secs(2);
 
 pub(crate) async fn release(options: &options::Release, output: Output) -> Result<u8, Failure> {
     let resource = &options.resource;
@@ -28,16 +31,24 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
         )));
     }
     let urls = Urls::read(&options.nodes)?;
-    let redlock = urls.manager(&options.nodes, |builder| builder)?;
+    let redlock = urls.observer(&options.nodes)?;
     let inspection = redlock.inspect(resource.as_str()).await;
     let verdict = Verdict::of(&inspection)?;
     if !verdict.answered() {
         return Err(unanswered(&inspection));
     }
+    let keeps_data = !options.include_data;
+    if keeps_data && data::blocks_quorum(&inspection) {
+        return Err(Failure::data(resource));
+    }
     let key = format!("{}{resource}", options.nodes.key_prefix);
     let mut nodes = Vec::new();
-    for (url, seen) in urls.iter().zip(inspection.nodes) {
-        let outcome = take_away(url, &key, &seen.state, options.nodes.node_timeout).await;
+    for (node, seen) in urls.nodes(&options.nodes)?.iter().zip(inspection.nodes) {
+        let outcome = if keeps_data && data::is_data(&seen.state) {
+            Outcome::Kept
+        } else {
+            take_away(node, &key, &seen.state, options.nodes.node_timeout).await
+        };
         nodes.push(Node { seen, outcome });
     }
     output.answer(
@@ -58,42 +69,44 @@ enum Outcome {
     Free,
     /// The value that was seen is deleted.
     Released,
+    /// The key never expires, so it may be data.
+    Kept,
     /// The key no longer held that value.
     Changed,
     /// The result is unknown.
     Failed(String),
 }
 
-async fn take_away(url: &str, key: &str, seen: &NodeState, patience: Duration) -> Outcome {
+async fn take_away(node: &RedisNode, key: &str, seen: &NodeState, patience: Duration) -> Outcome {
     let value = match seen {
         NodeState::Held { value, .. } => value,
         NodeState::Error(failure) => return Outcome::Failed(failure.cause.to_string()),
         _ => return Outcome::Free,
     };
-    let deleting = async {
-        let mut connection = connect(url, patience).await?;
-        Script::new(RELEASE)
-            .key(key)
-            .arg(value)
-            .invoke_async::<i64>(&mut connection)
-            .await
-    };
-    match tokio::time::timeout(patience * 2, deleting).await {
-        Ok(Ok(1)) => Outcome::Released,
+    let limit = patience.saturating_mul(2).saturating_add(CONNECTING);
+    match tokio::time::timeout(limit, delete(node, key, value)).await {
+        Ok(Ok(redis::Value::Int(1))) => Outcome::Released,
         Ok(Ok(_)) => Outcome::Changed,
-        // Only the kind of error, because the client's message may quote the URL.
-        Ok(Err(error)) => Outcome::Failed(error.category().to_owned()),
+        Ok(Err(error)) => Outcome::Failed(error.to_string()),
         Err(_) => Outcome::Failed("timeout".to_owned()),
     }
 }
 
-async fn connect(url: &str, patience: Duration) -> RedisResult<MultiplexedConnection> {
-    let config = AsyncConnectionConfig::new()
-        .set_connection_timeout(Some(patience))
-        // `take_away` limits the whole time.
-        .set_response_timeout(None);
-    Client::open(url)?
-        .get_multiplexed_async_connection_with_config(&config)
+/// Runs the script with `EVAL`, or with `SCRIPT LOAD` and `EVALSHA` if the user may not do that.
+async fn delete(node: &RedisNode, key: &str, value: &[u8]) -> Result<redis::Value, NodeError> {
+    let call = |name: &str, script: &str| {
+        let mut command = Cmd::new();
+        command.arg(name).arg(script).arg(1).arg(key).arg(value);
+        command
+    };
+    match node.query(call("EVAL", RELEASE)).await {
+        Err(error) if error.is_lasting() => {}
+        answer => return answer,
+    }
+    let mut load = Cmd::new();
+    load.arg("SCRIPT").arg("LOAD").arg(RELEASE);
+    node.query(load).await?;
+    node.query(call("EVALSHA", Script::new(RELEASE).get_hash()))
         .await
 }
 
@@ -131,6 +144,7 @@ impl Node {
         match self.outcome {
             Outcome::Free => "free",
             Outcome::Released => "released",
+            Outcome::Kept => "kept",
             Outcome::Changed => "changed",
             Outcome::Failed(_) => "error",
         }
@@ -143,6 +157,7 @@ impl Node {
             remaining,
             ..
         } = &self.seen.state
+            && !matches!(self.outcome, Outcome::Kept)
         {
             value["value"] = json!(output::value(bytes));
             value["remaining_ms"] = json!(remaining.map(output::millis));
@@ -166,6 +181,7 @@ impl fmt::Display for Node {
         match &self.outcome {
             Outcome::Free => write!(f, "{name}: free"),
             Outcome::Released => write!(f, "{name}: released {whose}"),
+            Outcome::Kept => write!(f, "{name}: kept a key that never expires"),
             Outcome::Changed => write!(f, "{name}: {whose} was no longer there"),
             Outcome::Failed(reason) => write!(f, "{name}: {reason}"),
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use redlock::{Guard, LossReason, Redlock, ReleaseError};
 use serde_json::json;
 
-use crate::acquire::acquire;
+use crate::acquire::{acquire, warn_of_duplicates};
 use crate::child::Child;
 use crate::options::Run;
 use crate::output::{self, Failure, Output};
@@ -35,6 +35,7 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
             "no quorum of nodes confirmed the release; the lock ends in {most} at the latest"
         ));
     }
+    warn_of_duplicates(&redlock, output);
     outcome
 }
 

@@ -1,12 +1,14 @@
 //! Builds a lock manager from options and variables. Errors name the option or variable.
 
 use std::env::{self, VarError};
+use std::path::Path;
 
+use redis::{ClientTlsConfig, TlsCertificates};
 use redlock::node::{mask_urls, split_urls};
-use redlock::{Builder, ConfigError, Redlock, RestartGuard};
+use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{NodeOptions, restart_guard};
-use crate::output::Failure;
+use crate::output::{Failure, Output};
 
 const NODES: &str = "REDLOCK_NODES";
 const GUARD: &str = "REDLOCK_RESTART_GUARD";
@@ -58,22 +60,53 @@ impl Urls {
         nodes.is_multiple_of(2).then(text)
     }
 
-    /// Returns the URLs in the order given.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
-        self.list.iter().map(String::as_str)
+    /// Returns the nodes, in the order given.
+    pub(crate) fn nodes(&self, options: &NodeOptions) -> Result<Vec<RedisNode>, Failure> {
+        let certificates = certificates(options)?;
+        if certificates.is_some() && !self.list.iter().any(|url| has_tls(url)) {
+            return Err(Failure::usage(format!(
+                "{}: no URL begins with rediss://, so --cacert and --cert would have no effect",
+                self.source
+            )));
+        }
+        let open = |url: &String| match &certificates {
+            Some(certificates) if has_tls(url) => RedisNode::open_with_tls(url, certificates),
+            _ => RedisNode::open(url),
+        };
+        let nodes: Result<_, _> = self.list.iter().map(open).collect();
+        nodes.map_err(|error| self.refused(&error))
     }
 
-    /// Builds a manager for these nodes. `change` adds further settings.
+    /// Builds a manager that changes nothing for other clients.
+    pub(crate) fn observer(&self, options: &NodeOptions) -> Result<Redlock, Failure> {
+        self.manager(options, Builder::observer)
+    }
+
+    /// Builds a manager for these nodes, and warns about unchecked certificates. `change` adds
+    /// further settings.
     pub(crate) fn manager(
         &self,
         options: &NodeOptions,
         change: impl FnOnce(Builder) -> Builder,
     ) -> Result<Redlock, Failure> {
-        let builder = Redlock::builder()
-            .nodes(self.iter())
+        let nodes = self.nodes(options)?;
+        for (url, node) in self.list.iter().zip(&nodes) {
+            if has_tls(url) && url.ends_with("#insecure") {
+                let node = node.name();
+                let warning = format!("{node}: its certificate is not checked (#insecure)");
+                Output::new(options.json).warn(&warning);
+            }
+        }
+        let builder = nodes
+            .into_iter()
+            .fold(Redlock::builder(), Builder::node)
             .key_prefix(&options.key_prefix)
             .node_timeout(options.node_timeout)
             .restart_guard(guard(options)?);
+        let builder = match options.remember_tokens {
+            Some(time) => builder.remember_tokens(time),
+            None => builder,
+        };
         let builder = match options.max_ttl {
             // Only `run` has a ttl, and sets it later. For the others the default ttl must not exceed `max_ttl`.
             Some(max_ttl) => builder.max_ttl(max_ttl).ttl(max_ttl),
@@ -87,7 +120,13 @@ impl Urls {
     fn refused(&self, error: &ConfigError) -> Failure {
         let source = match error {
             ConfigError::InvalidTtl { .. } => "--ttl",
-            ConfigError::MaxTtlBelowTtl { .. } | ConfigError::MaxTtlTooLong { .. } => "--max-ttl",
+            ConfigError::MaxTtlBelowTtl { .. } => "--max-ttl",
+            ConfigError::MaxTtlTooLong { .. } => "--max-ttl, --remember-tokens",
+            ConfigError::InvalidCertificate { what, .. } => match *what {
+                "CA certificate" => "--cacert",
+                "client certificate" => "--cert",
+                _ => "--key",
+            },
             ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
             ConfigError::InvalidOwner { .. } => "--owner",
             ConfigError::InvalidKeyPrefix { .. } => "--key-prefix",
@@ -95,6 +134,39 @@ impl Urls {
         };
         Failure::usage(format!("{source}: {error}"))
     }
+}
+
+fn has_tls(url: &str) -> bool {
+    let scheme = url.split(':').next().unwrap_or_default();
+    scheme.eq_ignore_ascii_case("rediss") || scheme.eq_ignore_ascii_case("valkeys")
+}
+
+/// Reads the files of `--cacert`, `--cert` and `--key`. `None` if there are none.
+fn certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, Failure> {
+    let root_cert = options.cacert.as_deref();
+    let root_cert = root_cert.map(|path| read("--cacert", path)).transpose()?;
+    let client_tls = match (&options.cert, &options.key) {
+        (Some(cert), Some(key)) => Some(ClientTlsConfig {
+            client_cert: read("--cert", cert)?,
+            client_key: read("--key", key)?,
+        }),
+        _ if root_cert.is_none() => return Ok(None),
+        _ => None,
+    };
+    Ok(Some(TlsCertificates {
+        client_tls,
+        root_cert,
+    }))
+}
+
+fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
+    std::fs::read(path).map_err(|error| {
+        // A key or a URL may have been given in the place of a file.
+        let path = path.to_string_lossy();
+        let is_secret = path.contains(['\n', '@']);
+        let path = if is_secret { "***" } else { &path };
+        Failure::usage(format!("{option}: `{path}` cannot be read: {error}"))
+    })
 }
 
 fn guard(options: &NodeOptions) -> Result<RestartGuard, Failure> {

@@ -98,7 +98,13 @@ impl<'a, S: Session> Exchange<'a, S> {
             ));
         }
         if now >= self.next_info {
-            let max_ttl = self.state.known.lock().eligibility.max_ttl();
+            let known = self.state.known.lock();
+            let max_ttl = known.eligibility.max_ttl();
+            if known.eligibility.missing_permission.is_some() {
+                // It may have been granted meanwhile. Loading the script checks it again.
+                self.replay.add([]);
+            }
+            drop(known);
             let info = Pending::own(Request::Info { max_ttl }, &self.state.backlog);
             self.call(vec![info]);
             self.next_info = now + until_info(self.state);

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use super::backlog::{Backlog, Slot};
 use crate::error::NodeError;
 use crate::node::{Answered, Request, Responder};
+use crate::protocol::resource::shorten;
 
 /// A request to a node, without an answer yet.
 pub(crate) struct Pending {
@@ -72,7 +73,7 @@ impl Pending {
 
     /// Answers the caller with `error`. Returns a release, which is to be sent again until its keys have expired.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
-        self.answer(Err(error.clone()));
+        self.answer(Err(self.naming_keys(error)));
         if self.purpose == Purpose::First {
             self.purpose = Purpose::Repeat;
         }
@@ -88,6 +89,23 @@ impl Pending {
             self.postponed = Some(backlog.postponed.take()?);
         }
         Some(self)
+    }
+
+    /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers do
+    /// not name it.
+    fn naming_keys(&self, error: &NodeError) -> NodeError {
+        let is_about_keys = error.detail().contains("permissions to access");
+        let Some(key) = self.request.lock_keys().first().filter(|_| is_about_keys) else {
+            return error.clone();
+        };
+        let claim = self.request.claim();
+        let counter = claim.and_then(|claim| claim.counters().first());
+        let keys = match counter {
+            Some(counter) => format!("keys `{}` and `{}`", shorten(key), shorten(counter)),
+            None => format!("key `{}`", shorten(key)),
+        };
+        let advice = format!("the user needs the {keys}: allow the lock names and `~redlock:*`");
+        error.clone().with_advice(&advice)
     }
 
     pub(super) fn has_caller(&self) -> bool {

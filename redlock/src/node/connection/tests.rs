@@ -97,7 +97,7 @@ async fn keeps_its_grant(calls: usize) -> bool {
     }));
     let session = Arc::clone(&server);
     let transport = Transport {
-        connect: Box::new(move || Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
+        connect: Box::new(move |_| Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
         clock: Clock::Tokio {
             epoch: Duration::ZERO,
         },

@@ -5,16 +5,19 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use super::Pending;
+use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::{Answered, NodeInfo};
 use crate::rng::Rng;
 
+/// Connects and logs in, and records its steps.
+pub(crate) type Connect<S> =
+    Box<dyn Fn(Progress) -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>;
+
 /// How to reach one server.
 pub(crate) struct Transport<S> {
-    /// Connects and logs in.
-    pub(crate) connect: Box<dyn Fn() -> BoxFuture<'static, Result<S, NodeError>> + Send + Sync>,
+    pub(crate) connect: Connect<S>,
     /// The clock of the node. It also decides where the worker runs.
     pub(crate) clock: Clock,
     /// Randomness for the pauses between attempts to connect.
@@ -33,6 +36,12 @@ pub(crate) trait Session: Send {
         &mut self,
         max_ttl: Option<Duration>,
     ) -> impl Future<Output = Result<Option<NodeInfo>, NodeError>> + Send;
+
+    /// Returns the error for new locks, if the last [`introduce`](Self::introduce) has found that
+    /// the user lacks a command.
+    fn missing_permission(&self) -> Option<NodeError> {
+        None
+    }
 
     /// Sends `requests` as one call when the returned future is first polled.
     fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer>;

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
+use super::attempts::{Attempts, Connected};
 use super::exchange::Exchange;
 use super::{Pending, Session, State, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
-/// Longest time that a connection may take to come up, TLS and login included.
+/// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
 pub(super) const CONNECT: Duration = Duration::from_secs(2);
 /// First and longest pause between attempts to connect.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
@@ -21,6 +22,7 @@ const UNDELIVERED: usize = 16 * 1024;
 /// The task that owns a node's connection. It connects, and connects again when the connection breaks.
 pub(super) struct Worker<S> {
     transport: Arc<Transport<S>>,
+    attempts: Attempts<S>,
     state: Arc<State>,
     inbox: Inbox,
 }
@@ -32,13 +34,14 @@ pub(super) struct Inbox {
     pub(super) first: VecDeque<Pending>,
 }
 
-impl<S: Session> Worker<S> {
+impl<S: Session + 'static> Worker<S> {
     pub(super) fn new(
         transport: Arc<Transport<S>>,
         state: Arc<State>,
         requests: UnboundedReceiver<Pending>,
     ) -> Self {
         Self {
+            attempts: Attempts::new(Arc::clone(&transport)),
             transport,
             state,
             inbox: Inbox {
@@ -90,27 +93,22 @@ impl<S: Session> Worker<S> {
     }
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
-        let Self {
-            transport,
-            state,
-            inbox,
-        } = self;
-        let connecting = timeout(CONNECT, async {
-            let mut session = (transport.connect)().await?;
-            state.subscriptions.lock().reset();
-            state.introduce(&mut session).await?;
-            Ok(session)
-        });
-        let connected = match outage {
-            Some(outage) => refuse_during(inbox, outage, connecting).await,
+        let (limit, max_ttl) = {
+            let eligibility = &self.state.known.lock().eligibility;
+            let limit = CONNECT.max(eligibility.node_timeout());
+            (limit, eligibility.max_ttl())
+        };
+        let connecting = self.attempts.connect(limit, max_ttl);
+        let Connected { session, info } = match outage {
+            Some(outage) => refuse_during(&mut self.inbox, outage, connecting).await?,
             None => {
-                state.known.lock().connection = ConnectionState::Connecting;
-                connecting.await
+                self.state.known.lock().connection = ConnectionState::Connecting;
+                connecting.await?
             }
         };
-        connected.map_err(|_| {
-            NodeError::unsent(Cause::Timeout, format!("no connection within {CONNECT:?}"))
-        })?
+        self.state.subscriptions.lock().reset();
+        self.state.introduced(&session, info.as_ref());
+        Ok(session)
     }
 
     /// Uses a connection until it breaks. `Ok` when the work is done.

@@ -126,6 +126,11 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
             .map(|(_, value)| value.trim());
         value.filter(|value| !value.is_empty())
     };
+    if field("redis_mode").or_else(|| field("server_mode")) == Some("sentinel") {
+        let detail = "the server is a Sentinel, which holds no locks; give the address of a \
+            master, or use `RedisNode::from_client_factory`";
+        return Err(NodeError::new(Cause::Protocol, detail).into_lasting());
+    }
     let is_replica = field("role").is_some_and(|role| ["slave", "replica"].contains(&role));
     Ok(Some(NodeInfo {
         run_id: field("run_id").map(str::to_owned),
@@ -141,6 +146,10 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
         uptime_seconds: field("uptime_in_seconds").and_then(|seconds| seconds.parse().ok()),
         append_only: field("aof_enabled") == Some("1"),
         eviction: field("maxmemory_policy").map(str::to_owned),
+        used_memory: field("used_memory").and_then(|bytes| bytes.parse().ok()),
+        max_memory: field("maxmemory")
+            .and_then(|bytes| bytes.parse().ok())
+            .filter(|bytes| *bytes > 0),
         clock_ahead_ms: field("server_time_usec")
             .and_then(|micros| micros.parse().ok())
             .map(ahead),

@@ -2,18 +2,20 @@
 
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::{OptionFuture, join, join3};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::{
-    AsyncConnectionConfig, Client, Cmd, ErrorKind, ProtocolVersion, PushInfo, PushKind,
-    RedisResult, Value,
+    AsyncConnectionConfig, Cmd, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, PushKind,
+    RedisError, Value,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
-use super::{call, reply, script};
+use super::dial::{Dialer, Link};
+use super::{advice, call, permissions, reply, script};
 use crate::error::{Cause, NodeError};
-use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Session};
+use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::{Answered, NodeInfo, Request};
 
 /// The prefix of the channel on which the release of a key is published.
@@ -31,23 +33,26 @@ pub(super) struct RedisSession {
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
+    missing_permission: Option<NodeError>,
+    /// Closes the socket when the session is dropped.
+    _driver: JoinSet<()>,
 }
 
 impl RedisSession {
-    /// Connects to the server of `client`. Uses RESP2, which has no notices, if a server or proxy refuses RESP3.
-    pub(super) async fn open(client: &Client) -> Result<Self, NodeError> {
-        #[cfg(feature = "tls")]
-        super::choose_crypto(client);
+    /// Connects to the server of `info`. Uses RESP2, which has no notices, if a server or proxy
+    /// refuses RESP3.
+    pub(super) async fn open(
+        dialer: &Dialer,
+        info: &ConnectionInfo,
+        progress: &Progress,
+    ) -> Result<Self, NodeError> {
         let (sender, events) = unbounded_channel();
-        let connected = match connect(
-            client,
-            ProtocolVersion::RESP3,
-            config().set_push_sender(sender),
-        )
-        .await
+        let connect = |protocol, config| dialer.connect(speaking(protocol, info), config, progress);
+        let connected = match connect(ProtocolVersion::RESP3, config().set_push_sender(sender))
+            .await
         {
-            Err(first) if !first.is_io_error() && script::cause(&first) != Cause::NotReady => {
-                let connection = connect(client, ProtocolVersion::RESP2, config()).await;
+            Err(first) if may_refuse_resp3(&first) => {
+                let connection = connect(ProtocolVersion::RESP2, config()).await;
                 // The first error has the server's words. The second one only says that the login failed. If the first one is
                 // about `HELLO` itself, it may repeat the password.
                 connection
@@ -61,10 +66,12 @@ impl RedisSession {
             }
             connected => connected.map(|it| (it, true)),
         };
-        // A server may repeat the login in its error.
-        let secret = client.get_connection_info().redis_settings().password();
-        let (connection, publishes) =
-            connected.map_err(|error| script::node_error(&error, secret, false).into_unsent())?;
+        let (Link { connection, driver }, publishes) = connected.map_err(|error| {
+            // A server may repeat the login in its error.
+            let secret = info.redis_settings().password();
+            let failure = script::node_error(&error, secret, false).into_unsent();
+            advice::explain(failure, &error, progress.current(), info.addr())
+        })?;
         Ok(Self {
             send: sender_over(connection.clone(), false),
             subscriber: publishes.then_some(connection),
@@ -73,6 +80,8 @@ impl RedisSession {
                 calls: CALLS,
                 keys: KEYS,
             },
+            missing_permission: None,
+            _driver: driver,
         })
     }
 
@@ -86,12 +95,28 @@ impl RedisSession {
             subscriber: None,
             events,
             limits,
+            missing_permission: None,
+            _driver: JoinSet::new(),
         }
+    }
+
+    /// Sends one command, and returns its answer.
+    pub(super) async fn query(self, command: Cmd) -> Result<Value, NodeError> {
+        (self.send)(command).await.map_err(|error| match error {
+            CallError::UnknownScript => NodeError::new(Cause::Protocol, "the script is unknown"),
+            CallError::Refused(error) | CallError::Broken(error) => error,
+        })
     }
 
     fn is_routed(&self) -> bool {
         self.limits.calls == 1
     }
+}
+
+/// Whether the failed login may work with RESP2. It does not if the answer was no RESP at all.
+fn may_refuse_resp3(error: &RedisError) -> bool {
+    let has_answered = !error.is_io_error() && error.kind() != ErrorKind::Parse;
+    has_answered && script::cause(error) != Cause::NotReady
 }
 
 /// Turns off the client's timeouts: after a request was given up, the order on the node would be unknown.
@@ -103,21 +128,15 @@ fn config() -> AsyncConnectionConfig {
     config.set_pipeline_buffer_size(2 * CALLS)
 }
 
-async fn connect(
-    client: &Client,
-    protocol: ProtocolVersion,
-    config: AsyncConnectionConfig,
-) -> RedisResult<MultiplexedConnection> {
-    let info = client.get_connection_info().clone();
+/// Returns `info` for a login with `protocol`.
+fn speaking(protocol: ProtocolVersion, info: &ConnectionInfo) -> ConnectionInfo {
     // Some services refuse `CLIENT SETINFO`. Without it the login is one command, whose error is never lost.
     let settings = info
         .redis_settings()
         .clone()
         .set_protocol(protocol)
         .set_skip_set_lib_name();
-    Client::open(info.set_redis_settings(settings))?
-        .get_multiplexed_async_connection_with_config(&config)
-        .await
+    info.clone().set_redis_settings(settings)
 }
 
 /// Sends commands over clones of `connection`.
@@ -147,20 +166,27 @@ impl Session for RedisSession {
     ) -> Result<Option<NodeInfo>, NodeError> {
         let loading = (self.send)(script::load());
         let asking = self.ask_info(max_ttl);
-        let (loaded, info) = join(loading, asking).await;
+        let checking = permissions::check(&self.send);
+        let (loaded, info, missing_permission) = join3(loading, asking, checking).await;
+        self.missing_permission = missing_permission;
         let failed = |error| match error {
             CallError::UnknownScript => {
                 NodeError::new(Cause::Protocol, "the lock script is refused")
             }
             CallError::Refused(error) | CallError::Broken(error) => error,
         };
-        loaded.map_err(failed)?;
+        // `INFO` first, because it tells why a Sentinel has no scripts.
         let info = reply::info(&info.map_err(failed)?)?;
+        loaded.map_err(failed)?;
         if info.as_ref().is_some_and(|info| info.cluster) {
             // Keys of different requests may be in different slots.
             self.limits.keys = 1;
         }
         Ok(info)
+    }
+
+    fn missing_permission(&self) -> Option<NodeError> {
+        self.missing_permission.clone()
     }
 
     fn call(&mut self, requests: &[Pending]) -> Call<Value> {

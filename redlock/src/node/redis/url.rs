@@ -1,9 +1,5 @@
 //! URLs of nodes, and names that show no secrets.
 
-use std::time::Duration;
-
-use redis::io::tcp::TcpSettings;
-use redis::io::tcp::socket2::TcpKeepalive;
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
@@ -47,14 +43,8 @@ pub(super) fn parse(url: &str) -> Result<ConnectionInfo, ConfigError> {
     };
     check(url, cfg!(feature = "tls")).map_err(refuse)?;
     // Only the kind of error, because the parser may quote the URL.
-    let info = url
-        .into_connection_info()
-        .map_err(|error| refuse(error.category().to_owned()))?;
-    Ok(info.set_tcp_settings(
-        TcpSettings::default()
-            .set_nodelay(true)
-            .set_keepalive(keepalive()),
-    ))
+    url.into_connection_info()
+        .map_err(|error| refuse(error.category().to_owned()))
 }
 
 /// Finds mistakes that the client library does not explain, or takes for a host name.
@@ -88,6 +78,9 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
             "user or password has an unencoded character{encoding}"
         ));
     }
+    if parsed.scheme().ends_with("ss") && parsed.fragment().is_some_and(|it| it != "insecure") {
+        return Err("only `#insecure` may follow the address".to_owned());
+    }
     match parsed.host_str() {
         Some(host) if host.contains(',') => {
             Err("each URL of a list begins with redis:// or rediss://".to_owned())
@@ -103,22 +96,6 @@ fn scheme(url: &str) -> Option<&str> {
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"+.-".contains(&byte))
         .then_some(scheme)
-}
-
-/// TCP keep-alive probes. They keep idle connections open in firewalls, and detect a broken connection before a lock
-/// needs it.
-fn keepalive() -> TcpKeepalive {
-    let probes = TcpKeepalive::new()
-        .with_time(Duration::from_secs(10))
-        .with_interval(Duration::from_secs(3));
-    #[cfg(any(
-        target_os = "linux",
-        target_os = "android",
-        target_vendor = "apple",
-        target_os = "freebsd"
-    ))]
-    let probes = probes.with_retries(3);
-    probes
 }
 
 /// Returns the node's name: its address without user, password and database.

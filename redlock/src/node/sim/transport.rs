@@ -76,7 +76,7 @@ impl SimTransport {
     /// Returns what the worker of a connection needs.
     pub(super) fn transport(&self) -> Transport<SimSession> {
         let (transport, rng) = (self.clone(), Arc::clone(&self.rng));
-        let connect = move || {
+        let connect = move |_| {
             let transport = transport.clone();
             async move { transport.connect().await }.boxed()
         };

@@ -49,7 +49,7 @@ async fn a_short_job_runs_once_on_three_hosts_that_start_at_the_same_moment() {
 async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
     let servers = RedisServer::fleet(3).await.unwrap();
     servers[0]
-        .command(&["SET", "job", "another host"])
+        .command(&["SET", "job", "another host", "EX", "600"])
         .await
         .unwrap();
     servers[2].pause().await.unwrap();

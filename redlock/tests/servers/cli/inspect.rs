@@ -32,7 +32,7 @@ async fn inspect_shows_free_held_foreign_and_failed_nodes() {
     cli(servers[0].addr(), &["SET", "other", "a\"b\n"]).await;
     cli(servers[1].addr(), &["HSET", "other", "field", "1"]).await;
     servers[2].kill().await.unwrap();
-    let inspection = json(&servers, &["inspect", "other"], 69).await;
+    let inspection = json(&servers, &["inspect", "other", "--include-data"], 69).await;
     assert_eq!(inspection["state"], "unknown");
     assert_eq!(inspection["nodes"][0]["value"], "a\\\"b\\n");
     assert_eq!(inspection["nodes"][0]["remaining_ms"], Value::Null);

@@ -45,7 +45,14 @@ async fn release_takes_away_foreign_locks_and_what_never_expires() {
     }
     let released = json(
         &servers,
-        &["release", "--force", "job", "--key-prefix", "redlock:"],
+        &[
+            "release",
+            "--force",
+            "job",
+            "--key-prefix",
+            "redlock:",
+            "--include-data",
+        ],
         0,
     )
     .await;

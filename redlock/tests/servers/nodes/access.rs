@@ -3,11 +3,8 @@
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
+use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{SECOND, command, failures, unguarded};
-
-/// The permissions in the documentation of `RedisNode`.
-const DOCUMENTED: &str = "~* &redlock:released:* +script|load +evalsha \
-     +set +get +del +type +pttl +pexpire +publish +subscribe +unsubscribe +info +time";
 
 fn url(server: &RedisServer, user: &str) -> String {
     format!("redis://{user}@{}", server.addr())
@@ -16,13 +13,8 @@ fn url(server: &RedisServer, user: &str) -> String {
 #[tokio::test]
 async fn a_user_with_the_documented_commands_can_do_everything() {
     let server = RedisServer::start().await.unwrap();
-    let rules: Vec<&str> = DOCUMENTED.split_whitespace().collect();
-    let user = ["ACL", "SETUSER", "locks", "reset", "on", ">s3cret"];
-    command(&server, &[&user[..], &rules[..]].concat()).await;
-    let redlock = unguarded()
-        .nodes([url(&server, "locks:s3cret")])
-        .build()
-        .unwrap();
+    let url = user(&server, &rules_of_the_guide()).await;
+    let redlock = unguarded().nodes([&url]).build().unwrap();
     let guard = redlock.lock(["a", "b"]).await.unwrap();
     guard.extend(2 * SECOND).await.unwrap();
     let held = redlock.inspect("a").await.to_string();
@@ -32,10 +24,7 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
         matches!(refused, Err(LockError::Contended { .. })),
         "{refused:?}"
     );
-    let other = unguarded()
-        .nodes([url(&server, "locks:s3cret")])
-        .build()
-        .unwrap();
+    let other = unguarded().nodes([&url]).build().unwrap();
     let listeners = async || {
         format!(
             "{:?}",
@@ -59,6 +48,18 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
     ] {
         assert!(!asked.contains(needed), "{needed} was denied: {asked}");
     }
+}
+
+#[tokio::test]
+async fn a_missing_permission_is_named_and_locks_work_once_it_is_granted() {
+    let server = RedisServer::start().await.unwrap();
+    let url = user(&server, &["~*", "+@all", "-pexpire"]).await;
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    let nodes = failures(&redlock).await;
+    assert_eq!(nodes[0].cause, Cause::Auth);
+    assert!(nodes[0].detail.contains("+pexpire"), "{nodes:?}");
+    command(&server, &["ACL", "SETUSER", "locks", "+pexpire"]).await;
+    testkit::eventually(30 * SECOND, async || redlock.try_lock("job").await.is_ok()).await;
 }
 
 #[tokio::test]

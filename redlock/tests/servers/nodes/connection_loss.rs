@@ -14,6 +14,9 @@ async fn an_idle_connection_keeps_itself_alive() {
     const KEEPALIVE: &str = "02:";
     let server = RedisServer::start().await.unwrap();
     let redlock = connected(std::slice::from_ref(&server)).await;
+    let node = redlock::RedisNode::from_client(redis::Client::open(server.url()).unwrap());
+    let of_a_client = crate::support::unguarded().node(node).build().unwrap();
+    crate::support::warm_up(&of_a_client).await;
     let to = format!("0100007F:{:04X}", server.port());
     let timers = || -> Vec<String> {
         let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
@@ -28,7 +31,7 @@ async fn an_idle_connection_keeps_itself_alive() {
     };
     testkit::eventually(5 * SECOND, async || {
         let timers = timers();
-        !timers.is_empty() && timers.iter().all(|timer| timer.starts_with(KEEPALIVE))
+        timers.len() == 2 && timers.iter().all(|timer| timer.starts_with(KEEPALIVE))
     })
     .await;
     redlock

@@ -1,54 +1,47 @@
 //! Nodes behind TLS.
 
-use testkit::RedisServer;
+use redlock::RedisNode;
+use redlock::redis::{Client, TlsCertificates};
+use tracing::Level;
 
-use crate::support::{failures, guide, unguarded};
-
-/// Writes a certificate for 127.0.0.1 and its key to `folder`. It is its own authority.
-fn certificate(folder: &std::path::Path) -> (String, String) {
-    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let (pem, key) = (signed.cert.pem(), signed.signing_key.serialize_pem());
-    let path = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-    std::fs::write(path("cert.pem"), pem).unwrap();
-    std::fs::write(path("key.pem"), key).unwrap();
-    (path("cert.pem"), path("key.pem"))
-}
+use crate::support::tls::TlsServer;
+use crate::support::{SECOND, failures, guide, logs, unguarded};
 
 #[tokio::test]
 async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
-    let folder = tempfile::tempdir().unwrap();
-    let (cert, key) = certificate(folder.path());
-    let port = testkit::Port::draw().unwrap();
-    let number = port.number().to_string();
-    let tls = [
-        "--tls-port",
-        &number,
-        "--tls-cert-file",
-        &cert,
-        "--tls-key-file",
-        &key,
-    ];
-    let more = ["--tls-auth-clients", "no"];
-    let builder = tls
-        .into_iter()
-        .chain(more)
-        .fold(RedisServer::builder(), |b, arg| b.arg(arg));
-    let server = builder.start().await.unwrap();
-    let url = format!("rediss://127.0.0.1:{number}");
-
-    let stranger = unguarded().nodes([&url]).build().unwrap();
+    let tls = TlsServer::start().await;
+    let stranger = unguarded().nodes([&tls.url]).build().unwrap();
     let nodes = failures(&stranger).await;
-    assert_eq!(nodes[0].node, url);
-    assert!(
-        nodes[0].detail.to_lowercase().contains("certificate"),
-        "{nodes:?}"
-    );
+    assert_eq!(nodes[0].node, tls.url);
+    assert!(nodes[0].detail.contains("certificate"), "{nodes:?}");
 
-    let redlock = unguarded()
-        .node(guide::tls_node(&url, &cert).unwrap())
-        .build()
-        .unwrap();
-    let guard = redlock.lock("order:42").await.unwrap();
-    assert_eq!(server.keys("order:42").await, ["order:42"]);
-    guard.release().await.unwrap();
+    let certificates = TlsCertificates {
+        client_tls: None,
+        root_cert: Some(std::fs::read(&tls.cert).unwrap()),
+    };
+    let client = Client::build_with_tls(tls.url.as_str(), certificates).unwrap();
+    for node in [
+        guide::tls_node(&tls.url, &tls.cert).unwrap(),
+        RedisNode::from_client(client),
+    ] {
+        let redlock = unguarded().node(node).build().unwrap();
+        let guard = redlock.lock("order:42").await.unwrap();
+        assert_eq!(tls.server.keys("order:42").await, ["order:42"]);
+        guard.release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_unchecked_certificate_is_in_the_log() {
+    logs::keep();
+    let tls = TlsServer::start().await;
+    let url = format!("{}#insecure", tls.url);
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    drop(redlock.lock("order:42").await.unwrap());
+    testkit::eventually(10 * SECOND, async || !logs::about(&tls.url).is_empty()).await;
+    let (level, text) = logs::about(&tls.url).remove(0);
+    assert!(
+        level == Level::WARN && text.contains("not checked"),
+        "{text}"
+    );
 }

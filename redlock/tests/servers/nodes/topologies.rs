@@ -7,6 +7,7 @@ use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
 use testkit::{Port, RedisServer, Reply, Restart};
 
+use crate::support::topologies::{Sentinel, cluster, meet};
 use crate::support::{SECOND, command, over, status, unguarded};
 
 /// Locks, contends, extends and releases.
@@ -25,22 +26,9 @@ async fn smoke(redlock: &Redlock, resource: &str) {
 #[tokio::test]
 async fn a_node_behind_sentinel() {
     let master = RedisServer::start().await.unwrap();
-    let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
-    let settings = folder.path().join("sentinel.conf");
-    let watched = format!(
-        "bind 127.0.0.1\nport {}\nsentinel monitor locks 127.0.0.1 {} 1\n",
-        port.number(),
-        master.port()
-    );
-    std::fs::write(&settings, watched).unwrap();
-    let _sentinel = tokio::process::Command::new("redis-server")
-        .arg(&settings)
-        .arg("--sentinel")
-        .stdout(std::process::Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
-    let url = format!("redis://127.0.0.1:{}", port.number());
+    let watched = format!("sentinel monitor locks 127.0.0.1 {} 1", master.port());
+    let sentinel = Sentinel::start(&watched).await;
+    let url = sentinel.url();
     let client =
         SentinelClient::build(vec![url], "locks", None, SentinelServerType::Master).unwrap();
     let client = Arc::new(tokio::sync::Mutex::new(client));
@@ -77,51 +65,6 @@ async fn a_restart_is_noticed_with_a_client_factory_too() {
     })
     .await;
     assert!(redlock.ready(10 * SECOND).await);
-}
-
-/// Two masters that share the slots.
-async fn cluster() -> Vec<RedisServer> {
-    let mut servers = Vec::new();
-    for slots in [["0", "8191"], ["8192", "16383"]] {
-        let bus = Port::draw().unwrap().number().to_string();
-        let builder = RedisServer::builder().arg("--cluster-enabled").arg("yes");
-        let server = builder
-            .arg("--cluster-port")
-            .arg(bus)
-            .start()
-            .await
-            .unwrap();
-        command(&server, &["CLUSTER", "ADDSLOTSRANGE", slots[0], slots[1]]).await;
-        servers.push(server);
-    }
-    meet(&servers[0], &servers[1]).await;
-    for server in &servers {
-        testkit::eventually(20 * SECOND, || async {
-            let info = command(server, &["CLUSTER", "INFO"]).await;
-            info.text().unwrap().contains("cluster_state:ok")
-        })
-        .await;
-    }
-    servers
-}
-
-async fn meet(one: &RedisServer, other: &RedisServer) {
-    let bus = command(other, &["CONFIG", "GET", "cluster-port"]).await;
-    let Reply::List(bus) = bus else {
-        panic!("{bus:?}")
-    };
-    let port = other.port().to_string();
-    command(
-        one,
-        &[
-            "CLUSTER",
-            "MEET",
-            "127.0.0.1",
-            &port,
-            bus[1].text().unwrap(),
-        ],
-    )
-    .await;
 }
 
 #[tokio::test]

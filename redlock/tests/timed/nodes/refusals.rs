@@ -117,8 +117,5 @@ async fn a_sentinel_in_the_place_of_a_node_ends_the_wait_at_once() {
         .build()
         .unwrap();
     let nodes = given_up(&redlock, &["job"]).await;
-    assert!(
-        nodes[0].detail.to_lowercase().contains("unknown command"),
-        "{nodes:?}"
-    );
+    assert!(nodes[0].detail.contains("is a Sentinel"), "{nodes:?}");
 }

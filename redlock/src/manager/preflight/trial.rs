@@ -1,0 +1,193 @@
+//! Tries on each node what a lock does, with a short-lived key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::timeout;
+
+use crate::error::{Cause, NodeFailure};
+use crate::node::{NodeInfo, Reply, Request, Subscriber};
+use crate::protocol::fencing::FencingToken;
+use crate::protocol::limits::Access;
+use crate::protocol::resource::{Claim, owner_value};
+use crate::round::{Until, Verdict};
+use crate::shared::Shared;
+
+/// How long the key lives, if its release does not arrive.
+const TTL: Duration = Duration::from_secs(1);
+/// How many late answers in a row show that a node is too slow. One late answer may be a pause of
+/// the client.
+const ATTEMPTS: usize = 3;
+/// How many names are tried on a server that may have only some slots of a cluster.
+const NAMES: usize = 16;
+
+/// What a node has answered to `INFO`.
+pub(super) type Report = Result<Option<NodeInfo>, NodeFailure>;
+
+/// The result of the trial on one node.
+#[derive(Clone, Debug)]
+pub(super) enum Outcome {
+    /// The node has not sent its report.
+    NotTried,
+    Locked,
+    /// The node has locked, but has sent no notice of the release.
+    LockedWithoutNotice,
+    /// The user may use counters, but not the lock key. Other names may be allowed.
+    NameForbidden,
+    Failed(NodeFailure),
+}
+
+/// One trial on all nodes.
+pub(super) struct Trial<'a> {
+    shared: &'a Shared,
+    claim: Arc<Claim>,
+    /// For each node. [`Outcome::Locked`] until a step fails.
+    outcomes: Vec<Outcome>,
+}
+
+impl Trial<'_> {
+    /// Returns the outcome for each node.
+    pub(super) async fn run(shared: &Shared, reports: &[Report]) -> Vec<Outcome> {
+        let key = owner_value(&name(shared), shared.nodes.rng.bytes());
+        let first = |report: &Report| match report {
+            Ok(_) => Outcome::Locked,
+            Err(_) => Outcome::NotTried,
+        };
+        let mut trial = Trial {
+            shared,
+            claim: shared.claim(&Arc::from([key]), Access::Exclusive),
+            outcomes: reports.iter().map(first).collect(),
+        };
+        trial.find_shards(reports).await;
+        trial.lock_and_release().await;
+        trial.find_forbidden_keys().await;
+        trial.outcomes
+    }
+
+    /// Fails each node that is one of several shards. The names are always the same, so that the
+    /// answer does not depend on the slot of a random one.
+    async fn find_shards(&mut self, reports: &[Report]) {
+        let may_be_shard =
+            |report: &Report| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
+        let mut suspects: Vec<_> = reports.iter().map(may_be_shard).collect();
+        for number in 0..NAMES {
+            let keys = Arc::from([format!("{}:{number}", name(self.shared))]);
+            let request = Request::Inspect { keys };
+            let verdict = self.ask(&request, |node| suspects[node]).await;
+            for (node, (_, reply)) in verdict.replies(&self.shared.nodes).enumerate() {
+                let Err(failure) = reply else { continue };
+                if std::mem::take(&mut suspects[node]) && failure.cause == Cause::Protocol {
+                    self.outcomes[node] = Outcome::Failed(failure);
+                }
+            }
+        }
+    }
+
+    async fn lock_and_release(&mut self) {
+        let nodes = &self.shared.nodes;
+        let (notify, mut notices) = unbounded_channel();
+        let _subscriptions = nodes.subscribe(self.claim.keys(), |node| -> Subscriber {
+            let notify = notify.clone();
+            Arc::new(move |released| {
+                if released.is_some() {
+                    // The trial may be over.
+                    let _ = notify.send(node);
+                }
+            })
+        });
+        let is_tried = |outcome| matches!(outcome, &Outcome::Locked);
+        let tried: Vec<_> = self.outcomes.iter().map(is_tried).collect();
+        self.lock(&tried).await;
+        let mut silent = self.release(&tried).await;
+        let hearing = async {
+            while !silent.is_empty()
+                && let Some(heard) = notices.recv().await
+            {
+                silent.retain(|node| *node != heard);
+            }
+        };
+        // The nodes that are left in `silent` are the result.
+        let _ = timeout(nodes.limits.node_timeout, hearing).await;
+        for node in silent {
+            if matches!(self.outcomes[node], Outcome::Locked) {
+                self.outcomes[node] = Outcome::LockedWithoutNotice;
+            }
+        }
+    }
+
+    async fn lock(&mut self, tried: &[bool]) {
+        // Unlike an acquire, a heal also reaches a node that does not vote yet.
+        let heal = Request::Heal {
+            claim: Arc::clone(&self.claim),
+            ttl: TTL,
+            token: FencingToken::ZERO,
+        };
+        let mut written = self.ask(&heal, |node| tried[node]).await;
+        for _ in 1..ATTEMPTS {
+            if written.answers.iter().any(Option::is_none) {
+                let again = self.ask(&heal, |node| tried[node]).await;
+                let answers = written.answers.into_iter().zip(again.answers);
+                written.answers = answers.map(|(earlier, later)| earlier.or(later)).collect();
+            }
+        }
+        for (node, (_, reply)) in written.replies(&self.shared.nodes).enumerate() {
+            if tried[node]
+                && let Err(failure) = reply
+            {
+                self.outcomes[node] = Outcome::Failed(failure);
+            }
+        }
+    }
+
+    /// Releases the key. Returns the numbers of the nodes that should send a notice.
+    async fn release(&self, tried: &[bool]) -> Vec<usize> {
+        let release = Request::Release {
+            claim: Arc::clone(&self.claim),
+            notify: true,
+            keep: Duration::ZERO,
+            ttl: TTL,
+        };
+        let answers = self.ask(&release, |node| tried[node]).await.answers;
+        let has_released =
+            |node: &usize| matches!(answers[*node], Some(Ok(Reply::Released { .. })));
+        (0..answers.len()).filter(has_released).collect()
+    }
+
+    /// Finds out which key a user may not use. Servers before Redis 7.2 do not tell.
+    async fn find_forbidden_keys(&mut self) {
+        let is_refused = |outcome: &Outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Auth);
+        let refused: Vec<_> = self.outcomes.iter().map(is_refused).collect();
+        let read = async |keys: &[String]| {
+            let request = Request::Inspect { keys: keys.into() };
+            let verdict = self.ask(&request, |node| refused[node]).await;
+            let replies = verdict.replies(&self.shared.nodes);
+            replies.map(|(_, reply)| reply.err()).collect::<Vec<_>>()
+        };
+        let counters = read(self.claim.counters()).await;
+        let locks = read(self.claim.keys()).await;
+        for (node, failures) in counters.into_iter().zip(locks).enumerate() {
+            match failures {
+                _ if !refused[node] => {}
+                (None, Some(_)) => self.outcomes[node] = Outcome::NameForbidden,
+                (Some(counter), None) => self.outcomes[node] = Outcome::Failed(counter),
+                _ => {}
+            }
+        }
+    }
+
+    /// Sends `request` to the chosen nodes, and waits for all answers, at most the node timeout.
+    async fn ask(&self, request: &Request, is_chosen: impl Fn(usize) -> bool) -> Verdict {
+        let nodes = &self.shared.nodes;
+        let round = nodes.ask(|node| is_chosen(node).then(|| request.clone()));
+        let limit = nodes.limits.node_timeout;
+        nodes
+            .wait(&round, Until::Complete, limit, Duration::ZERO)
+            .await
+    }
+}
+
+/// Returns the start of the trial's keys.
+pub(super) fn name(shared: &Shared) -> String {
+    format!("{}redlock-preflight", shared.prefix)
+}

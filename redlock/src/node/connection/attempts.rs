@@ -1,0 +1,82 @@
+//! Attempts to connect, and their time limits.
+//!
+//! A short limit finds a node soon after an outage, but a slow connection needs a long one. So one
+//! attempt that has exceeded the short limit continues beside the newer ones.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::progress::{Progress, Step};
+use super::{Session, Transport};
+use crate::error::{Cause, NodeError};
+use crate::node::NodeInfo;
+
+/// How long the attempt continues that has exceeded its limit.
+const SLOWEST: Duration = Duration::from_secs(60);
+
+/// A connection that is ready for requests.
+pub(super) struct Connected<S> {
+    pub(super) session: S,
+    /// `None` if the user may not run `INFO`.
+    pub(super) info: Option<NodeInfo>,
+}
+
+/// The attempts to connect to one node.
+pub(super) struct Attempts<S> {
+    transport: Arc<Transport<S>>,
+    /// At most one attempt that has exceeded its limit. It yields nothing if it fails.
+    slow: JoinSet<Option<Connected<S>>>,
+}
+
+impl<S: Session + 'static> Attempts<S> {
+    pub(super) fn new(transport: Arc<Transport<S>>) -> Self {
+        Self {
+            transport,
+            slow: JoinSet::new(),
+        }
+    }
+
+    /// Makes one attempt, which tells the server `max_ttl`. Returns its connection, or that of the
+    /// slow attempt if that comes up first. After `limit`, the error names the slowest step.
+    pub(super) async fn connect(
+        &mut self,
+        limit: Duration,
+        max_ttl: Option<Duration>,
+    ) -> Result<Connected<S>, NodeError> {
+        let progress = Progress::new();
+        let transport = Arc::clone(&self.transport);
+        let mut attempt = Box::pin(attempt(transport, progress.clone(), max_ttl));
+        let in_time = tokio::select! {
+            biased;
+            Some(Ok(Some(connected))) = self.slow.join_next() => return Ok(connected),
+            in_time = timeout(limit, &mut attempt) => in_time,
+        };
+        let Ok(outcome) = in_time else {
+            if self.slow.is_empty() {
+                let continued = async move { timeout(SLOWEST, attempt).await.ok()?.ok() };
+                self.slow.spawn(continued);
+            }
+            let detail = format!("no connection within {limit:?}: {}", progress.slowest());
+            return Err(NodeError::unsent(Cause::Timeout, detail));
+        };
+        if outcome.is_ok() {
+            // Dropping the set ends its attempt.
+            self.slow = JoinSet::new();
+        }
+        outcome
+    }
+}
+
+async fn attempt<S: Session>(
+    transport: Arc<Transport<S>>,
+    progress: Progress,
+    max_ttl: Option<Duration>,
+) -> Result<Connected<S>, NodeError> {
+    let mut session = (transport.connect)(progress.clone()).await?;
+    progress.begin(Step::FirstAnswer);
+    let info = session.introduce(max_ttl).await?;
+    Ok(Connected { session, info })
+}

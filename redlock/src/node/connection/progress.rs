@@ -1,0 +1,94 @@
+//! The steps of one attempt to connect, so that a timeout can name the slow one.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::mutex::Mutex;
+
+/// A step of connecting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// The caller's function finds the server.
+    Factory,
+    Lookup,
+    Socket,
+    #[cfg(feature = "tls")]
+    Handshake,
+    /// The redis crate opens the socket, does the TLS handshake and logs in.
+    #[cfg(feature = "tls")]
+    Delegated,
+    Login,
+    /// The server loads the script and reports its state.
+    FirstAnswer,
+}
+
+/// Records the steps of one attempt. Clones share the record.
+#[derive(Clone)]
+pub(crate) struct Progress(Arc<Mutex<Record>>);
+
+struct Record {
+    current: Step,
+    since: Instant,
+    /// The slowest finished step, and its time.
+    slowest: Step,
+    longest: Duration,
+}
+
+impl Progress {
+    pub(crate) fn new() -> Self {
+        Self(Arc::new(Mutex::new(Record {
+            current: Step::Socket,
+            since: Instant::now(),
+            slowest: Step::Socket,
+            longest: Duration::ZERO,
+        })))
+    }
+
+    /// Ends the current step, and begins `step`.
+    pub(crate) fn begin(&self, step: Step) {
+        let mut record = self.0.lock();
+        let took = record.since.elapsed();
+        if took > record.longest {
+            record.slowest = record.current;
+            record.longest = took;
+        }
+        record.current = step;
+        record.since = Instant::now();
+    }
+
+    pub(crate) fn current(&self) -> Step {
+        self.0.lock().current
+    }
+
+    /// Returns the step that has taken longest, the current one included.
+    pub(super) fn slowest(&self) -> Step {
+        let record = self.0.lock();
+        if record.since.elapsed() >= record.longest {
+            record.current
+        } else {
+            record.slowest
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    /// Says that the step is slow.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Factory => "the function that finds the server is slow",
+            Self::Lookup => "the look-up of the host name is slow",
+            Self::Socket => "the host does not accept the connection",
+            #[cfg(feature = "tls")]
+            Self::Handshake => "the TLS handshake is slow; if the port has no TLS, write redis://",
+            #[cfg(feature = "tls")]
+            Self::Delegated => {
+                "the TLS connection or the login is slow; if the port has no TLS, write redis://"
+            }
+            Self::Login => "the server does not answer the login",
+            Self::FirstAnswer => "the server does not answer the first commands",
+        })
+    }
+}

@@ -1,0 +1,216 @@
+//! Opens a connection step by step: name look-up, socket, TLS, login.
+//!
+//! The redis crate can do all this in one call. But that call does not tell which step is slow, and
+//! it reads the system's certificates each time.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+use std::time::Duration;
+
+use futures_util::future::select_ok;
+use redis::aio::MultiplexedConnection;
+use redis::io::tcp::TcpSettings;
+use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
+use redis::{AsyncConnectionConfig, ConnectionAddr, ConnectionInfo, ErrorKind, RedisResult};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+
+use super::threads::Threads;
+#[cfg(feature = "tls")]
+use super::tls::{self, Tls};
+use crate::node::connection::{Progress, Step};
+
+/// Opens the connections of one node.
+pub(super) struct Dialer {
+    threads: Threads,
+    #[cfg(feature = "tls")]
+    pub(super) tls: Tls,
+}
+
+/// An open connection.
+pub(super) struct Link {
+    pub(super) connection: MultiplexedConnection,
+    /// The task that reads and writes the socket. Dropping it closes the socket.
+    pub(super) driver: JoinSet<()>,
+}
+
+impl Dialer {
+    pub(super) fn new() -> Self {
+        Self {
+            threads: Threads::new(),
+            #[cfg(feature = "tls")]
+            tls: Tls::default(),
+        }
+    }
+
+    /// Whether the server's certificate is not checked.
+    pub(super) fn is_unverified(&self) -> bool {
+        #[cfg(feature = "tls")]
+        return self.tls.is_unverified();
+        #[cfg(not(feature = "tls"))]
+        false
+    }
+
+    /// Connects to the server of `info`, and logs in.
+    pub(super) async fn connect(
+        &self,
+        info: ConnectionInfo,
+        config: AsyncConnectionConfig,
+        progress: &Progress,
+    ) -> RedisResult<Link> {
+        let settings = tuned(info.tcp_settings());
+        let info = info.set_tcp_settings(settings);
+        match info.addr() {
+            ConnectionAddr::Tcp(host, port) => {
+                let stream = self.open(host, *port, &info, progress).await?;
+                log_in(stream, &info, config, progress).await
+            }
+            #[cfg(feature = "tls")]
+            ConnectionAddr::TcpTls { host, port, .. } => {
+                let Some(connector) = self.tls.connector(info.addr())? else {
+                    progress.begin(Step::Delegated);
+                    return self.delegate(info, config).await;
+                };
+                let name = tls::server_name(host)?;
+                let stream = self.open(host, *port, &info, progress).await?;
+                progress.begin(Step::Handshake);
+                let stream = connector.connect(name, stream).await?;
+                log_in(stream, &info, config, progress).await
+            }
+            #[cfg(unix)]
+            ConnectionAddr::Unix(path) => {
+                progress.begin(Step::Socket);
+                let stream = tokio::net::UnixStream::connect(path).await?;
+                log_in(stream, &info, config, progress).await
+            }
+            _ => self.delegate(info, config).await,
+        }
+    }
+
+    /// Connects to all addresses of `host` at once, because some may be silent. The first one wins.
+    async fn open(
+        &self,
+        host: &str,
+        port: u16,
+        info: &ConnectionInfo,
+        progress: &Progress,
+    ) -> io::Result<TcpStream> {
+        progress.begin(Step::Lookup);
+        let addresses = self.look_up(host, port).await?;
+        if addresses.is_empty() {
+            return Err(io::Error::other("the host name has no address"));
+        }
+        progress.begin(Step::Socket);
+        let connect = |address| Box::pin(TcpStream::connect(address));
+        let (stream, _slower) = select_ok(addresses.into_iter().map(connect)).await?;
+        apply(info.tcp_settings(), &stream)?;
+        Ok(stream)
+    }
+
+    async fn look_up(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        if let Ok(address) = host.parse::<IpAddr>() {
+            return Ok(vec![SocketAddr::new(address, port)]);
+        }
+        let place = (host.to_owned(), port);
+        let found = self.threads.run(async move || place.to_socket_addrs());
+        Ok(found.await??.collect())
+    }
+
+    /// Lets the redis crate connect, because only it can read the TLS settings of its clients.
+    async fn delegate(
+        &self,
+        info: ConnectionInfo,
+        config: AsyncConnectionConfig,
+    ) -> RedisResult<Link> {
+        let client = redis::Client::open(info)?;
+        let config = config.set_dns_resolver(OnThisThread);
+        let connecting = self.threads.run(async move || {
+            client
+                .get_multiplexed_async_connection_with_config(&config)
+                .await
+        });
+        Ok(Link {
+            connection: connecting.await??,
+            // Such a connection owns its task.
+            driver: JoinSet::new(),
+        })
+    }
+}
+
+/// Looks up names on the calling thread, which is one of the bounded [`Threads`].
+struct OnThisThread;
+
+impl redis::io::AsyncDNSResolver for OnThisThread {
+    fn resolve<'a, 'b: 'a>(
+        &'a self,
+        host: &'b str,
+        port: u16,
+    ) -> redis::RedisFuture<'a, Box<dyn Iterator<Item = SocketAddr> + Send + 'a>> {
+        Box::pin(async move {
+            let addresses = (host, port).to_socket_addrs()?;
+            if addresses.len() == 0 {
+                return Err((ErrorKind::Io, "the host name has no address").into());
+            }
+            Ok(Box::new(addresses) as Box<dyn Iterator<Item = SocketAddr> + Send>)
+        })
+    }
+}
+
+async fn log_in(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    info: &ConnectionInfo,
+    config: AsyncConnectionConfig,
+    progress: &Progress,
+) -> RedisResult<Link> {
+    progress.begin(Step::Login);
+    let (connection, driving) =
+        MultiplexedConnection::new_with_config(info.redis_settings(), stream, config).await?;
+    let mut driver = JoinSet::new();
+    driver.spawn(driving);
+    Ok(Link { connection, driver })
+}
+
+/// Adds `TCP_NODELAY`, and keep-alive probes unless `settings` has its own. The probes keep idle
+/// connections open in firewalls, and detect a broken connection before a lock needs it.
+fn tuned(settings: &TcpSettings) -> TcpSettings {
+    let probes = TcpKeepalive::new()
+        .with_time(Duration::from_secs(10))
+        .with_interval(Duration::from_secs(3));
+    #[cfg(any(
+        target_os = "linux",
+        target_os = "android",
+        target_vendor = "apple",
+        target_os = "freebsd"
+    ))]
+    let probes = probes.with_retries(3);
+    let probes = settings.keepalive().cloned().unwrap_or(probes);
+    settings.clone().set_nodelay(true).set_keepalive(probes)
+}
+
+fn apply(settings: &TcpSettings, stream: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(stream);
+    if let Some(probes) = settings.keepalive() {
+        socket.set_tcp_keepalive(probes)?;
+    }
+    #[cfg(any(target_os = "android", target_os = "fuchsia", target_os = "linux"))]
+    socket.set_tcp_user_timeout(settings.user_timeout())?;
+    stream.set_nodelay(settings.nodelay())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_client_without_settings_sends_at_once_and_keeps_its_connection_alive() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
+        let stream = stream.unwrap();
+        apply(&tuned(&TcpSettings::default()), &stream).unwrap();
+        assert!(stream.nodelay().unwrap());
+        assert!(SockRef::from(&stream).keepalive().unwrap());
+    }
+}

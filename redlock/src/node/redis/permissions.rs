@@ -1,0 +1,50 @@
+//! Finds the commands of the script that the user may not run.
+//!
+//! Inside a script, older servers do not name the command that they refuse. And a missing `PEXPIRE`
+//! or `DEL` would only show when the lock is held already. So each command is tried by itself.
+
+use futures_util::future::join_all;
+use redis::{Cmd, Value};
+
+use crate::error::{Cause, NodeError};
+use crate::node::connection::{Call, CallError};
+
+/// A key that never exists: it is the counter of no name.
+const KEY: &str = "redlock:fence:";
+
+/// The commands that a lock needs, with arguments that change nothing.
+const COMMANDS: [(&str, &[&str]); 5] = [
+    ("get", &[]),
+    ("set", &["", "XX"]),
+    ("del", &[]),
+    ("pttl", &[]),
+    ("pexpire", &["1"]),
+];
+
+/// Tries each command with `send`. Returns the error for new locks if one is missing.
+pub(super) fn check(
+    send: &dyn Fn(Cmd) -> Call<Value>,
+) -> impl Future<Output = Option<NodeError>> + Send + use<> {
+    let calls = COMMANDS.map(|(name, arguments)| {
+        let mut command = redis::cmd(name);
+        command.arg(KEY).arg(arguments);
+        send(command)
+    });
+    async move {
+        let answers = join_all(calls).await;
+        let refused_with = |words: &str| -> Vec<_> {
+            let says = |answer: &Result<Value, CallError>| matches!(answer, Err(CallError::Refused(error)) if error.detail().contains(words));
+            let refused = COMMANDS.iter().zip(&answers).filter(|(_, it)| says(it));
+            refused.map(|((name, _), _)| *name).collect()
+        };
+        // A refusal of the key has other words.
+        let forbidden = refused_with("no permissions to run").join(" +");
+        if !forbidden.is_empty() {
+            let detail = format!("the user lacks the permission +{forbidden}");
+            return Some(NodeError::unsent(Cause::Auth, detail));
+        }
+        let unknown = refused_with("unknown command").join(", ");
+        let detail = format!("the server lacks the command {unknown}");
+        (!unknown.is_empty()).then(|| NodeError::unsent(Cause::Protocol, detail).into_lasting())
+    }
+}

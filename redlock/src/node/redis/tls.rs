@@ -1,0 +1,202 @@
+//! The TLS settings of a node: which certificates it trusts, and which one it shows.
+
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
+
+use redis::{ClientTlsConfig, ConnectionAddr, RedisResult, TlsCertificates};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use tokio_rustls::TlsConnector;
+
+use super::url;
+use crate::background;
+use crate::error::ConfigError;
+use crate::node::UNVERIFIED;
+
+/// The authorities of the system, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Reading them takes
+/// milliseconds, so it is done once.
+static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    Arc::new(roots)
+});
+
+/// The TLS settings of one node.
+#[derive(Default)]
+pub(super) struct Tls {
+    /// `None` trusts the system's authorities.
+    roots: Option<Arc<RootCertStore>>,
+    identity: Option<Arc<CertifiedKey>>,
+    /// Whether an address of the node has had `#insecure`.
+    is_unverified: AtomicBool,
+}
+
+impl Tls {
+    /// Reads and checks `certificates`.
+    pub(super) fn with(certificates: &TlsCertificates) -> Result<Self, ConfigError> {
+        let roots = certificates.root_cert.as_deref().map(roots).transpose()?;
+        let identity = certificates.client_tls.as_ref().map(identity).transpose()?;
+        Ok(Self {
+            roots: roots.map(Arc::new),
+            identity: identity.map(Arc::new),
+            is_unverified: AtomicBool::new(false),
+        })
+    }
+
+    pub(super) fn is_unverified(&self) -> bool {
+        self.is_unverified.load(Ordering::Relaxed)
+    }
+
+    /// Returns what does the handshake with `address`. `None` if the redis crate must connect: the
+    /// address has settings of that crate, or the system has no authorities, which that crate may
+    /// have built in.
+    pub(super) fn connector(&self, address: &ConnectionAddr) -> RedisResult<Option<TlsConnector>> {
+        let ConnectionAddr::TcpTls {
+            insecure,
+            tls_params,
+            ..
+        } = address
+        else {
+            return Ok(None);
+        };
+        let provider = provider();
+        if *insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
+            let node = url::name(address);
+            background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
+        }
+        if tls_params.is_some() {
+            return Ok(None);
+        }
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
+            .with_safe_default_protocol_versions()?;
+        let builder = if *insecure {
+            let verifier = Arc::new(AnyCertificate(provider));
+            builder
+                .dangerous()
+                .with_custom_certificate_verifier(verifier)
+        } else {
+            let roots = self.roots.as_ref().unwrap_or_else(|| &SYSTEM_ROOTS);
+            if roots.is_empty() {
+                return Ok(None);
+            }
+            builder.with_root_certificates(Arc::clone(roots))
+        };
+        let config = match self.identity.clone() {
+            Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
+            None => builder.with_no_client_auth(),
+        };
+        Ok(Some(Arc::new(config).into()))
+    }
+}
+
+/// Returns the name that the certificate of `host` must have.
+pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
+    ServerName::try_from(host.to_owned()).map_err(io::Error::other)
+}
+
+/// Returns the crypto provider of the process, and installs one if it has none. rustls panics if
+/// several are compiled in and none is installed.
+fn provider() -> Arc<CryptoProvider> {
+    loop {
+        if let Some(provider) = CryptoProvider::get_default() {
+            return Arc::clone(provider);
+        }
+        // Another thread may have installed one meanwhile.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+    }
+}
+
+fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
+    let what = "CA certificate";
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates(pem, what)? {
+        roots
+            .add(certificate)
+            .map_err(|error| invalid(what, &error.to_string()))?;
+    }
+    Ok(roots)
+}
+
+fn identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
+    let chain = certificates(&client.client_cert, "client certificate")?;
+    // Not the parser's error, because it may quote the key.
+    let key = PrivateKeyDer::from_pem_slice(&client.client_key).map_err(|_| {
+        invalid(
+            "client key",
+            "expected a PEM private key without a password",
+        )
+    })?;
+    CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
+        rustls::Error::InconsistentKeys(_) => {
+            invalid("client key", "it does not belong to the client certificate")
+        }
+        rustls::Error::InvalidCertificate(_) => invalid(
+            "client certificate",
+            "expected X.509 version 3: sign it with an extension, such as subjectAltName",
+        ),
+        other => invalid("client key", &other.to_string()),
+    })
+}
+
+fn certificates(
+    pem: &[u8],
+    what: &'static str,
+) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+    let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    read.ok()
+        .filter(|certificates| !certificates.is_empty())
+        .ok_or_else(|| invalid(what, "expected PEM, with the line BEGIN CERTIFICATE"))
+}
+
+fn invalid(what: &'static str, reason: &str) -> ConfigError {
+    ConfigError::InvalidCertificate {
+        what,
+        reason: reason.to_owned(),
+    }
+}
+
+/// Accepts every certificate of a server, for `#insecure`.
+#[derive(Debug)]
+struct AnyCertificate(Arc<CryptoProvider>);
+
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _certificate: &CertificateDer<'_>,
+        _intermediates: &[CertificateDer<'_>],
+        _name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        _now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    // A signature by an unchecked certificate proves nothing. Checking it would only refuse
+    // certificates that rustls cannot parse, such as those of X.509 version 1.
+    fn verify_tls12_signature(
+        &self,
+        _message: &[u8],
+        _certificate: &CertificateDer<'_>,
+        _signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _message: &[u8],
+        _certificate: &CertificateDer<'_>,
+        _signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.signature_verification_algorithms.supported_schemes()
+    }
+}

@@ -1,0 +1,127 @@
+//! Certificates, and URLs with the wrong scheme.
+
+use rcgen::{BasicConstraints, IsCa};
+use testkit::{RedisServer, Restart};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+
+use crate::support::cli::{assert_status, bare, ended, manager, stderr, stdout};
+use crate::support::tls::TlsServer;
+use crate::support::users::{Expected, against, both_do};
+
+#[tokio::test]
+async fn a_certificate_that_is_an_authority_is_refused_with_the_way_to_make_another() {
+    let tls = TlsServer::with(IsCa::Ca(BasicConstraints::Unconstrained), "no").await;
+    let advice = Expected::Refused("-addext basicConstraints=CA:FALSE");
+    both_do("an authority", &tls.url, &["--cacert", &tls.cert], advice).await;
+}
+
+#[tokio::test]
+async fn insecure_accepts_any_certificate_with_a_warning() {
+    let tls = TlsServer::with(IsCa::Ca(BasicConstraints::Unconstrained), "no").await;
+    let url = format!("{}#insecure", tls.url);
+    both_do("insecure", &url, &[], Expected::Warns("not checked")).await;
+    let run = against(&url, &["run", "job", "--", "true"]).await;
+    assert!(stderr(&run).contains("not checked"), "{}", stderr(&run));
+}
+
+#[tokio::test]
+async fn an_unknown_authority_is_refused_until_cacert_names_it() {
+    let tls = TlsServer::start().await;
+    both_do("unknown", &tls.url, &[], Expected::Refused("--cacert")).await;
+    both_do("known", &tls.url, &["--cacert", &tls.cert], Expected::Works).await;
+}
+
+#[tokio::test]
+async fn every_command_can_show_a_client_certificate() {
+    let tls = TlsServer::with(IsCa::NoCa, "yes").await;
+    let files = [
+        "--cacert", &tls.cert, "--cert", &tls.cert, "--key", &tls.key,
+    ];
+    let anonymous = against(&tls.url, &[&["preflight"], &files[..2]].concat()).await;
+    assert_status(&anonymous, 69);
+    let said = stdout(&anonymous);
+    assert!(said.contains("client certificate"), "{said}");
+
+    both_do("identified", &tls.url, &files, Expected::Works).await;
+    let holder = manager(std::slice::from_ref(&tls.server));
+    let _held = holder.lock("job").await.unwrap();
+    let release = [&["release", "--force", "job"], &files[..]].concat();
+    assert_status(&against(&tls.url, &release).await, 0);
+    assert_eq!(tls.server.keys("job").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_file_that_is_no_use_is_refused_with_its_option() {
+    let (tls, other) = (TlsServer::start().await, TlsServer::start().await);
+    let plain = tls.server.url();
+    for (url, options, words) in [
+        (
+            &tls.url,
+            &["--cacert", "/no/file"][..],
+            "--cacert: `/no/file`",
+        ),
+        (&tls.url, &["--cacert", &tls.key], "--cacert: the CA"),
+        (
+            &tls.url,
+            &["--cert", &tls.key, "--key", &tls.key],
+            "--cert: ",
+        ),
+        (
+            &tls.url,
+            &["--cert", &tls.cert, "--key", &tls.cert],
+            "--key: ",
+        ),
+        (
+            &tls.url,
+            &["--cert", &tls.cert, "--key", &other.key],
+            "does not belong",
+        ),
+        (&tls.url, &["--cert", &tls.cert], "--key"),
+        (
+            &plain,
+            &["--cacert", &tls.cert],
+            "no URL begins with rediss://",
+        ),
+    ] {
+        let refused = against(url, &[&["preflight"], options].concat()).await;
+        assert_status(&refused, 64);
+        assert!(stderr(&refused).contains(words), "{}", stderr(&refused));
+    }
+}
+
+#[tokio::test]
+async fn the_wrong_scheme_is_refused_with_the_other_one() {
+    let (tls, plain) = (
+        TlsServer::start().await,
+        RedisServer::start().await.unwrap(),
+    );
+    for (url, advice) in [
+        (tls.url.replace("rediss:", "redis:"), "write rediss://"),
+        (plain.url().replace("redis:", "rediss:"), "write redis://"),
+    ] {
+        let refused = against(&url, &["run", "job", "--wait", "0", "--", "true"]).await;
+        assert_status(&refused, 69);
+        assert!(stderr(&refused).contains(advice), "{}", stderr(&refused));
+    }
+}
+
+/// The file is gone when the node comes back, so a second reading would fail.
+#[tokio::test]
+async fn the_certificates_of_the_system_are_read_once_however_long_a_node_is_dead() {
+    let tls = TlsServer::start().await;
+    let copy = format!("{}.copy", tls.cert);
+    std::fs::copy(&tls.cert, &copy).unwrap();
+    tls.server.kill().await.unwrap();
+    let mut run = bare(&["run", "job", "--wait", "30s", "--", "true"]);
+    run.env("REDLOCK_NODES", &tls.url)
+        .env("REDLOCK_RESTART_GUARD", "off")
+        .env("SSL_CERT_FILE", &copy)
+        .env_remove("SSL_CERT_DIR");
+    let mut child = run.spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
+    let line = lines.next_line().await.unwrap().unwrap();
+    assert!(line.contains("waiting for lock nodes"), "{line}");
+    std::fs::remove_file(&copy).unwrap();
+    tls.server.restart(Restart::Empty).await.unwrap();
+    assert_status(&ended(child).await, 0);
+}

@@ -1,0 +1,113 @@
+//! `preflight` passes exactly where `run` works. A refusal ends every wait, and names its cause.
+
+use testkit::RedisServer;
+
+use crate::support::cli::{assert_status, stderr, stdout};
+use crate::support::command;
+use crate::support::topologies::{Sentinel, cluster};
+use crate::support::users::{
+    Expected, against, both_do, each_rule_of_the_guide, restricted_users, rules_of_the_guide, user,
+};
+
+async fn server_without(command: &str) -> RedisServer {
+    let builder = RedisServer::builder().arg("--rename-command");
+    builder.arg(command).arg("").start().await.unwrap()
+}
+
+#[tokio::test]
+async fn the_user_of_the_guide_with_each_permission_missing_in_turn() {
+    each_rule_of_the_guide(&RedisServer::start().await.unwrap()).await;
+}
+
+#[tokio::test]
+async fn users_who_may_only_read_or_only_use_some_keys() {
+    let server = RedisServer::start().await.unwrap();
+    restricted_users(&server).await;
+    let url = user(&server, &["%R~*", "&*", "+@all"]).await;
+    both_do("keys to read", &url, &[], Expected::Refused("~redlock:*")).await;
+}
+
+#[tokio::test]
+async fn a_server_without_a_command_of_the_script() {
+    let server = server_without("PEXPIRE").await;
+    both_do(
+        "no PEXPIRE",
+        &server.url(),
+        &[],
+        Expected::Refused("pexpire"),
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_server_without_resp3_sends_no_notices() {
+    let server = server_without("HELLO").await;
+    both_do(
+        "no HELLO",
+        &server.url(),
+        &[],
+        Expected::Warns("no notices"),
+    )
+    .await;
+}
+
+/// A replica may be promoted, so `run` waits for it as long as it is told to.
+#[tokio::test]
+async fn a_replica() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    let port = servers[0].port().to_string();
+    command(&servers[1], &["REPLICAOF", "127.0.0.1", &port]).await;
+    for args in [
+        &["preflight"][..],
+        &["run", "job", "--wait", "0", "--", "true"],
+    ] {
+        let refused = against(&servers[1].url(), args).await;
+        assert_status(&refused, 69);
+        let said = stdout(&refused) + &stderr(&refused);
+        assert!(said.contains("replica"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn the_address_of_a_sentinel() {
+    let sentinel = Sentinel::start("").await;
+    both_do(
+        "Sentinel",
+        &sentinel.url(),
+        &[],
+        Expected::Refused("Sentinel"),
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn one_shard_of_a_cluster_gets_the_same_answer_each_time() {
+    let shards = cluster().await;
+    // The slot of `job` is 2906, and that of `{a}` is 15495.
+    let (url, cause) = (shards[1].url(), "only a part of a cluster");
+    both_do("a shard", &url, &[], Expected::Refused(cause)).await;
+    let own_slot = ["--key-prefix", "{a}"];
+    both_do("its own slot", &url, &own_slot, Expected::Works).await;
+
+    let blind = user(&shards[1], &["~*", "&*", "+@all", "-info"]).await;
+    for url in [url, blind] {
+        let first = stdout(&against(&url, &["preflight"]).await);
+        assert!(first.contains(cause), "{first}");
+        for _ in 0..10 {
+            let again = against(&url, &["preflight"]).await;
+            assert_status(&again, 69);
+            assert_eq!(stdout(&again), first);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_user_who_may_load_scripts_but_not_run_eval_can_release_by_force() {
+    let server = RedisServer::start().await.unwrap();
+    let mut rules = rules_of_the_guide();
+    rules.extend(["-eval".to_owned(), "+script|load".to_owned()]);
+    let url = user(&server, &rules).await;
+    command(&server, &["SET", "job", "theirs", "EX", "600"]).await;
+    assert_status(&against(&url, &["release", "--force", "job"]).await, 0);
+    assert_eq!(server.keys("job").await, [""; 0]);
+}

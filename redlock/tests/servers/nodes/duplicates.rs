@@ -1,0 +1,65 @@
+//! Two URLs that lead to one server, where the second one connects after the lock was won.
+
+use redlock::{Cause, ExtendError};
+use testkit::{Mode, Proxy, RedisServer};
+
+use crate::support::cli::{Notes, assert_status, ended, script, stderr};
+use crate::support::{SECOND, commands_run, over, status};
+
+/// Another address of `server`, which does not answer yet.
+async fn alias(server: &RedisServer) -> (Proxy, String) {
+    let proxy = Proxy::start(server.addr()).await;
+    proxy.set(Mode::BlackHole);
+    let url = format!("redis://{}", proxy.addr());
+    (proxy, url)
+}
+
+#[tokio::test]
+async fn a_lease_that_was_won_on_distinct_servers_stays_and_no_server_votes_twice() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    let (proxy, alias) = alias(&servers[0]).await;
+    let builder = over(&servers).nodes([&alias]);
+    let redlock = builder
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    proxy.set(Mode::Forward);
+    testkit::eventually(20 * SECOND, async || {
+        matches!(status(&redlock, &alias), Some(Cause::SameServer { .. }))
+    })
+    .await;
+    guard.extend(60 * SECOND).await.unwrap();
+
+    servers[1].kill().await.unwrap();
+    let alone = guard.extend(60 * SECOND).await;
+    assert!(
+        matches!(alone, Err(ExtendError::Unavailable { .. })),
+        "{alone:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
+    let servers = RedisServer::fleet(2).await.unwrap();
+    let (proxy, alias) = alias(&servers[0]).await;
+    let notes = Notes::new();
+    let work = format!("echo up > {}; {}", notes.quoted("up"), notes.until_end());
+    let mut run = script(&servers, &["--ttl", "4s"], &work);
+    let urls = [servers[0].url(), alias, servers[1].url()];
+    let child = run.env("REDLOCK_NODES", urls.join(",")).spawn().unwrap();
+    notes.lines("up", 1).await;
+    proxy.set(Mode::Forward);
+    // A renewal runs PTTL once. Five of them take longer than the ttl.
+    let before = commands_run(&servers[1], "pttl").await;
+    testkit::eventually(30 * SECOND, async || {
+        commands_run(&servers[1], "pttl").await >= before + 5
+    })
+    .await;
+    notes.end();
+    let ended = ended(child).await;
+    assert_status(&ended, 0);
+    let said = stderr(&ended);
+    assert!(said.contains(&urls[0]) && said.contains(&urls[1]), "{said}");
+}

@@ -1,0 +1,109 @@
+//! Each step of connecting may be slow. The error names it, and the connection comes up in the end.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use redlock::{Cause, RedisNode, Redlock};
+use testkit::{Mode, Proxy, RedisServer};
+
+use crate::support::tls::TlsServer;
+use crate::support::{SECOND, millis, unguarded};
+
+/// Checks that a lock fails for the step with these `words`.
+async fn is_slow(redlock: &Redlock, words: &str) {
+    let error = redlock.try_lock("job").await.unwrap_err().to_string();
+    assert!(error.contains("no connection within 2s"), "{error}");
+    assert!(error.contains(words), "{error}");
+}
+
+async fn comes_up(redlock: &Redlock) {
+    let is_ready = redlock.ready(30 * SECOND).await;
+    assert!(is_ready, "{:?}", redlock.node_status());
+}
+
+/// A node whose function takes three seconds to find `server`.
+fn found_slowly(server: &RedisServer) -> RedisNode {
+    let url = server.url();
+    RedisNode::from_client_factory("slow", move || {
+        std::thread::sleep(3 * SECOND);
+        std::future::ready(redis::Client::open(url.as_str()))
+    })
+}
+
+#[tokio::test]
+async fn a_slow_function_that_finds_the_server() {
+    let server = RedisServer::start().await.unwrap();
+    let redlock = unguarded().node(found_slowly(&server)).build().unwrap();
+    is_slow(&redlock, "the function that finds the server").await;
+    comes_up(&redlock).await;
+}
+
+#[tokio::test]
+async fn a_long_node_timeout_covers_the_first_connection() {
+    let server = RedisServer::start().await.unwrap();
+    let builder = unguarded().node(found_slowly(&server));
+    let redlock = builder.node_timeout(8 * SECOND).build().unwrap();
+    drop(redlock.try_lock("job").await.unwrap());
+}
+
+#[tokio::test]
+async fn a_slow_login() {
+    let server = RedisServer::start().await.unwrap();
+    let proxy = Proxy::start(server.addr()).await;
+    proxy.set(Mode::Delay(millis(1_100)));
+    let url = format!("redis://{}", proxy.addr());
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    is_slow(&redlock, "the login").await;
+    comes_up(&redlock).await;
+}
+
+#[tokio::test]
+async fn a_slow_tls_handshake() {
+    let tls = TlsServer::start().await;
+    let address = tls.url.trim_start_matches("rediss://").parse().unwrap();
+    let proxy = Proxy::start(address).await;
+    proxy.set(Mode::Delay(millis(1_100)));
+    let url = format!("rediss://{}#insecure", proxy.addr());
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    is_slow(&redlock, "the TLS handshake").await;
+    comes_up(&redlock).await;
+}
+
+#[tokio::test]
+async fn slow_first_commands() {
+    let server = RedisServer::start().await.unwrap();
+    // Scripts wait, and the login does not.
+    crate::support::command(&server, &["CLIENT", "PAUSE", "600000", "WRITE"]).await;
+    let redlock = unguarded().nodes([server.url()]).build().unwrap();
+    is_slow(&redlock, "the first commands").await;
+    crate::support::command(&server, &["CLIENT", "UNPAUSE"]).await;
+    comes_up(&redlock).await;
+}
+
+/// Each call that runs has a thread, and holds a clone of `running`.
+#[tokio::test]
+async fn a_function_that_hangs_does_not_pile_up_threads_and_is_called_again() {
+    let server = RedisServer::start().await.unwrap();
+    let (url, running) = (server.url(), Arc::new(()));
+    let (calls, seen) = (AtomicUsize::new(0), Arc::downgrade(&running));
+    let most = Arc::new(AtomicUsize::new(0));
+    let noted = Arc::clone(&most);
+    let node = RedisNode::from_client_factory("hung", move || {
+        let (url, running) = (url.clone(), Arc::clone(&running));
+        noted.fetch_max(seen.strong_count() - 1, Ordering::Relaxed);
+        let hangs = calls.fetch_add(1, Ordering::Relaxed) < 4;
+        async move {
+            let _running = running;
+            if hangs {
+                std::future::pending::<()>().await;
+            }
+            redis::Client::open(url)
+        }
+    });
+    let redlock = unguarded().node(node).build().unwrap();
+    drop(redlock.try_lock("job").await.unwrap_err());
+    assert_eq!(redlock.node_status()[0].1, Some(Cause::Timeout));
+    comes_up(&redlock).await;
+    let most = most.load(Ordering::Relaxed);
+    assert!(most <= 3, "{most} calls ran at the same time");
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 
-/// The number of nodes. The goals are set for this number.
+/// The number of nodes.
 pub(crate) const NODES: usize = 5;
 /// The ttl of all locks except those of W5. It is longer than any turn, so that a key that is left behind does not
 /// expire before it is counted.
@@ -35,9 +35,6 @@ pub(crate) struct Args {
     /// Also writes every figure to this file
     #[arg(long)]
     pub(crate) json: Option<PathBuf>,
-    /// Shows the figures of an earlier run beside the new ones: the file that its --json wrote
-    #[arg(long)]
-    pub(crate) before: Option<PathBuf>,
     /// Uses tokio's current-thread runtime instead of two workers
     #[arg(long)]
     pub(crate) current_thread: bool,

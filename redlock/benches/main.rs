@@ -9,7 +9,6 @@
 mod args;
 mod child;
 mod contender;
-mod goals;
 mod network;
 mod servers;
 mod sheet;
@@ -25,7 +24,6 @@ use clap::Parser as _;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::args::Args;
-use crate::goals::goals;
 use crate::servers::Servers;
 use crate::table::Report;
 use crate::workload::Bench;
@@ -62,11 +60,6 @@ fn runtime(current_thread: bool) -> std::io::Result<Runtime> {
 }
 
 async fn measure(args: Args) -> anyhow::Result<ExitCode> {
-    let before: Vec<Report> = match &args.before {
-        Some(path) => serde_json::from_slice(&std::fs::read(path)?)
-            .context("not the figures of another run")?,
-        None => Vec::new(),
-    };
     let servers = Servers::start(args::NODES).await?;
     let bench = Bench { args, servers };
     let mut reports: Vec<Report> = Vec::new();
@@ -78,7 +71,6 @@ async fn measure(args: Args) -> anyhow::Result<ExitCode> {
         println!("{report}");
         reports.push(report);
     }
-    println!("\n## Goals\n\n{}", goals(&reports, &before));
     if let Some(path) = &bench.args.json {
         std::fs::write(path, serde_json::to_vec_pretty(&reports)?)
             .with_context(|| format!("cannot write {}", path.display()))?;

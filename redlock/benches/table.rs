@@ -1,15 +1,15 @@
-//! The table of a workload: figures, ratios and goals.
+//! The table of a workload: figures and ratios.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use comfy_table::{CellAlignment, Table, presets};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::contender::Kind;
 
 /// The unit of a figure.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Unit {
     Seconds,
@@ -23,30 +23,20 @@ pub(crate) enum Unit {
     Plain,
 }
 
-/// The limit for the ratio of a row, or for its value if it has no ratio.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Goal {
-    AtMost(f64),
-    AtLeast(f64),
-}
-
 /// One figure of one contender.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 pub(crate) struct Row {
-    pub(crate) measure: String,
-    pub(crate) contender: Kind,
+    measure: String,
+    contender: Kind,
     /// `None` if nothing could be measured.
     value: Option<f64>,
     unit: Unit,
     ratio: Option<f64>,
-    pub(crate) to: Option<String>,
-    pub(crate) goal: Option<Goal>,
-    reached: Option<bool>,
+    to: Option<String>,
 }
 
 /// The table of a workload, with notes.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 pub(crate) struct Report {
     pub(crate) title: String,
     pub(crate) rows: Vec<Row>,
@@ -68,8 +58,6 @@ impl Row {
             unit,
             ratio: None,
             to: None,
-            goal: None,
-            reached: None,
         }
     }
 
@@ -82,76 +70,16 @@ impl Row {
         self
     }
 
-    /// Sets the goal for the ratio, or for the value if there is no ratio.
-    pub(crate) fn goal(mut self, goal: impl Into<Option<Goal>>) -> Self {
-        self.goal = goal.into();
-        let figure = if self.to.is_some() {
-            self.ratio
-        } else {
-            self.value
-        };
-        self.reached = self
-            .goal
-            .map(|goal| figure.is_some_and(|figure| goal.met_by(figure)));
-        self
-    }
-
-    /// The value with its unit.
-    pub(crate) fn shown_value(&self) -> String {
-        self.value
-            .map_or_else(|| "–".to_owned(), |value| self.unit.show(value))
-    }
-
-    /// The goal with its unit, if the row has one.
-    pub(crate) fn shown_goal(&self) -> String {
-        let unit = if self.to.is_some() {
-            Unit::Plain
-        } else {
-            self.unit
-        };
-        self.goal.map(|goal| goal.show(unit)).unwrap_or_default()
-    }
-
-    /// The ratio, if the row has one.
-    pub(crate) fn shown_ratio(&self) -> Option<String> {
-        self.ratio.map(|ratio| Unit::Plain.show(ratio))
-    }
-
-    /// Whether the goal is reached, if the row has one.
-    pub(crate) fn verdict(&self) -> &'static str {
-        match self.reached {
-            Some(true) => "reached",
-            Some(false) => "**not reached**",
-            None => "",
-        }
-    }
-
-    fn cells(&self) -> [String; 7] {
+    fn cells(&self) -> [String; 5] {
+        let value = self.value.map(|value| self.unit.show(value));
+        let ratio = self.ratio.map(|ratio| Unit::Plain.show(ratio));
         [
             self.measure.clone(),
             self.contender.name().to_owned(),
-            self.shown_value(),
-            self.shown_ratio().unwrap_or_default(),
+            value.unwrap_or_else(|| "–".to_owned()),
+            ratio.unwrap_or_default(),
             self.to.clone().unwrap_or_default(),
-            self.shown_goal(),
-            self.verdict().to_owned(),
         ]
-    }
-}
-
-impl Goal {
-    fn met_by(self, value: f64) -> bool {
-        match self {
-            Self::AtMost(most) => value <= most,
-            Self::AtLeast(least) => value >= least,
-        }
-    }
-
-    fn show(self, unit: Unit) -> String {
-        match self {
-            Self::AtMost(most) => format!("≤ {}", unit.show(most)),
-            Self::AtLeast(least) => format!("≥ {}", unit.show(least)),
-        }
     }
 }
 
@@ -177,7 +105,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut table = Table::new();
         table.load_style(presets::ASCII_MARKDOWN);
-        table.set_header(["measure", "contender", "value", "ratio", "to", "goal", ""]);
+        table.set_header(["measure", "contender", "value", "ratio", "to"]);
         for row in &self.rows {
             table.add_row(row.cells());
         }

@@ -4,17 +4,16 @@ use super::Bench;
 use super::cycles::cycles;
 use crate::contender::{Kind, etcd};
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 const KINDS: [Kind; 4] = [Kind::Redlock, Kind::Floor, Kind::Rslock, Kind::Etcd];
 const PROCESSOR: &str = "client CPU a cycle";
-/// The measures, and the goals of this crate relative to the floor.
-const MEASURES: [(&str, Option<Goal>); 5] = [
-    ("acquire p50", Some(Goal::AtMost(1.0))),
-    ("acquire p99", None),
-    ("release p50", Some(Goal::AtMost(1.1))),
-    ("release p99", None),
-    (PROCESSOR, None),
+const MEASURES: [&str; 5] = [
+    "acquire p50",
+    "acquire p99",
+    "release p50",
+    "release p99",
+    PROCESSOR,
 ];
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
@@ -42,16 +41,14 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
             bench.clear(*kind, report).await?;
         }
     }
-    for (measure, goal) in MEASURES {
+    for measure in MEASURES {
         for &kind in kinds {
             let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
             let row = row.ratio(
                 sheet.ratio((kind, measure), (Kind::Floor, measure)),
                 "floor",
             );
-            report
-                .rows
-                .push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
+            report.rows.push(row);
         }
     }
     report.notes.push(match kinds.len() {

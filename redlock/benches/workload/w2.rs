@@ -5,7 +5,7 @@ use std::time::Instant;
 use super::{Bench, fresh_key};
 use crate::contender::{Contender, Kind};
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 use crate::usage::processor_time;
 
 const KINDS: [Kind; 4] = [Kind::Redlock, Kind::Floor, Kind::Scripts, Kind::Rslock];
@@ -26,9 +26,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     for kind in KINDS {
         let row = Row::new(RATE, kind, sheet.median(kind, RATE), Unit::PerSecond);
         let row = row.ratio(sheet.ratio((kind, RATE), (Kind::Floor, RATE)), "floor");
-        report
-            .rows
-            .push(row.goal((kind == Kind::Redlock).then_some(Goal::AtLeast(1.0))));
+        report.rows.push(row);
     }
     let ratio = sheet.ratio((Kind::Redlock, RATE), (Kind::Scripts, RATE));
     let row = Row::new(
@@ -37,9 +35,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         sheet.median(Kind::Redlock, RATE),
         Unit::PerSecond,
     );
-    report
-        .rows
-        .push(row.ratio(ratio, "scripts").goal(Goal::AtLeast(1.3)));
+    report.rows.push(row.ratio(ratio, "scripts"));
     for kind in KINDS {
         let row = Row::new(
             PROCESSOR,

@@ -6,21 +6,16 @@ use super::contest::{BUSY, Contest, FAIR, HELD, LEAST, SECTIONS, WAITS, contest}
 use super::{Bench, fresh_key};
 use crate::contender::{Contender, Kind};
 use crate::sheet::Sheet;
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 const KINDS: [Kind; 2] = [Kind::Redlock, Kind::Rslock];
 const TASKS: u32 = 16;
 
-/// The behaviour of the tasks, and the goals of this crate.
+/// The behaviour of the tasks.
 struct Variant {
     name: &'static str,
     work: Duration,
     thought: Duration,
-    /// Sections in a second, relative to `rslock`.
-    sections: Option<Goal>,
-    busy: Option<Goal>,
-    /// Wait p99, relative to the fair share.
-    wait: Option<Goal>,
 }
 
 const VARIANTS: [Variant; 3] = [
@@ -28,25 +23,16 @@ const VARIANTS: [Variant; 3] = [
         name: "1 ms of work",
         work: Duration::from_millis(1),
         thought: Duration::ZERO,
-        sections: None,
-        busy: Some(Goal::AtLeast(0.95)),
-        wait: Some(Goal::AtMost(1.5)),
     },
     Variant {
         name: "no work",
         work: Duration::ZERO,
         thought: Duration::ZERO,
-        sections: Some(Goal::AtLeast(20.0)),
-        busy: None,
-        wait: None,
     },
     Variant {
         name: "1 ms of work, 5 ms of thought",
         work: Duration::from_millis(1),
         thought: Duration::from_millis(5),
-        sections: Some(Goal::AtLeast(2.2)),
-        busy: None,
-        wait: None,
     },
 ];
 
@@ -98,11 +84,10 @@ impl Variant {
                 unit,
             )
         };
-        let ours = |kind: Kind, goal: Option<Goal>| goal.filter(|_| kind == Kind::Redlock);
         for kind in KINDS {
             let ratio = sheet.ratio((kind, SECTIONS), (Kind::Rslock, SECTIONS));
             let sections = row(SECTIONS, kind, Unit::PerSecond).ratio(ratio, "rslock");
-            report.rows.push(sections.goal(ours(kind, self.sections)));
+            report.rows.push(sections);
         }
         if works {
             report
@@ -110,7 +95,7 @@ impl Variant {
                 .extend(KINDS.map(|kind| row(HELD, kind, Unit::Seconds)));
             report
                 .rows
-                .extend(KINDS.map(|kind| row(BUSY, kind, Unit::Plain).goal(ours(kind, self.busy))));
+                .extend(KINDS.map(|kind| row(BUSY, kind, Unit::Plain)));
         }
         for measure in WAITS {
             for kind in KINDS {
@@ -118,8 +103,7 @@ impl Variant {
                 if works {
                     wait = wait.ratio(sheet.ratio((kind, measure), (kind, FAIR)), "fair share");
                 }
-                let goal = self.wait.filter(|_| measure == WAITS[1]);
-                report.rows.push(wait.goal(ours(kind, goal)));
+                report.rows.push(wait);
             }
         }
         report

@@ -7,20 +7,19 @@ use super::processes::Processes;
 use super::{Bench, fresh_key};
 use crate::contender::Kind;
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 const KINDS: [Kind; 2] = [Kind::Redlock, Kind::Rslock];
 const PROCESSES: usize = 4;
 const TASKS: u32 = 4;
 
-/// The measures, and the goals of this crate relative to `rslock`.
-const MEASURES: [(&str, Unit, Option<Goal>); 6] = [
-    (SECTIONS, Unit::PerSecond, Some(Goal::AtLeast(1.5))),
-    (HELD, Unit::Seconds, None),
-    (BUSY, Unit::Plain, None),
-    (WAITS[0], Unit::Seconds, None),
-    (WAITS[1], Unit::Seconds, Some(Goal::AtMost(0.2))),
-    (WAITS[2], Unit::Seconds, None),
+const MEASURES: [(&str, Unit); 6] = [
+    (SECTIONS, Unit::PerSecond),
+    (HELD, Unit::Seconds),
+    (BUSY, Unit::Plain),
+    (WAITS[0], Unit::Seconds),
+    (WAITS[1], Unit::Seconds),
+    (WAITS[2], Unit::Seconds),
 ];
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
@@ -31,14 +30,12 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
             bench.clear(kind, report).await?;
         }
     }
-    for (measure, unit, goal) in MEASURES {
+    for (measure, unit) in MEASURES {
         for kind in KINDS {
             let ratio = sheet.ratio((kind, measure), (Kind::Rslock, measure));
             let row =
                 Row::new(measure, kind, sheet.median(kind, measure), unit).ratio(ratio, "rslock");
-            report
-                .rows
-                .push(row.goal(goal.filter(|_| kind == Kind::Redlock)));
+            report.rows.push(row);
         }
     }
     report

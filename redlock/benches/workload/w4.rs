@@ -4,7 +4,7 @@ use super::Bench;
 use super::cycles::cycles;
 use crate::contender::{Contender, Kind};
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Floor, Kind::Rslock];
 /// p50 and p99, by the number of stopped nodes.
@@ -13,7 +13,6 @@ const STATES: [[&str; 2]; 3] = [
     ["one stopped: acquire p50", "one stopped: acquire p99"],
     ["two stopped: acquire p50", "two stopped: acquire p99"],
 ];
-const GOAL: Goal = Goal::AtMost(1.2);
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     let contenders = bench.connect(&KINDS).await?;
@@ -25,14 +24,12 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
             bench.clear(*kind, report).await?;
         }
     }
-    for (stopped, measures) in STATES.into_iter().enumerate() {
+    for measures in STATES {
         for (measure, healthy) in measures.into_iter().zip(STATES[0]) {
             for kind in KINDS {
                 let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
                 let row = row.ratio(sheet.ratio((kind, measure), (kind, healthy)), "healthy");
-                report
-                    .rows
-                    .push(row.goal((kind == Kind::Redlock && stopped > 0).then_some(GOAL)));
+                report.rows.push(row);
             }
         }
     }

@@ -6,14 +6,12 @@ use super::Bench;
 use super::leases::{Held, Holding};
 use crate::child::{Child, Job, Orders};
 use crate::contender::Kind;
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 /// The ttl of the leases.
 const TTL: Duration = Duration::from_secs(30);
 /// How long the caller of other locks is alone at first.
 const IDLE: Duration = Duration::from_secs(5);
-/// How long the leases are held for the goals.
-const FULL_HOLD: Duration = Duration::from_secs(180);
 /// The timeout for acquiring and releasing all leases.
 const PATIENCE: Duration = Duration::from_secs(180);
 
@@ -40,12 +38,6 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     report.notes.push(format!(
         "{leases} leases with a ttl of {ttl} s, held for {hold} s; one run"
     ));
-    if hold < FULL_HOLD.as_secs_f64() {
-        report.notes.push(format!(
-            "short: the goals speak of {} s (name w5, or --full)",
-            FULL_HOLD.as_secs()
-        ));
-    }
     Ok(())
 }
 
@@ -53,8 +45,8 @@ fn rows(held: &Held, leases: f64, report: &mut Report) {
     let row = |measure: &str, value, unit| Row::new(measure, Kind::Redlock, value, unit);
     let count = |count: usize| count as f64;
     report.rows.extend([
-        row("leases lost", count(held.lost), Unit::Plain).goal(Goal::AtMost(0.0)),
-        row("client CPU while held", held.cores, Unit::Cores).goal(Goal::AtMost(0.5)),
+        row("leases lost", count(held.lost), Unit::Plain),
+        row("client CPU while held", held.cores, Unit::Cores),
         row(
             "client CPU of the unrelated caller alone",
             held.cores_idle,
@@ -64,7 +56,7 @@ fn rows(held: &Held, leases: f64, report: &mut Report) {
     match held.bytes {
         Some(bytes) => {
             let bytes = row("memory a lease", bytes as f64 / leases, Unit::Bytes);
-            report.rows.push(bytes.goal(Goal::AtMost(1536.0)));
+            report.rows.push(bytes);
         }
         None => report
             .notes
@@ -73,8 +65,7 @@ fn rows(held: &Held, leases: f64, report: &mut Report) {
     report.rows.extend([
         row("unrelated acquire p99, idle", held.p99_idle, Unit::Seconds),
         row("unrelated acquire p99, meanwhile", held.p99, Unit::Seconds)
-            .ratio(held.p99 / held.p99_idle, "idle")
-            .goal(Goal::AtMost(3.0)),
+            .ratio(held.p99 / held.p99_idle, "idle"),
         row("acquired", leases / held.acquired_in, Unit::PerSecond),
         row("released", leases / held.released_in, Unit::PerSecond),
     ]);

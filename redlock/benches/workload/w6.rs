@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::{Bench, connect, fresh_key};
 use crate::contender::{Contender, Held, Kind};
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 use crate::times::Times;
 
 const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Floor, Kind::Rslock];
@@ -25,7 +25,6 @@ const LOCKS: [&str; 3] = ["lock alone p50", "lock after a drop p50", "16 tasks p
 const ATTEMPTS: &str = "attempts";
 /// Attempts that failed although the lock was free.
 const REFUSED: &str = "refused";
-const GOAL: Goal = Goal::AtMost(1.1);
 
 /// The time of every attempt, or `None` if it was refused.
 type Attempts = Vec<Option<Duration>>;
@@ -74,7 +73,6 @@ fn rows(distance: &str, sheet: &Sheet, report: &mut Report) {
     let row = |measure: &str, kind, value, unit| {
         Row::new(format!("{distance}: {measure}"), kind, value, unit)
     };
-    let ours = |kind, goal| (kind == Kind::Redlock).then_some(goal);
     report.rows.push(row(
         PING,
         Kind::Floor,
@@ -86,14 +84,12 @@ fn rows(distance: &str, sheet: &Sheet, report: &mut Report) {
             let ratio = sheet.ratio((kind, measure), (kind, PING));
             let row =
                 row(measure, kind, sheet.median(kind, measure), Unit::Seconds).ratio(ratio, "PING");
-            report.rows.push(row.goal(ours(kind, GOAL)));
+            report.rows.push(row);
         }
     }
     for kind in KINDS {
         let refused = sheet.sum(kind, REFUSED) / sheet.sum(kind, ATTEMPTS);
-        report
-            .rows
-            .push(row(REFUSED, kind, refused, Unit::Share).goal(ours(kind, Goal::AtMost(0.0))));
+        report.rows.push(row(REFUSED, kind, refused, Unit::Share));
     }
 }
 

@@ -9,19 +9,15 @@ use super::processes::Processes;
 use super::{Bench, fresh_key};
 use crate::contender::Kind;
 use crate::sheet::{Sheet, Turn};
-use crate::table::{Goal, Report, Row, Unit};
+use crate::table::{Report, Row, Unit};
 
 const KINDS: [Kind; 2] = [Kind::Redlock, Kind::Rslock];
 /// One of them holds the lock, the others wait.
 const PROCESSES: usize = 4;
-/// The length of a section, and the most commands that it should cost a node.
-const WORK: [(&str, Duration, Option<Goal>); 2] = [
-    ("1 ms of work", Duration::from_millis(1), None),
-    (
-        "100 ms of work",
-        Duration::from_millis(100),
-        Some(Goal::AtMost(43.0)),
-    ),
+/// The lengths of a section.
+const WORK: [(&str, Duration); 2] = [
+    ("1 ms of work", Duration::from_millis(1)),
+    ("100 ms of work", Duration::from_millis(100)),
 ];
 const COMMANDS: &str = "commands of a node per section";
 const PROCESSOR: &str = "CPU of a node per section";
@@ -32,7 +28,7 @@ const MEASURES: [(&str, Unit); 3] = [
 ];
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    for (name, work, goal) in WORK {
+    for (name, work) in WORK {
         let mut sheet = Sheet::default();
         for _ in 0..bench.args.rounds {
             for kind in KINDS {
@@ -48,9 +44,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
                     sheet.median(kind, measure),
                     unit,
                 );
-                report
-                    .rows
-                    .push(row.goal(goal.filter(|_| kind == Kind::Redlock && measure == COMMANDS)));
+                report.rows.push(row);
             }
         }
     }

@@ -47,7 +47,7 @@ struct Arguments {
     /// The length of each turn in seconds, 1 to 600.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
-    /// The length of bursts in seconds, 1 to 600. The goals are for 10.
+    /// The length of bursts in seconds, 1 to 600.
     #[arg(long, default_value_t = BURST.as_secs(), value_parser = clap::value_parser!(u64).range(1..=600))]
     burst_seconds: u64,
     /// Also writes all figures to this file, as JSON.

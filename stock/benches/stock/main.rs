@@ -28,10 +28,10 @@ mod conditional;
 mod contender;
 mod count;
 mod database;
-mod goals;
 mod instance;
 mod orders;
 mod over_http;
+mod ratio;
 mod sheet;
 mod times;
 mod turn;
@@ -71,7 +71,7 @@ pub(crate) struct Plan {
     pub(crate) rounds: usize,
     /// The length of each turn, after the warm-up.
     pub(crate) measured: Duration,
-    /// The length of bursts. The goals are for [`BURST`].
+    /// The length of bursts.
     pub(crate) burst: Duration,
 }
 

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use comfy_table::{CellAlignment, Table, presets};
 use serde::Serialize;
+use stock::settings::RepositoryKind;
 
 use super::contender::Contender;
-use super::goals::{self, Verdict};
 use super::orders::{CLIENTS, Scene};
+use super::ratio::Ratio;
 use super::turn::Measured;
 use super::{Plan, WARM_UP};
 
@@ -66,21 +67,6 @@ impl Sheet {
         row.map_or(&[], |row| &row.rounds)
     }
 
-    /// The results of all goals that were measured.
-    #[must_use]
-    pub(crate) fn verdicts(&self) -> Vec<Verdict> {
-        let rounds = |scene, contender| self.rounds_of(scene, contender);
-        goals::goals()
-            .iter()
-            .filter_map(|goal| {
-                goal.verdict(
-                    rounds(goal.scene, goal.of),
-                    goal.to.map(|to| rounds(goal.scene, to)),
-                )
-            })
-            .collect()
-    }
-
     fn figures(&self) -> Table {
         let mut table = table([
             "",
@@ -115,30 +101,23 @@ impl Sheet {
         table
     }
 
-    fn goals(&self) -> Table {
-        let mut table = table(["", "goal", "found", "rounds", "figures", ""]);
-        for Verdict {
-            scene,
-            goal,
-            found,
-            range,
-            between,
-            reached,
-        } in self.verdicts()
-        {
-            let verdict = if reached { "reached" } else { "NOT reached" };
-            let range = format!("{:.2} … {:.2}", range.0, range.1);
-            let short = |figure: f64| format!("{figure:.*}", usize::from(figure < 100.0));
-            let figures = between
-                .map(|(of, to)| format!("{} / {}", short(of), short(to)))
-                .unwrap_or_default();
+    /// Compares `redlock` with each other contender of the same scene.
+    fn ratios(&self) -> Table {
+        let mut table = table(["", "ratio", "requests/s", "in the rounds", "p99"]);
+        let redlock = Contender::Repository(RepositoryKind::Redlock);
+        for other in self.rows.iter().filter(|row| row.contender != redlock) {
+            let ours = self.rounds_of(other.scene, redlock);
+            let rate = Ratio::new(ours, &other.rounds, |one| one.rate);
+            let p99 = Ratio::new(ours, &other.rounds, |one| one.p99);
+            let Some((rate, p99)) = rate.zip(p99) else {
+                continue;
+            };
             table.add_row([
-                scene,
-                goal,
-                format!("{found:.2}"),
-                range,
-                figures,
-                verdict.into(),
+                other.scene.to_string(),
+                format!("{redlock} / {}", other.contender),
+                format!("{:.2}", rate.median),
+                format!("{:.2} … {:.2}", rate.least, rate.most),
+                format!("{:.2}", p99.median),
             ]);
         }
         table
@@ -162,7 +141,7 @@ impl fmt::Display for Sheet {
             "{server}, innodb_flush_log_at_trx_commit = 1; {clients}, {rounds} interleaved rounds, each turn \
              {measured:?} after {WARM_UP:?} to warm up; medians over the rounds.\n"
         )?;
-        writeln!(f, "{}\n\n{}", self.figures(), self.goals())
+        writeln!(f, "{}\n\n{}", self.figures(), self.ratios())
     }
 }
 
@@ -190,7 +169,6 @@ pub(super) fn median(mut figures: Vec<f64>) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use stock::settings::RepositoryKind;
 
     fn measured(rate: f64, p99: f64) -> Measured {
         let (drained, sustained) = (0.0, rate);
@@ -230,31 +208,17 @@ mod tests {
     }
 
     #[test]
-    fn the_median_round_decides() {
-        for (rates, reached) in [
-            ([900.0, 1_500.0, 2_000.0], true),
-            ([1_499.0, 1.0, 9_999.0], false),
-        ] {
-            let sheet = sheet(rates);
-            let verdicts = sheet.verdicts();
-            let found: Vec<_> = verdicts
-                .iter()
-                .map(|verdict| (verdict.goal.as_str(), verdict.reached))
-                .collect();
-            let expected = [
-                ("redlock ≥ 15 × row-lock", reached),
-                ("p99 of redlock ≤ 1/8 of row-lock's", true),
-            ];
-            assert_eq!(
-                found, expected,
-                "goals of contenders that were not measured are left out"
-            );
-            assert_eq!(
-                sheet.to_string().contains("NOT reached"),
-                !reached,
-                "{sheet}"
-            );
-        }
+    fn a_ratio_is_the_median_of_the_rounds() {
+        let table = sheet([900.0, 9_900.0, 1_500.0]).ratios().to_string();
+        let rows: Vec<_> = table.lines().skip(2).collect();
+        let [row] = rows[..] else {
+            panic!("only contenders that were measured have a row: {table}");
+        };
+        let cells: Vec<_> = row.split('|').map(str::trim).collect();
+        assert_eq!(
+            cells[2..6],
+            ["redlock / row-lock", "15.00", "9.00 … 99.00", "0.10"]
+        );
     }
 
     #[test]

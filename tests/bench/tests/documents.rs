@@ -18,7 +18,7 @@ const BRIEFLY: [&str; 5] = [
 ];
 
 #[test]
-fn every_documented_run_of_the_lock_bench_prints_its_goals() {
+fn every_documented_run_of_the_lock_bench_measures_the_lock() {
     let folder = tempfile::tempdir().unwrap();
     let runs = Document::read("redlock/docs/benchmarks.md").bench_arguments("redlock");
     assert!(runs.len() >= 3, "{runs:?}");
@@ -30,9 +30,9 @@ fn every_documented_run_of_the_lock_bench_prints_its_goals() {
             .current_dir(&folder)
             .output()
             .unwrap();
-        let has_goals = String::from_utf8_lossy(&output.stdout).contains("## Goals");
+        let has_figures = String::from_utf8_lossy(&output.stdout).contains("| redlock ");
         assert!(
-            output.status.success() && has_goals,
+            output.status.success() && has_figures,
             "{arguments:?}: {output:?}"
         );
     }

@@ -110,7 +110,7 @@ fn arguments(command: &str, database: &SqlServer, folder: &Path) -> Vec<String> 
         ("--scenario", "NAME") => "lock-hung".to_owned(),
         ("--minutes", _) if !command.contains("--bug") => "0.1".to_owned(),
         ("--database", _) => database.url("test"),
-        ("--json" | "--before", file) => folder.join(file).display().to_string(),
+        ("--json", file) => folder.join(file).display().to_string(),
         (_, word) => word.to_owned(),
     });
     let mut words: Vec<_> = words.collect();

@@ -35,10 +35,8 @@ fn the_readme_shows_this_program_and_its_dependencies() {
     let readme = Document::read("redlock/README.md");
     let shown = |language| readme.in_language(language).next().unwrap().text.as_str();
     assert_eq!(shown("rust"), include_str!("../src/main.rs"));
-    let manifest = include_str!("../Cargo.toml").replace(
-        "path = \"../../redlock\"",
-        "git = \"<repository>\", tag = \"v0.1.0\"",
-    );
+    let manifest =
+        include_str!("../Cargo.toml").replace("path = \"../../redlock\"", "git = \"<repository>\"");
     assert!(
         manifest.contains(shown("toml")),
         "{manifest}\nhas other dependencies than\n{}",

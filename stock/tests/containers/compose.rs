@@ -83,7 +83,7 @@ impl Project {
         )
         .unwrap();
         std::fs::copy(env!("CARGO_BIN_EXE_stock"), place.join("stock")).unwrap();
-        let command = readme_command("docker compose up");
+        let command = documented_command("docker compose up");
         // Compose 1 has no `--wait`.
         let args: Vec<_> = command
             .split_whitespace()
@@ -121,7 +121,7 @@ impl Project {
         )
     }
 
-    /// Runs the README's demo on the servers of this project, and returns its output. The default ports of the compose
+    /// Runs the documented demo on the servers of this project, and returns its output. The default ports of the compose
     /// file are replaced in a copy of `.env.sample`.
     async fn demo(&self) -> String {
         let mut published = HashMap::new();
@@ -134,7 +134,7 @@ impl Project {
         }
         let sample = with_ports(include_str!("../../../.env.sample"), &published);
         std::fs::write(self.context.path().join(".env.sample"), sample).unwrap();
-        let command = readme_command("(set -a")
+        let command = documented_command("(set -a")
             .replace("stock demo", "target/release/stock demo --seconds 1");
         let mut shell = Command::new("sh");
         shell
@@ -212,10 +212,10 @@ impl Drop for Project {
     }
 }
 
-/// The command of the README that begins like this, without its comment.
-fn readme_command(start: &str) -> String {
-    let readme = Document::read("stock/README.md");
-    let command = readme
+/// The command of operating.md that begins like this, without its comment.
+fn documented_command(start: &str) -> String {
+    let page = Document::read("stock/docs/operating.md");
+    let command = page
         .block_commands()
         .find(|command| command.starts_with(start))
         .expect(start);

@@ -99,7 +99,7 @@ async fn every_contender_is_measured_and_counted() {
         "4 instances",
         "row-lock",
         "redlock",
-        "reached",
+        "redlock / row-lock",
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }

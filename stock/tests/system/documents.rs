@@ -6,40 +6,17 @@ use sqlx::{AssertSqlSafe, Connection as _, Executor as _, SqliteConnection};
 use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
-/// Blocks that this test does not run: the file, the language, and the test for them.
-const ELSEWHERE: [(&str, &str, &str); 8] = [
-    ("ARCHITECTURE.md", "", "a drawing"),
-    (
-        "redlock/README.md",
-        "console",
-        "redlock/tests/cli/documents.rs",
-    ),
-    (
-        "redlock/README.md",
-        "crontab",
-        "redlock/tests/cli/documents.rs",
-    ),
-    ("redlock/README.md", "rust", "tests of the documentation"),
-    (
-        "redlock/README.md",
-        "sql",
-        "the_statement_of_the_lock_refuses_smaller_tokens",
-    ),
-    (
-        "redlock/README.md",
-        "toml",
-        "examples/quickstart/tests/readme.rs",
-    ),
-    (
-        "redlock/docs/guide.md",
-        "rust",
-        "tests of the documentation, and redlock/tests/access.rs",
-    ),
-    (
-        "redlock/docs/guide.md",
-        "text",
-        "redlock/tests/cli/documents.rs",
-    ),
+/// Blocks other than `console`: the file, the language, and the test that runs them.
+const ELSEWHERE: [(&str, &str, &str); 9] = [
+    ("ARCHITECTURE.md", "", "none: drawings"),
+    ("redlock/README.md", "rust", "doc tests"),
+    ("redlock/README.md", "sql", "this file"),
+    ("redlock/README.md", "toml", "examples/quickstart"),
+    ("redlock/docs/guide.md", "rust", "doc tests"),
+    ("redlock/docs/guide.md", "text", "redlock's tests"),
+    ("redlock/docs/reference.md", "crontab", "redlock's tests"),
+    ("stock/README.md", "rust", "doc tests"),
+    ("stock/docs/operating.md", "sql", "this file"),
 ];
 
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's settings and proxies.
@@ -69,7 +46,12 @@ async fn the_commands_of_all_documents_work() {
     );
     let (nodes, cache, database) = (nodes.unwrap(), cache.unwrap(), database.unwrap());
     let nodes = nodes.iter().map(RedisServer::url).collect::<Vec<_>>();
-    database.create_database("documents").await.unwrap();
+    // The commands then run as the documented user, with the documented rights only.
+    let operating = Document::read("stock/docs/operating.md");
+    let setup = &operating.in_language("sql").next().unwrap().text;
+    for statement in setup.lines() {
+        database.query("", statement).await.unwrap();
+    }
     let port = Port::draw().unwrap();
     let programs = Path::new(env!("CARGO_BIN_EXE_stock"))
         .parent()
@@ -82,7 +64,10 @@ async fn the_commands_of_all_documents_work() {
     let here = [
         (
             "mysql://stock@db/stock DATABASE_PASSWORD=…",
-            database.url("documents"),
+            format!(
+                "mysql://stock@{}/stock DATABASE_PASSWORD=secret",
+                database.addr()
+            ),
         ),
         (
             "redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3",
@@ -117,7 +102,8 @@ async fn the_commands_of_all_documents_work() {
                 block.text
             );
         }
-        if !is_elsewhere("console") {
+        // The tests of `redlock` run the commands of its pages, because they have its program.
+        if !path.starts_with("redlock/") {
             document.run(&before, &here);
         }
     }

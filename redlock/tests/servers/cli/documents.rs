@@ -1,4 +1,4 @@
-//! The commands and the crontab of the README work, and so do the settings in the guide.
+//! The commands and the crontab of the documents work, and so do the settings in the guide.
 
 use std::collections::HashMap;
 use std::fs;
@@ -9,9 +9,7 @@ use testkit::{RedisServer, Reply};
 
 use crate::support::cli::{Notes, assert_status, bare, output};
 
-const README: &str = "redlock/README.md";
-
-/// The name of the nodes in the README, and their URLs here.
+/// The name of the nodes in the documents, and their URLs here.
 async fn nodes() -> (Vec<RedisServer>, String) {
     let servers = RedisServer::fleet(3).await.unwrap();
     let urls = servers
@@ -23,7 +21,7 @@ async fn nodes() -> (Vec<RedisServer>, String) {
 }
 
 #[tokio::test]
-async fn the_commands_of_the_readme_work() {
+async fn the_commands_of_all_pages_work() {
     let (_servers, urls) = nodes().await;
     let programs = Path::new(env!("CARGO_BIN_EXE_redlock"))
         .parent()
@@ -37,16 +35,18 @@ async fn the_commands_of_the_readme_work() {
         ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls),
         ("/etc/bash_completion.d/", "./"),
     ];
-    Document::read(README).run(&before, &here);
+    for path in all().iter().filter(|path| path.starts_with("redlock/")) {
+        Document::read(path).run(&before, &here);
+    }
 }
 
 #[tokio::test]
-async fn the_crontab_of_the_readme_works() {
+async fn the_crontab_of_the_reference_works() {
     let (_servers, urls) = nodes().await;
     let notes = Notes::new();
     let report = format!("touch {}", notes.quoted("report"));
-    let readme = Document::read(README);
-    let crontab = &readme.in_language("crontab").next().unwrap().text;
+    let reference = Document::read("redlock/docs/reference.md");
+    let crontab = &reference.in_language("crontab").next().unwrap().text;
     let (variables, jobs): (Vec<_>, Vec<_>) = crontab
         .lines()
         .partition(|line| line.starts_with(char::is_uppercase));

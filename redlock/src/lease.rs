@@ -1,5 +1,6 @@
 //! A lease: its validity, its deadline and its loss.
 
+mod expiring;
 mod extend;
 mod gaps;
 mod grant;

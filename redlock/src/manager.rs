@@ -46,7 +46,10 @@ pub struct Redlock {
 }
 
 impl Redlock {
-    /// Requests a lock, and waits until it is free. Await the request, or set its options first.
+    /// Requests a lock, and waits for it. Await the request, or set its options first.
+    ///
+    /// By default the request gives up after about 16 seconds. [`wait`](LockRequest::wait) changes
+    /// that, and `wait(None)` waits until the lock is free.
     ///
     /// Nodes keep a small token counter for each name, for 24 hours after its last use; see
     /// [`remember_tokens`](crate::Builder::remember_tokens).
@@ -69,7 +72,7 @@ impl Redlock {
         )
     }
 
-    /// Requests a lock in one attempt, without waiting until it is free.
+    /// Requests a lock in one attempt, without waiting.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -114,9 +117,9 @@ impl Redlock {
         self.lock(resource).shared()
     }
 
-    /// Acquires a lock like [`lock`](Self::lock), for programs without async. Blocks the thread until the lock is free,
-    /// and at most as long as the builder's [`wait`](crate::Builder::wait). The lease is renewed until the guard is
-    /// dropped.
+    /// Acquires a lock like [`lock`](Self::lock), for programs without async. Blocks the thread at
+    /// most as long as the builder's [`wait`](crate::Builder::wait), by default about 16 seconds.
+    /// The lease is renewed until the guard is dropped.
     ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {

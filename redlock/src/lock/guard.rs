@@ -20,6 +20,20 @@ use crate::shared::Shared;
 /// The methods of its [`Lease`] show the fencing token and the validity, and extend the lease. The guard does not protect
 /// work that continues after [`is_valid`](Lease::is_valid) has turned false. Watch [`lost`](Lease::lost), or use
 /// [`run`](crate::LockRequest::run), which does.
+///
+/// A guard cannot be cloned. `guard.clone()` compiles, but gives a [`Lease`], which holds nothing:
+/// the lock is released when the guard is dropped. To share the lock, put the guard into an
+/// [`Arc`].
+///
+/// ```
+/// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+/// let guard = redlock.lock("order:42").await?;
+/// let lease: redlock::Lease = guard.clone();
+/// drop(guard);
+/// assert!(!lease.is_valid());
+/// # Ok(()) }
+/// ```
 #[must_use = "a guard that is dropped at once releases its lock at once"]
 pub struct Guard {
     lease: Lease,

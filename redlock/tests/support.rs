@@ -4,6 +4,7 @@ pub(crate) mod agreement;
 pub(crate) mod cli;
 pub(crate) mod full_node;
 pub(crate) mod guide;
+pub(crate) mod jobs;
 pub(crate) mod logs;
 mod managers;
 pub(crate) mod metrics;

@@ -1,5 +1,6 @@
 //! Tests that need other programs, or wait for long outages.
 
+mod cli;
 mod faketime;
 mod nodes;
 mod python;

@@ -11,5 +11,6 @@ mod release;
 mod run;
 mod secrets;
 mod signals;
+mod starting;
 mod tls;
 mod users_and_servers;

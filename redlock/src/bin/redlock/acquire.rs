@@ -67,11 +67,8 @@ pub(crate) fn warn_of_duplicates(redlock: &Redlock, output: Output) {
 }
 
 fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
-    let request = request.hold_at_least(options.at_least);
-    match options.max_hold {
-        Some(max_hold) => request.max_hold(max_hold),
-        None => request,
-    }
+    // The supervisor enforces `--max-hold`, because the lease must outlast the job.
+    request.hold_at_least(options.at_least)
 }
 
 /// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a short command would

@@ -1,165 +1,116 @@
-//! The command that runs under the lock, and how it is ended.
-//!
-//! Killing a shell script leaves its own children running, and they would continue without the lock. So the command
-//! gets its own process group. On Linux this process also adopts orphaned descendants (`PR_SET_CHILD_SUBREAPER`), so
-//! that every descendant can be found. In the foreground of a terminal the command stays in our group, because it could
-//! not read from the terminal otherwise. Its descendants are then found by their parents alone.
+//! Starts the command as `execvp` would, and explains why it cannot be started.
 
-use std::ffi::OsString;
-use std::io;
-use std::os::unix::process::ExitStatusExt as _;
-use std::process::ExitStatus;
-use std::time::Duration;
+use std::ffi::{CString, OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::fd::RawFd;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
-use tokio::process::Command;
-use tokio::signal::unix::{SignalKind, signal};
-use tokio::time::{Instant, sleep, timeout};
+use nix::errno::Errno;
+use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawnp};
+use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::Pid;
 
-use crate::family;
 use crate::output::Failure;
-use crate::signals::{Signals, sent_by_terminal};
-use crate::status::by_signal;
 
-/// How often to check whether all processes have ended.
-const LOOK: Duration = Duration::from_millis(10);
-/// A process that survives SIGKILL for this long hangs in the kernel.
-const KILLED: Duration = Duration::from_secs(5);
+/// The kernel reads this much of a script's first line.
+const FIRST_LINE: u64 = 256;
 
-/// The running command.
-pub(crate) struct Child {
-    process: tokio::process::Child,
-    pid: Pid,
-    /// Whether the command has its own process group.
-    leads_group: bool,
-    /// Whether the command was waited for. Another process may have its id from then on.
-    ended: bool,
-}
-
-impl Child {
-    /// Starts the command.
-    pub(crate) fn start(
-        command: &[OsString],
-        environment: &[(&str, String)],
-        in_foreground: bool,
-    ) -> Result<Self, Failure> {
-        let Some((program, args)) = command.split_first() else {
-            return Err(Failure::usage("no command"));
-        };
-        family::adopt_orphans();
-        let mut starting = Command::new(program);
-        starting
-            .args(args)
-            .envs(environment.iter().map(|(name, value)| (name, value)));
-        if !in_foreground {
-            starting.process_group(0);
+/// Starts the command, with `input` as its standard input. It joins the process group `group`,
+/// or gets one of its own.
+pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<Pid> {
+    let (program, args) = command.split_first().ok_or(Errno::ENOENT)?;
+    match spawn(command, input, group) {
+        // A text without `#!` is a shell script.
+        Err(Errno::ENOEXEC) => {
+            let is_text = |file: &PathBuf| first_line(file).is_some_and(|line| !line.contains(&0));
+            let script = locate(program).filter(is_text).ok_or(Errno::ENOEXEC)?;
+            let shell = ["/bin/sh".into(), "--".into(), script.into()];
+            spawn(&[&shell, args].concat(), input, group)
         }
-        let process = starting
-            .spawn()
-            .map_err(|error| Failure::not_started(&program.to_string_lossy(), &error))?;
-        let pid = process
-            .id()
-            .and_then(|id| i32::try_from(id).ok())
-            .and_then(Pid::from_raw);
-        let pid =
-            pid.ok_or_else(|| Failure::system("the command cannot be watched", &"it has no id"))?;
-        Ok(Self {
-            process,
-            pid,
-            leads_group: !in_foreground,
-            ended: false,
-        })
-    }
-
-    /// Waits for the exit status of the command. Meanwhile forwards our signals, and reaps its orphans.
-    pub(crate) async fn attended(
-        &mut self,
-        signals: &mut Signals,
-        in_foreground: bool,
-    ) -> Result<u8, Failure> {
-        let refused = |error: io::Error| Failure::system("the command cannot be watched", &error);
-        let mut deaths = signal(SignalKind::child()).map_err(refused)?;
-        loop {
-            tokio::select! {
-                status = self.process.wait() => return Ok(exit_status(status.map_err(refused)?)),
-                signal = signals.next() => {
-                    if !sent_by_terminal(signal, in_foreground) {
-                        self.forward(signal);
-                    }
-                }
-                _ = deaths.recv() => family::bury(self.pid),
-            }
-        }
-    }
-
-    /// Ends the command and its descendants: by SIGTERM, and by SIGKILL after `grace`. False if a process survives.
-    pub(crate) async fn end(&mut self, grace: Duration) -> bool {
-        if !grace.is_zero() {
-            self.signal_all(Signal::TERM);
-            // A stopped process must continue before it can end.
-            self.signal_all(Signal::CONT);
-            if timeout(grace, self.gone()).await.is_ok() {
-                return true;
-            }
-        }
-        let killed = Instant::now();
-        while killed.elapsed() < KILLED {
-            // Repeated, because a killed process may just have started another one.
-            self.signal_all(Signal::KILL);
-            if timeout(LOOK, self.gone()).await.is_ok() {
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Forwards `signal` to the whole process group of the command.
-    fn forward(&self, signal: Signal) {
-        // A command that catches TSTP would continue without a lock, because we stop and renew nothing.
-        let passed = if signal == Signal::TSTP {
-            Signal::STOP
-        } else {
-            signal
-        };
-        self.signal_group(passed);
-        if signal == Signal::TSTP {
-            let _ = kill_process(rustix::process::getpid(), Signal::STOP);
-        }
-    }
-
-    fn signal_group(&self, signal: Signal) {
-        // An error means that no process is left.
-        let _ = if self.leads_group {
-            kill_process_group(self.pid, signal)
-        } else {
-            kill_process(self.pid, signal)
-        };
-    }
-
-    fn signal_all(&self, signal: Signal) {
-        if !self.ended || !family::IS_KNOWN {
-            self.signal_group(signal);
-        }
-        for pid in family::living() {
-            let _ = kill_process(pid, signal);
-        }
-    }
-
-    /// Resolves when the command and all its descendants have ended.
-    async fn gone(&mut self) {
-        loop {
-            self.ended = !matches!(self.process.try_wait(), Ok(None));
-            if self.ended && family::living().is_empty() {
-                return;
-            }
-            sleep(LOOK).await;
-        }
+        started => started,
     }
 }
 
-fn exit_status(status: ExitStatus) -> u8 {
-    match (status.code(), status.signal()) {
-        (Some(code), _) => u8::try_from(code).unwrap_or(u8::MAX),
-        (None, signal) => by_signal(signal.unwrap_or_default()),
+/// Returns the failure for a command that the system has refused with `error`.
+pub(crate) fn refusal(program: &OsStr, error: &io::Error) -> Failure {
+    let name = program.to_string_lossy();
+    match locate(program).and_then(|file| cause(&file, error)) {
+        Some(cause) => Failure::not_started(&name, &io::Error::other(cause)),
+        None => Failure::not_started(&name, error),
     }
+}
+
+/// Explains an error that is not about `file` itself, although it seems so.
+fn cause(file: &Path, error: &io::Error) -> Option<String> {
+    let is_missing = error.kind() == io::ErrorKind::NotFound;
+    let line = first_line(file)?;
+    let Some(rest) = line.strip_prefix(b"#!") else {
+        return is_missing.then(|| "its dynamic loader does not exist".to_owned());
+    };
+    let mut words = rest.split(|byte| b" \t".contains(byte));
+    let interpreter = words.find(|word| !word.is_empty())?;
+    let shown = interpreter.escape_ascii();
+    if is_missing && interpreter.ends_with(b"\r") {
+        Some(format!(
+            "its interpreter `{shown}` does not exist, because the script has Windows line ends"
+        ))
+    } else if is_missing {
+        Some(format!("its interpreter `{shown}` does not exist"))
+    } else {
+        is_executable(file).then(|| format!("its interpreter `{shown}`: {error}"))
+    }
+}
+
+/// `std` cannot do this: it passes the blocked signals of this process on to the child.
+fn spawn(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<Pid> {
+    let mut files = PosixSpawnFileActions::init()?;
+    files.add_dup2(input, 0)?;
+    files.add_close(input)?;
+    let mut attributes = PosixSpawnAttr::init()?;
+    attributes.set_sigmask(&SigSet::empty())?;
+    // Every Rust program ignores SIGPIPE.
+    attributes.set_sigdefault(&Signal::SIGPIPE.into())?;
+    attributes.set_pgroup(group.unwrap_or(Pid::from_raw(0)))?;
+    attributes.set_flags(
+        PosixSpawnFlags::POSIX_SPAWN_SETSIGMASK
+            | PosixSpawnFlags::POSIX_SPAWN_SETSIGDEF
+            | PosixSpawnFlags::POSIX_SPAWN_SETPGROUP,
+    )?;
+    let args = c_strings(command.iter().map(|word| word.as_bytes().to_vec()))?;
+    let variables = c_strings(
+        std::env::vars_os().map(|(name, value)| [name.as_bytes(), b"=", value.as_bytes()].concat()),
+    )?;
+    let program = args.first().ok_or(Errno::ENOENT)?;
+    posix_spawnp(program, &files, &attributes, &args, &variables)
+}
+
+fn c_strings(texts: impl Iterator<Item = Vec<u8>>) -> nix::Result<Vec<CString>> {
+    texts
+        .map(|text| CString::new(text).map_err(|_| Errno::EINVAL))
+        .collect()
+}
+
+/// Returns the file that the system runs for `program`.
+fn locate(program: &OsStr) -> Option<PathBuf> {
+    if program.as_bytes().contains(&b'/') {
+        return Some(PathBuf::from(program)).filter(|file| file.is_file());
+    }
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
+    std::env::split_paths(&path)
+        .map(|folder| folder.join(program))
+        .find(|file| file.is_file() && is_executable(file))
+}
+
+fn is_executable(file: &Path) -> bool {
+    rustix::fs::access(file, rustix::fs::Access::EXEC_OK).is_ok()
+}
+
+fn first_line(file: &Path) -> Option<Vec<u8>> {
+    let mut start = Vec::new();
+    let file = File::open(file).ok()?;
+    file.take(FIRST_LINE).read_to_end(&mut start).ok()?;
+    let line = start.split(|byte| *byte == b'\n').next()?;
+    Some(line.to_vec())
 }

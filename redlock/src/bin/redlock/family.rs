@@ -1,135 +1,301 @@
-//! Finds every descendant of this process. Linux only: other systems use the process group.
+//! Finds, signals and reaps the processes of a job.
+//!
+//! With `/proc`, this process adopts the job's orphans (`PR_SET_CHILD_SUBREAPER`), so it finds
+//! every descendant by its parents. With `ps`, as on macOS, orphans are found by their process
+//! group, or because they were seen before. With neither, the job is the command's process group.
 
-#[cfg(target_os = "linux")]
-pub(crate) use linux::{adopt_orphans, bury, living};
-#[cfg(not(target_os = "linux"))]
-pub(crate) use unknown::{adopt_orphans, bury, living};
+mod table;
 
-/// Whether this system can find descendants.
-pub(crate) const IS_KNOWN: bool = cfg!(target_os = "linux");
+use std::collections::BTreeSet;
+use std::time::Duration;
 
-#[cfg(target_os = "linux")]
-mod linux {
-    use std::collections::BTreeMap;
-    use std::{fs, io};
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::{Pid, getpgid, getpgrp, getpid, getppid, getsid};
+use rustix::process::{WaitOptions, wait};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
 
-    use rustix::process::{Pid, WaitOptions, getpid, set_child_subreaper, waitpid};
+use self::table::{Process, Source, State};
+use crate::status::Exit;
 
-    /// A process as `/proc/<pid>/stat` has it.
-    struct Process {
-        parent: i32,
-        dead: bool,
-    }
+/// A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user.
+pub(crate) const KILLED: Duration = Duration::from_secs(5);
+/// How often to check whether killed processes have ended.
+const LOOK: Duration = Duration::from_millis(10);
+/// How often to look for processes that were started while their parents were being stopped.
+const FREEZES: usize = 8;
 
-    /// Makes orphaned descendants the children of this process, not of `init`.
-    pub(crate) fn adopt_orphans() {
-        // A kernel that refuses this still has the process group.
-        let _ = set_child_subreaper(Some(getpid()));
-    }
+/// Which processes of a job get a signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Reach {
+    All,
+    /// Those that a signal from the terminal has missed.
+    OutsideCallersGroup,
+    /// Those that have not left the command's process group.
+    CommandsGroup,
+}
 
-    /// The descendants that have not ended.
-    pub(crate) fn living() -> Vec<Pid> {
-        let processes = processes().unwrap_or_default();
-        let us = getpid().as_raw_pid();
-        let alive = processes
-            .iter()
-            .filter(|(pid, process)| !process.dead && descends(&processes, **pid, us));
-        alive.filter_map(|(pid, _)| Pid::from_raw(*pid)).collect()
-    }
+/// What has happened to a child process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Change {
+    Ended(Exit),
+    Stopped(i32),
+}
 
-    /// Reaps adopted children, which would otherwise stay zombies. Leaves the command itself to its owner.
-    pub(crate) fn bury(command: Pid) {
-        let us = getpid().as_raw_pid();
-        let processes = processes().unwrap_or_default();
-        let adopted = processes
-            .iter()
-            .filter(|(_, process)| process.dead && process.parent == us);
-        for pid in adopted
-            .filter_map(|(pid, _)| Pid::from_raw(*pid))
-            .filter(|pid| *pid != command)
-        {
-            let _ = waitpid(Some(pid), WaitOptions::NOHANG);
+/// The command and its descendants.
+pub(crate) struct Family {
+    source: Option<Source>,
+    /// Whether orphans become children of this process.
+    adopts: bool,
+    /// The process group of `redlock`, which may have processes of the caller too.
+    callers_group: Pid,
+    /// Whether that group was made for `redlock`, so that its orphans are the job's.
+    is_group_ours: bool,
+    /// The command, until it has ended.
+    command: Option<Pid>,
+    /// The group that was made for the command, until it is empty and its id may be reused.
+    own_group: Option<Pid>,
+    /// The processes at the last look, parents before their children.
+    members: Vec<Process>,
+    has_children: bool,
+}
+
+impl Family {
+    /// Prepares this process to be an ancestor of a job.
+    pub(crate) fn new() -> Self {
+        let source = Source::find();
+        Self {
+            source,
+            // With `ps`, Linux does as other systems must, so that their way can be tested.
+            adopts: source != Some(Source::Ps) && adopt_orphans(),
+            callers_group: getpgrp(),
+            is_group_ours: getpgrp() == getppid(),
+            command: None,
+            own_group: None,
+            members: Vec::new(),
+            has_children: true,
         }
     }
 
-    fn descends(processes: &BTreeMap<i32, Process>, mut pid: i32, from: i32) -> bool {
-        // The table was not read in one moment, so a chain of parents may be a circle.
-        for _ in 0..processes.len() {
-            match processes.get(&pid) {
-                Some(process) if process.parent == from => return true,
-                Some(process) => pid = process.parent,
-                None => return false,
+    /// Whether this system can list its processes.
+    pub(crate) fn can_be_listed(&self) -> bool {
+        self.source.is_some()
+    }
+
+    /// Notes that the command has started.
+    pub(crate) fn follow(&mut self, command: Pid, has_own_group: bool) {
+        self.command = Some(command);
+        self.own_group = has_own_group.then_some(command);
+    }
+
+    /// Sends `signal` once to each process. Errors are ignored: the process has ended, or is
+    /// awaited.
+    pub(crate) fn signal(&mut self, signal: Signal, reach: Reach) {
+        // First, so that processes which the signal's handlers start do not get it.
+        self.look();
+        if let Some(group) = self.own_group {
+            let _ = killpg(group, signal);
+        }
+        let is_reached = |member: &&Process| match reach {
+            _ if Some(member.group) == self.own_group => false,
+            Reach::All => true,
+            Reach::OutsideCallersGroup => member.group != self.callers_group,
+            Reach::CommandsGroup => {
+                member.group == self.callers_group || Some(member.group) == self.command
+            }
+        };
+        for member in self.members.iter().filter(is_reached) {
+            let _ = kill(member.pid, signal);
+        }
+    }
+
+    /// Stops every process.
+    pub(crate) fn freeze(&mut self) {
+        let mut stopped = BTreeSet::new();
+        for _ in 0..FREEZES {
+            self.signal(Signal::SIGSTOP, Reach::All);
+            let known = stopped.len();
+            stopped.extend(self.members.iter().map(|member| member.pid));
+            if stopped.len() == known {
+                return;
             }
         }
-        false
     }
 
-    fn processes() -> io::Result<BTreeMap<i32, Process>> {
-        let names =
-            fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        let numbers = names.filter_map(|name| name.parse().ok());
-        Ok(numbers
-            .filter_map(|pid: i32| Some((pid, process(pid)?)))
-            .collect())
-    }
-
-    fn process(pid: i32) -> Option<Process> {
-        // The name may be cut inside a character.
-        let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        parse(&String::from_utf8_lossy(&stat))
-    }
-
-    /// `pid (name) state parent …`, where the name may have spaces and parentheses.
-    fn parse(stat: &str) -> Option<Process> {
-        let (_, fields) = stat.rsplit_once(')')?;
-        let mut fields = fields.split_ascii_whitespace();
-        let dead = matches!(fields.next()?, "Z" | "X" | "x");
-        Some(Process {
-            dead,
-            parent: fields.next()?.parse().ok()?,
-        })
-    }
-
-    #[cfg(test)]
-    mod tests {
-        use super::*;
-
-        #[test]
-        fn names_may_look_like_anything() {
-            let process = parse("42 (a) Z 1 (b)) S 7 42 42 0").unwrap();
-            assert_eq!((process.parent, process.dead), (7, false));
-            assert!(parse("42 (a) Z 7 0").unwrap().dead);
+    /// Sends SIGKILL to every process.
+    pub(crate) fn kill(&mut self) {
+        // A look takes time. It can wait if it will still find the orphans.
+        if let Some(group) = self.own_group.filter(|_| self.adopts) {
+            let _ = killpg(group, Signal::SIGKILL);
         }
+        self.signal(Signal::SIGKILL, Reach::All);
+    }
 
-        #[test]
-        fn circles_end() {
-            let processes = [(2, 3), (3, 2), (4, 5), (5, 1)];
-            let process = |(pid, parent)| {
-                (
-                    pid,
-                    Process {
-                        parent,
-                        dead: false,
-                    },
-                )
-            };
-            let processes = processes.into_iter().map(process).collect();
-            assert!(!descends(&processes, 2, 1));
-            assert!(descends(&processes, 4, 1));
-            assert!(!descends(&processes, 1, 1));
+    /// Kills every process, and waits until they are gone, at most [`KILLED`].
+    pub(crate) async fn kill_and_wait(&mut self) {
+        let began = Instant::now();
+        loop {
+            // Repeated, because a killed process may just have started another one.
+            self.kill();
+            self.reap();
+            if self.is_gone() || began.elapsed() > KILLED {
+                return;
+            }
+            sleep(LOOK).await;
         }
+    }
+
+    /// Reaps the children of this process. Returns what has happened to the command.
+    pub(crate) fn reap(&mut self) -> Vec<Change> {
+        let children = changed_children();
+        self.has_children = children.are_left;
+        let changes: Vec<_> = children
+            .changes
+            .into_iter()
+            .filter_map(|(child, change)| (Some(child) == self.command).then_some(change))
+            .collect();
+        let has_ended = |change: &Change| matches!(change, Change::Ended(_));
+        if changes.iter().any(has_ended) {
+            self.command = None;
+        }
+        self.own_group
+            .take_if(|group| killpg(*group, None).is_err() && self.command.is_none());
+        changes
+    }
+
+    /// Whether every process had ended at the last [`reap`](Self::reap).
+    pub(crate) fn is_gone(&mut self) -> bool {
+        if self.has_children || self.adopts {
+            return !self.has_children;
+        }
+        if self.source.is_none() {
+            return self.own_group.is_none();
+        }
+        self.look()
+            && self
+                .members
+                .iter()
+                .all(|member| member.state == State::Dead)
+    }
+
+    /// Whether no process is known to run.
+    pub(crate) fn is_stopped(&mut self) -> bool {
+        self.look()
+            && self
+                .members
+                .iter()
+                .all(|member| member.state != State::Running)
+    }
+
+    /// Whether a process that has fallen silent is stopped. Without a list, its silence must do.
+    pub(crate) fn has_stopped(&self, pid: Pid) -> bool {
+        let process = self.source.and_then(|source| source.process(pid));
+        process.is_none_or(|process| process.state == State::Stopped)
+    }
+
+    /// Notes the present processes, if they could not be found as orphans.
+    pub(crate) fn remember(&mut self) {
+        if !self.adopts {
+            self.look();
+        }
+    }
+
+    /// Whether the command has left the caller's group, and runs while a process of its new group
+    /// is stopped. This is how `timeout` looks when its child wants to use the terminal.
+    pub(crate) fn waits_for_terminal(&mut self) -> bool {
+        let has_left = |command: &Pid| getpgid(Some(*command)) == Ok(*command);
+        let Some(command) = self.command.filter(has_left) else {
+            return false;
+        };
+        if self.own_group.is_some() || !self.look() {
+            return false;
+        }
+        let stopped = |member: &&Process| member.group == command && member.state == State::Stopped;
+        // The command comes first.
+        let first = self.members.iter().find(stopped);
+        first.is_some_and(|member| member.pid != command)
+    }
+
+    /// Finds the members. False if the processes cannot be listed.
+    fn look(&mut self) -> bool {
+        let Some(mut others) = self.source.and_then(Source::processes) else {
+            self.members.retain(|member| kill(member.pid, None).is_ok());
+            return false;
+        };
+        let this = getpid();
+        let mut members: Vec<_> = others
+            .extract_if(.., |other| other.parent == this)
+            .collect();
+        add_descendants(&mut members, &mut others);
+        if !self.adopts {
+            let leader = others.iter().find(|other| other.pid == self.callers_group);
+            let caller = leader.map(|leader| leader.parent);
+            members.extend(others.extract_if(.., |other| {
+                self.is_known(other) || self.is_orphan_in_our_group(other, caller)
+            }));
+            add_descendants(&mut members, &mut others);
+        }
+        self.members = members;
+        true
+    }
+
+    fn is_known(&self, process: &Process) -> bool {
+        Some(process.pid) == self.command
+            || Some(process.group) == self.own_group
+            || self.members.iter().any(|member| member.pid == process.pid)
+    }
+
+    /// The other commands of a pipeline are in this group too, as children of the caller.
+    fn is_orphan_in_our_group(&self, process: &Process, caller: Option<Pid>) -> bool {
+        self.is_group_ours
+            && self.own_group.is_none()
+            && process.group == self.callers_group
+            && Some(process.parent) != caller
+            && getsid(Some(process.parent)) != getsid(None)
     }
 }
 
-#[cfg(not(target_os = "linux"))]
-mod unknown {
-    use rustix::process::Pid;
-
-    pub(crate) fn adopt_orphans() {}
-
-    pub(crate) fn living() -> Vec<Pid> {
-        Vec::new()
+/// Moves the descendants of `members` from `others` to the end of `members`.
+fn add_descendants(members: &mut Vec<Process>, others: &mut Vec<Process>) {
+    let mut next = 0;
+    while let Some(parent) = members.get(next).map(|member| member.pid) {
+        members.extend(others.extract_if(.., |other| other.parent == parent));
+        next += 1;
     }
+}
 
-    pub(crate) fn bury(_command: Pid) {}
+/// The news about the children of this process.
+pub(crate) struct Children {
+    pub(crate) changes: Vec<(Pid, Change)>,
+    pub(crate) are_left: bool,
+}
+
+/// Reaps the children that have ended, and finds those that have stopped.
+pub(crate) fn changed_children() -> Children {
+    let mut changes = Vec::new();
+    let are_left = loop {
+        let (child, status) = match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
+            Ok(Some(changed)) => changed,
+            Ok(None) => break true,
+            Err(error) => break error != rustix::io::Errno::CHILD,
+        };
+        let change = match (status.stopping_signal(), status.terminating_signal()) {
+            (Some(signal), _) => Change::Stopped(signal),
+            (None, Some(signal)) => Change::Ended(Exit::Signal(signal)),
+            (None, None) => {
+                let code = status.exit_status().and_then(|code| code.try_into().ok());
+                Change::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
+            }
+        };
+        changes.push((Pid::from_raw(child.as_raw_pid()), change));
+    };
+    Children { changes, are_left }
+}
+
+/// Makes orphaned descendants the children of this process. False if the system cannot.
+fn adopt_orphans() -> bool {
+    #[cfg(target_os = "linux")]
+    return nix::sys::prctl::set_child_subreaper(true).is_ok();
+    #[cfg(not(target_os = "linux"))]
+    false
 }

@@ -15,6 +15,9 @@ mod run;
 mod settings;
 mod signals;
 mod status;
+mod supervisor;
+mod terminal;
+mod watchdog;
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -24,9 +27,19 @@ use clap::{CommandFactory as _, Parser as _};
 
 use crate::options::{Cli, Command};
 use crate::output::{Failure, Output};
-use crate::status::{OK, USAGE};
+use crate::status::{OK, SYSTEM, USAGE};
 
 fn main() -> ExitCode {
+    let words: Vec<_> = std::env::args_os().skip(1).collect();
+    if let [first, input, command @ ..] = &words[..]
+        && first == watchdog::ARGUMENT
+        && let Some(input) = input.to_str().and_then(|number| number.parse().ok())
+    {
+        // If this fails, `redlock` reports that its watchdog has died.
+        let served =
+            runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input, command)));
+        return ExitCode::from(served.map_or(SYSTEM, |()| OK));
+    }
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => return misused(&error),
@@ -39,17 +52,20 @@ fn main() -> ExitCode {
     ExitCode::from(status)
 }
 
-/// Runs `command` on a runtime with one thread, because no subcommand needs more.
+/// Returns a runtime with one thread, because no subcommand needs more.
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+}
+
 fn execute(command: &Command, output: Output) -> Result<u8, Failure> {
     if let Command::Completions { shell } = command {
         clap_complete::generate(*shell, &mut Cli::command(), "redlock", &mut output.stdout());
         return Ok(OK);
     }
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build();
     let runtime =
-        runtime.map_err(|error| Failure::system("the process cannot be set up", &error))?;
+        runtime().map_err(|error| Failure::system("the process cannot be set up", &error))?;
     runtime.block_on(async {
         match command {
             Command::Run(options) => run::run(options, output).await,

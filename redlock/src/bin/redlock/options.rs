@@ -53,12 +53,13 @@ impl Command {
 /// The lock is renewed while the command runs, and released when it ends. The command finds the fencing token in
 /// REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line).
 ///
-/// If the lock is lost, the command and all its descendants get SIGTERM, and SIGKILL after the grace period. If the
-/// command ends by itself, its background processes continue without the lock.
+/// If the lock cannot be renewed, the command and all its descendants get SIGTERM before it ends,
+/// and SIGKILL at its end. If the command ends by itself, its background processes continue without
+/// the lock.
 ///
-/// HUP, INT, QUIT, TERM, USR1, USR2, TSTP and CONT are forwarded to the command. In the foreground of a terminal, the
-/// terminal itself sends Ctrl-C and Ctrl-\ to the command, so INT and QUIT are not forwarded again. If redlock is
-/// killed by SIGKILL, the command continues without the lock. Only the fencing token protects the data then.
+/// HUP, INT, QUIT, TERM and ALRM are forwarded to the command and its descendants, and the lock is
+/// kept until they are gone. USR1 and USR2 are forwarded to the command's process group. The
+/// command is stopped while redlock is stopped, and killed if redlock is killed.
 ///
 /// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock; 69 if no quorum of
 /// nodes answers; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
@@ -95,12 +96,14 @@ pub(crate) struct Run {
     /// few seconds cover the differences between the clocks of several hosts.
     #[arg(long, default_value = "0", value_parser = time, value_name = "TIME")]
     pub(crate) at_least: Duration,
-    /// Longest time to hold the lock. After that the lock is lost. Default: unlimited.
+    /// Longest time for the command. After that it is ended as if the lock were lost, and the lock
+    /// is released when it is gone. Default: unlimited.
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_hold: Option<Duration>,
-    /// Grace period for the command to end after the lock is lost, before it is killed; 0 kills at once.
-    #[arg(long, default_value = "3s", value_parser = time, value_name = "TIME")]
-    pub(crate) grace: Duration,
+    /// Time between SIGTERM and SIGKILL when the lock ends; 0 kills at once. If the lock cannot be
+    /// renewed, at most half of the ttl [default: 3s].
+    #[arg(long, value_parser = time, value_name = "TIME")]
+    pub(crate) grace: Option<Duration>,
     /// Readable start of the lock value, shown by `inspect`. Default: host:pid.
     #[arg(long, value_name = "TEXT")]
     pub(crate) owner: Option<String>,
@@ -213,7 +216,7 @@ pub(crate) struct NodeOptions {
 /// What to do if another client holds the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum IfHeld {
-    /// Wait until it is free.
+    /// Wait for it, as long as `--wait` says.
     Wait,
     /// Do not run the command, and exit with 0.
     Skip,

@@ -1,24 +1,40 @@
 //! `redlock run`: runs a command for as long as a lock is held, and no longer.
 
-use std::thread::JoinHandle;
 use std::time::Duration;
 
-use redlock::{Guard, LossReason, Redlock, ReleaseError};
+use nix::sys::signal::Signal;
+use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
 
 use crate::acquire::{acquire, warn_of_duplicates};
-use crate::child::Child;
 use crate::options::Run;
 use crate::output::{self, Failure, Output};
 use crate::settings::Urls;
 use crate::signals::{self, Signals};
-use crate::status::{OK, by_signal};
+use crate::status::{Exit, OK};
+use crate::supervisor::{Outcome, Supervisor, Timing};
+use crate::watchdog::Watchdog;
 
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
 /// expires with the ttl.
 const CLOSING: Duration = Duration::from_millis(500);
 
 pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
+    let mut signals = Signals::listen()?;
+    let exit = with_manager(options, &mut signals, output).await?;
+    if let Exit::Signal(signal) = exit
+        && let Ok(signal) = Signal::try_from(signal)
+    {
+        signals::die_of(signal);
+    }
+    Ok(exit.status())
+}
+
+async fn with_manager(
+    options: &Run,
+    signals: &mut Signals,
+    output: Output,
+) -> Result<Exit, Failure> {
     let urls = Urls::read(&options.nodes)?;
     let redlock = urls.manager(&options.nodes, |builder| {
         let builder = builder.ttl(options.ttl);
@@ -28,7 +44,13 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
         }
     })?;
     urls.warning().inspect(|warning| output.warn(warning));
-    let outcome = under_the_lock(&redlock, options, output).await;
+    if options.max_hold == Some(Duration::ZERO) {
+        return Err(LockError::InvalidMaxHold.into());
+    }
+    if let Some(warning) = options.grace.and(Timing::of(options).warning()) {
+        output.warn(&warning);
+    }
+    let outcome = under_the_lock(&redlock, options, signals, output).await;
     if !redlock.close(CLOSING).await && outcome.is_ok() {
         let most = output::shown(options.ttl.max(options.at_least));
         output.warn(&format!(
@@ -39,42 +61,41 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     outcome
 }
 
-async fn under_the_lock(redlock: &Redlock, options: &Run, output: Output) -> Result<u8, Failure> {
-    let in_foreground = signals::in_foreground();
-    let mut signals = Signals::ending()?;
+async fn under_the_lock(
+    redlock: &Redlock,
+    options: &Run,
+    signals: &mut Signals,
+    output: Output,
+) -> Result<Exit, Failure> {
     let guard = tokio::select! {
         biased;
         // A dropped attempt releases what it has acquired.
-        signal = signals.next() => return Ok(by_signal(signal.as_raw())),
+        signal = signals.next_ending() => return Ok(Exit::Signal(signal as i32)),
         acquired = acquire(redlock, options, output) => acquired?,
     };
     let Some(guard) = guard else {
         output.event("skipped", json!({ "resources": options.resources() }));
-        return Ok(OK);
+        return Ok(Exit::Status(OK));
     };
     output.event(
         "acquired",
         json!({ "resources": options.resources(), "fence": guard.fence().get() }),
     );
-    signals.pass_on_more(in_foreground)?;
-    let mut child = Child::start(
-        &options.command,
-        &environment(options, &guard),
-        in_foreground,
-    )?;
-    let ended = tokio::select! {
-        biased;
-        // Polled first: if the command ends and the lock is lost at the same moment, the lock counts as lost.
-        reason = guard.lost() => Err(reason),
-        status = child.attended(&mut signals, in_foreground) => Ok(status),
-    };
-    match ended {
-        Err(reason) => Err(lost(options, reason, &mut child, output).await),
-        Ok(Ok(status)) => release(guard, options, status, output).await,
-        // The lock is about to be released, so the command must end.
-        Ok(Err(failure)) => {
-            child.end(options.grace).await;
-            Err(failure)
+    let watchdog = Watchdog::start(&options.command, &environment(options, &guard))
+        .map_err(|error| Failure::system("the command cannot be watched", &error))?;
+    let supervisor = Supervisor::new(&guard, signals, watchdog, Timing::of(options), output);
+    match supervisor.run().await? {
+        Outcome::Ended(exit) => {
+            release(guard, options, exit.status(), output).await?;
+            Ok(exit)
+        }
+        Outcome::Lost { reason, is_gone } => {
+            let what = if is_gone {
+                "the command was ended"
+            } else {
+                "the command was killed and is not gone yet"
+            };
+            Err(Failure::lost(&options.resources().join(", "), reason, what))
         }
     }
 }
@@ -86,24 +107,8 @@ fn environment(options: &Run, guard: &Guard) -> [(&'static str, String); 2] {
     ]
 }
 
-/// Ends the command and its descendants, because the lock was lost.
-async fn lost(options: &Run, reason: LossReason, child: &mut Child, output: Output) -> Failure {
-    let message = format!("the lock was lost ({reason}); ending the command");
-    // On another thread, because standard error may be a full pipe. The signals must not wait for it.
-    let warning = std::thread::Builder::new().spawn(move || output.warn(&message));
-    let has_ended = child.end(options.grace).await;
-    // If no thread could be started, only the warning is missing.
-    let _ = warning.map(JoinHandle::join);
-    let what = if has_ended {
-        "the command was ended"
-    } else {
-        "the command was killed and is not gone yet"
-    };
-    Failure::lost(&options.resources().join(", "), reason, what)
-}
-
-/// Releases the lock. Returns the command's status, unless the lock was lost before the command ended.
-async fn release(guard: Guard, options: &Run, status: u8, output: Output) -> Result<u8, Failure> {
+/// Releases the lock. Fails if it was lost before the command ended with `status`.
+async fn release(guard: Guard, options: &Run, status: u8, output: Output) -> Result<(), Failure> {
     match guard.release().await {
         Ok(()) => {}
         Err(ReleaseError::Expired(reason)) => {
@@ -114,5 +119,5 @@ async fn release(guard: Guard, options: &Run, status: u8, output: Output) -> Res
         Err(error) => output.warn(&format!("the release failed: {error}")),
     }
     output.event("released", json!({ "command_status": status }));
-    Ok(status)
+    Ok(())
 }

@@ -1,43 +1,89 @@
-//! Signals that this process receives, and forwards to its child.
+//! The signals that `redlock run` receives.
+//!
+//! They are blocked and read, and get no handler. So they keep their default action, and this
+//! process can stop or die of one when the job has.
 
-use std::io;
-use std::task::Poll;
+mod inbox;
 
-use rustix::process::Signal;
-use tokio::signal::unix::{self, SignalKind};
+use std::collections::VecDeque;
+use std::process::{Command, Stdio};
 
+use nix::sys::signal::{SigSet, Signal, kill, raise};
+use nix::unistd::{Pid, getpgrp, getsid};
+use rustix::process::{Resource, Rlimit, setrlimit};
+
+use self::inbox::Inbox;
 use crate::output::Failure;
+use crate::terminal::Terminal;
 
-/// End a process that waits for its lock. Forwarded once the command runs.
-const ENDING: [Signal; 4] = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
-/// Have a meaning for the command alone.
-const FOR_THE_CHILD: [Signal; 2] = [Signal::USR1, Signal::USR2];
-/// Stop and continue. In the foreground the terminal sends them to the whole group, so they are not forwarded.
-const JOB_CONTROL: [Signal; 2] = [Signal::TSTP, Signal::CONT];
+/// Any other signal that ends a process acts like SIGKILL.
+const HANDLED: [Signal; 11] = [
+    Signal::SIGHUP,
+    Signal::SIGINT,
+    Signal::SIGQUIT,
+    Signal::SIGTERM,
+    Signal::SIGALRM,
+    Signal::SIGUSR1,
+    Signal::SIGUSR2,
+    Signal::SIGTSTP,
+    Signal::SIGTTIN,
+    Signal::SIGTTOU,
+    Signal::SIGCONT,
+];
+
+/// What a signal asks of the job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Meaning {
+    End,
+    /// Only the command knows.
+    Custom,
+    Stop,
+    Continue,
+}
+
+impl Meaning {
+    pub(crate) fn of(signal: Signal) -> Self {
+        match signal {
+            Signal::SIGUSR1 | Signal::SIGUSR2 => Self::Custom,
+            Signal::SIGTSTP | Signal::SIGTTIN | Signal::SIGTTOU => Self::Stop,
+            Signal::SIGCONT => Self::Continue,
+            _ => Self::End,
+        }
+    }
+
+    fn ends_by_default(self) -> bool {
+        matches!(self, Self::End | Self::Custom)
+    }
+}
+
+/// A signal that has arrived.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Arrival {
+    pub(crate) signal: Signal,
+    /// Whether the terminal has sent it, and so to the whole process group.
+    pub(crate) is_from_terminal: bool,
+}
 
 /// The signals that this process handles.
 pub(crate) struct Signals {
-    streams: Vec<(Signal, unix::Signal)>,
+    inbox: Inbox,
+    /// Taken from the inbox, and not handled yet.
+    taken: VecDeque<Arrival>,
 }
 
 impl Signals {
-    /// Handles the signals that end a process.
-    pub(crate) fn ending() -> Result<Self, Failure> {
-        let mut signals = Self {
-            streams: Vec::new(),
-        };
-        signals.listen(&ENDING)?;
-        Ok(signals)
-    }
-
-    /// Handles more signals, which only the command understands.
-    pub(crate) fn pass_on_more(&mut self, in_foreground: bool) -> Result<(), Failure> {
-        self.listen(&FOR_THE_CHILD)?;
-        if in_foreground {
-            Ok(())
-        } else {
-            self.listen(&JOB_CONTROL)
-        }
+    /// Begins to handle signals.
+    // NOTE: this must come before the first thread, because only later threads block the signals.
+    pub(crate) fn listen() -> Result<Self, Failure> {
+        // What is ignored from the start (`nohup`, background jobs of a script) stays ignored.
+        let ignored = ignored();
+        let handled = HANDLED.into_iter().filter(|it| !ignored.contains(*it));
+        let inbox = Inbox::new(handled.collect())
+            .map_err(|error| Failure::system("signals cannot be handled", &error))?;
+        Ok(Self {
+            inbox,
+            taken: VecDeque::new(),
+        })
     }
 
     /// Waits for the next signal.
@@ -45,53 +91,115 @@ impl Signals {
     /// # Cancel safety
     ///
     /// Cancel-safe: no signal is lost.
-    pub(crate) async fn next(&mut self) -> Signal {
-        std::future::poll_fn(|context| {
-            let arrived = self.streams.iter_mut().find_map(|(signal, stream)| {
-                // A stream ends with its runtime, and we end before that.
-                stream.poll_recv(context).is_ready().then_some(*signal)
-            });
-            arrived.map_or(Poll::Pending, Poll::Ready)
-        })
-        .await
-    }
-
-    fn listen(&mut self, signals: &[Signal]) -> Result<(), Failure> {
-        let ignored = ignored();
-        // Signals that were ignored at our start (`nohup`, background jobs of a script) must stay ignored in the child.
-        // The child inherits that only if we do not listen.
-        for signal in signals
-            .iter()
-            .filter(|signal| ignored & (1 << (signal.as_raw() - 1)) == 0)
-        {
-            let stream = unix::signal(SignalKind::from_raw(signal.as_raw()));
-            let stream = stream
-                .map_err(|error| Failure::system("signal handlers cannot be installed", &error))?;
-            self.streams.push((*signal, stream));
+    pub(crate) async fn next(&mut self) -> Arrival {
+        match self.taken.pop_front() {
+            Some(arrival) => arrival,
+            None => self.inbox.next().await,
         }
-        Ok(())
+    }
+
+    /// Waits for a signal that ends a process. Others stop and continue this process as usual.
+    pub(crate) async fn next_ending(&mut self) -> Signal {
+        loop {
+            let signal = self.next().await.signal;
+            match Meaning::of(signal) {
+                Meaning::End | Meaning::Custom => return signal,
+                Meaning::Stop => self.stop(signal),
+                Meaning::Continue => {}
+            }
+        }
+    }
+
+    /// Returns the signals that have arrived, and that end a process. Does not wait.
+    pub(crate) fn take_ending(&mut self) -> Vec<Arrival> {
+        self.take_all();
+        let is_ending = |arrival: &Arrival| Meaning::of(arrival.signal).ends_by_default();
+        let ending = self.taken.iter().copied().filter(is_ending).collect();
+        self.taken.retain(|arrival| !is_ending(arrival));
+        ending
+    }
+
+    /// Stops this process for `signal`, unless SIGCONT has come since. Returns when it continues.
+    pub(crate) fn stop(&mut self, signal: Signal) {
+        let has_terminal = Terminal::open().exists();
+        self.take_all();
+        if self.taken.iter().any(|it| it.signal == Signal::SIGCONT) {
+            return;
+        }
+        self.taken
+            .retain(|arrival| Meaning::of(arrival.signal) != Meaning::Stop);
+        if !has_terminal {
+            // The system may ignore the signals of a terminal here.
+            act_by_default(Signal::SIGSTOP);
+        } else if getsid(None) == Ok(getpgrp()) {
+            // No shell could continue this group, as under `ssh -t`. The system would have ignored
+            // the signal, but takes the watchdog for such a shell.
+            send_to_own_group(Signal::SIGCONT);
+        } else {
+            act_by_default(signal);
+        }
+    }
+
+    fn take_all(&mut self) {
+        self.taken
+            .extend(std::iter::from_fn(|| self.inbox.try_next()));
     }
 }
 
-/// Returns the signals that were ignored at the start of this process, as a bit mask. Zero if unknown.
-fn ignored() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .unwrap_or(0)
-}
-
-/// Whether this process is in the foreground of a terminal, which sends Ctrl-C to the whole process group.
-pub(crate) fn in_foreground() -> bool {
-    let foreground = || -> io::Result<_> {
-        Ok(rustix::termios::tcgetpgrp(std::fs::File::open(
-            "/dev/tty",
-        )?)?)
+/// Ends this process by `signal`. Returns in the first process of a container, which is immune.
+pub(crate) fn die_of(signal: Signal) {
+    // A core dump would hold the nodes' passwords, and might replace that of the command.
+    let nothing = Rlimit {
+        current: Some(0),
+        maximum: Some(0),
     };
-    foreground().is_ok_and(|group| group == rustix::process::getpgrp())
+    let _ = setrlimit(Resource::Core, nothing);
+    #[cfg(target_os = "linux")]
+    let _ = nix::sys::prctl::set_dumpable(false);
+    act_by_default(signal);
 }
 
-/// Whether the terminal has sent `signal` to the child already.
-pub(crate) fn sent_by_terminal(signal: Signal, in_foreground: bool) -> bool {
-    in_foreground && (signal == Signal::INT || signal == Signal::QUIT)
+/// Sends `signal` to this process and the rest of its group, as the terminal would.
+pub(crate) fn send_to_own_group(signal: Signal) {
+    let _ = kill(Pid::from_raw(0), signal);
+}
+
+fn act_by_default(signal: Signal) {
+    // These calls fail only for a signal that does not exist.
+    let _ = SigSet::from(signal).thread_unblock();
+    let _ = raise(signal);
+    let _ = SigSet::from(signal).thread_block();
+}
+
+/// Returns those of the handled signals that this process ignores.
+fn ignored() -> SigSet {
+    ignored_by_proc()
+        .or_else(ignored_by_shell)
+        .unwrap_or_else(SigSet::empty)
+}
+
+fn ignored_by_proc() -> Option<SigSet> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status.lines().find_map(|it| it.strip_prefix("SigIgn:"))?;
+    let mask = u128::from_str_radix(mask.trim(), 16).ok()?;
+    let is_ignored = |signal: &Signal| mask & (1 << (*signal as i32 - 1)) != 0;
+    Some(HANDLED.into_iter().filter(is_ignored).collect())
+}
+
+/// Asks a shell, because `sigaction` is unsafe. A shell cannot trap a signal that it inherits as
+/// ignored (POSIX, `trap`).
+fn ignored_by_shell() -> Option<SigSet> {
+    let script = r#"for n; do trap "echo $n" "$n"; kill "-$n" $$; done"#;
+    let numbers = HANDLED.map(|signal| (signal as i32).to_string());
+    let output = Command::new("/bin/sh")
+        .args(["-c", script, "sh"])
+        .args(numbers)
+        .env_clear()
+        .stdin(Stdio::null())
+        .output()
+        .ok()
+        .filter(|output| output.status.success())?;
+    let trapped = String::from_utf8_lossy(&output.stdout);
+    let is_ignored = |signal: &Signal| !trapped.lines().any(|n| n.parse() == Ok(*signal as i32));
+    Some(HANDLED.into_iter().filter(is_ignored).collect())
 }

@@ -1,5 +1,7 @@
 //! Exit statuses: those of `sysexits.h`, and a shell's for a command that cannot be started.
 
+use serde::{Deserialize, Serialize};
+
 /// All went well.
 pub(crate) const OK: u8 = 0;
 /// `EX_USAGE`: an option or a variable that cannot be used.
@@ -19,7 +21,21 @@ pub(crate) const NOT_FOUND: u8 = 127;
 /// What a shell adds to the number of a signal.
 const BY_SIGNAL: u8 = 128;
 
-/// The status of a process that was ended by a signal, as shells have it.
-pub(crate) fn by_signal(signal: i32) -> u8 {
-    u8::try_from(signal).map_or(u8::MAX, |signal| BY_SIGNAL.saturating_add(signal))
+/// How a process ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Exit {
+    Status(u8),
+    Signal(i32),
+}
+
+impl Exit {
+    /// Returns the status that a shell reports.
+    pub(crate) fn status(self) -> u8 {
+        match self {
+            Self::Status(status) => status,
+            Self::Signal(signal) => {
+                u8::try_from(signal).map_or(u8::MAX, |signal| BY_SIGNAL.saturating_add(signal))
+            }
+        }
+    }
 }

@@ -1,11 +1,12 @@
 //! Signals to the command, to a process that still waits, and from the terminal.
 
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 
 use rustix::process::Signal;
 use testkit::{RedisServer, eventually};
 use tokio::io::AsyncWriteExt as _;
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::support::cli::{Notes, assert_status, bare, ended, manager, script, send, state};
 use crate::support::{SECOND, lock_keys};
@@ -36,14 +37,14 @@ async fn signals_are_passed_on_to_the_command() {
 }
 
 #[tokio::test]
-async fn a_command_ended_by_a_signal_is_128_and_its_number() {
+async fn redlock_dies_of_a_signal_that_it_passed_on_and_reports_another_as_128_and_its_number() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let notes = Notes::new();
     let work = format!("echo up > {}; exec sleep 300", notes.quoted("up"));
     let child = script(&servers, &[], &work).spawn().unwrap();
     notes.lines("up", 1).await;
     send(&child, Signal::TERM);
-    assert_status(&ended(child).await, 143);
+    assert_died_of(child, Signal::TERM).await;
     let child = script(&servers, &[], "kill -KILL $$").spawn().unwrap();
     assert_status(&ended(child).await, 137);
 }
@@ -58,7 +59,7 @@ async fn a_signal_ends_the_wait_for_a_lock_and_leaves_nothing() {
     let pid = child.id().unwrap().to_string();
     eventually(10 * SECOND, || async { listens_for(&pid, Signal::TERM) }).await;
     send(&child, Signal::TERM);
-    assert_status(&ended(child).await, 143);
+    assert_died_of(child, Signal::TERM).await;
     held.release().await.unwrap();
     assert_eq!(lock_keys(&servers).await, [""; 0]);
 }
@@ -117,7 +118,7 @@ async fn both_stop_and_both_go_on() {
     })
     .await;
     send(&child, Signal::TERM);
-    assert_status(&ended(child).await, 143);
+    assert_died_of(child, Signal::TERM).await;
 }
 
 /// `script` runs the command in the foreground of a new terminal.
@@ -169,15 +170,20 @@ async fn the_wait_for_nodes_that_are_down_can_be_ended_too() {
     let pid = child.id().unwrap().to_string();
     eventually(10 * SECOND, || async { listens_for(&pid, Signal::INT) }).await;
     send(&child, Signal::INT);
-    assert_status(&ended(child).await, 130);
+    assert_died_of(child, Signal::INT).await;
 }
 
-/// Whether a process has a handler for `signal`.
+async fn assert_died_of(child: Child, signal: Signal) {
+    let output = ended(child).await;
+    assert_eq!(output.status.signal(), Some(signal.as_raw()), "{output:?}");
+}
+
+/// Whether a process has blocked `signal`, in order to read it.
 fn listens_for(pid: &str, signal: Signal) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
-    let caught = caught
+    let blocked = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
+    let blocked = blocked
         .and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
         .unwrap_or(0);
-    caught & (1 << (signal.as_raw() - 1)) != 0
+    blocked & (1 << (signal.as_raw() - 1)) != 0
 }

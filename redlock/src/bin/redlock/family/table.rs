@@ -1,0 +1,132 @@
+//! Lists the processes of the system.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use nix::unistd::{Pid, getpid};
+
+/// A process of the system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Process {
+    pub(super) pid: Pid,
+    pub(super) parent: Pid,
+    pub(super) group: Pid,
+    pub(super) state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Running,
+    Stopped,
+    Dead,
+}
+
+/// Where the list comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Proc,
+    Ps,
+}
+
+impl Source {
+    /// Returns the source that works here.
+    pub(super) fn find() -> Option<Self> {
+        // A `/proc` of another PID namespace has other processes under the same numbers.
+        match read_stat("self") {
+            Some(this) => (this.pid == getpid()).then_some(Self::Proc),
+            None => Self::Ps.process(getpid()).map(|_| Self::Ps),
+        }
+    }
+
+    pub(super) fn processes(self) -> Option<Vec<Process>> {
+        match self {
+            Self::Proc => read_proc(),
+            // The `PATH` of a job need not have the system's programs.
+            Self::Ps => run_ps("ps").or_else(|| run_ps("/bin/ps")),
+        }
+    }
+
+    pub(super) fn process(self, pid: Pid) -> Option<Process> {
+        match self {
+            Self::Proc => read_stat(&pid.to_string()),
+            Self::Ps => self.processes()?.into_iter().find(|it| it.pid == pid),
+        }
+    }
+}
+
+fn read_proc() -> Option<Vec<Process>> {
+    let entries = fs::read_dir("/proc").ok()?;
+    let processes = entries
+        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+        .filter(|name| name.starts_with(|first: char| first.is_ascii_digit()))
+        .filter_map(|name| read_stat(&name));
+    Some(processes.collect())
+}
+
+fn read_stat(name: &str) -> Option<Process> {
+    // The name of the process may be cut inside a character.
+    let stat = fs::read(format!("/proc/{name}/stat")).ok()?;
+    parse_stat(&String::from_utf8_lossy(&stat))
+}
+
+/// Parses `pid (name) state parent group …`, where the name may have spaces and parentheses.
+fn parse_stat(stat: &str) -> Option<Process> {
+    let (pid, _) = stat.split_once(' ')?;
+    let (_, fields) = stat.rsplit_once(')')?;
+    parse(std::iter::once(pid).chain(fields.split_ascii_whitespace()))
+}
+
+fn run_ps(program: &str) -> Option<Vec<Process>> {
+    let ps = Command::new(program)
+        .args(["-A", "-o", "pid=", "-o", "stat="])
+        .args(["-o", "ppid=", "-o", "pgid="])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .ok()?;
+    let itself = Pid::from_raw(ps.id().try_into().ok()?);
+    let output = ps.wait_with_output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    let processes = text
+        .lines()
+        .filter_map(|line| parse(line.split_ascii_whitespace()))
+        .filter(|process| process.pid != itself);
+    output.status.success().then(|| processes.collect())
+}
+
+/// Parses the fields `pid state parent group`.
+fn parse<'a>(mut fields: impl Iterator<Item = &'a str>) -> Option<Process> {
+    let id = |field: Option<&str>| Some(Pid::from_raw(field?.parse().ok()?));
+    let pid = id(fields.next())?;
+    let state = match fields.next()?.chars().next()? {
+        'Z' | 'X' | 'x' => State::Dead,
+        'T' | 't' => State::Stopped,
+        _ => State::Running,
+    };
+    Some(Process {
+        pid,
+        state,
+        parent: id(fields.next())?,
+        group: id(fields.next())?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_may_look_like_anything() {
+        let process = parse_stat("42 (a) Z 1 (b)) S 7 40 42 0").unwrap();
+        let ids = [process.pid, process.parent, process.group].map(Pid::as_raw);
+        assert_eq!((ids, process.state), ([42, 7, 40], State::Running));
+        assert_eq!(parse_stat("42 (a) Z 7 0").unwrap().state, State::Dead);
+    }
+
+    #[test]
+    fn states_of_ps_may_have_further_letters() {
+        let process = parse("  42 T+s   7  40".split_ascii_whitespace()).unwrap();
+        assert_eq!(process.state, State::Stopped);
+    }
+}

@@ -1,0 +1,116 @@
+//! Blocks signals, and reads them.
+
+use nix::sys::signal::Signal;
+
+#[cfg(target_os = "linux")]
+pub(super) use self::linux::Inbox;
+#[cfg(not(target_os = "linux"))]
+pub(super) use self::portable::Inbox;
+
+/// What a terminal sends to a whole process group. Its SIGHUP may go to one process alone.
+const OF_TERMINALS: [Signal; 5] = [
+    Signal::SIGINT,
+    Signal::SIGQUIT,
+    Signal::SIGTSTP,
+    Signal::SIGTTIN,
+    Signal::SIGTTOU,
+];
+
+/// `signalfd` tells who has sent a signal.
+#[cfg(target_os = "linux")]
+mod linux {
+    use std::io;
+    use std::os::fd::AsFd as _;
+
+    use nix::sys::signal::{SigSet, Signal};
+    use nix::sys::signalfd::{SfdFlags, SignalFd};
+    use tokio::net::unix::pipe::Receiver;
+
+    use super::OF_TERMINALS;
+    use crate::signals::Arrival;
+
+    pub(in crate::signals) struct Inbox {
+        file: SignalFd,
+        /// The same file. Safe Rust can register it with tokio only as a pipe.
+        readiness: Receiver,
+    }
+
+    impl Inbox {
+        pub(in crate::signals) fn new(signals: SigSet) -> io::Result<Self> {
+            signals.thread_block()?;
+            let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
+            let file = SignalFd::with_flags(&signals, flags)?;
+            let readiness = Receiver::from_owned_fd_unchecked(file.as_fd().try_clone_to_owned()?)?;
+            Ok(Self { file, readiness })
+        }
+
+        pub(in crate::signals) async fn next(&mut self) -> Arrival {
+            // This fails only without a runtime.
+            while self.readiness.readable().await.is_ok() {
+                let read = || read(&self.file).ok_or_else(|| io::ErrorKind::WouldBlock.into());
+                if let Ok(arrival) = self.readiness.try_io(read) {
+                    return arrival;
+                }
+            }
+            std::future::pending().await
+        }
+
+        pub(in crate::signals) fn try_next(&mut self) -> Option<Arrival> {
+            read(&self.file)
+        }
+    }
+
+    fn read(file: &SignalFd) -> Option<Arrival> {
+        let info = file.read_signal().ok()??;
+        let signal = Signal::try_from(i32::try_from(info.ssi_signo).ok()?).ok()?;
+        let is_from_kernel = info.ssi_code == nix::libc::SI_KERNEL;
+        Some(Arrival {
+            signal,
+            is_from_terminal: is_from_kernel && OF_TERMINALS.contains(&signal),
+        })
+    }
+}
+
+/// `sigwait` does not tell the sender. In the foreground, the terminal is the likely one.
+#[cfg(any(test, not(target_os = "linux")))]
+#[cfg_attr(target_os = "linux", expect(dead_code, reason = "only compiled here"))]
+mod portable {
+    use std::io;
+
+    use nix::sys::signal::SigSet;
+    use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+
+    use super::OF_TERMINALS;
+    use crate::signals::Arrival;
+    use crate::terminal::Terminal;
+
+    pub(in crate::signals) struct Inbox(UnboundedReceiver<Arrival>);
+
+    impl Inbox {
+        pub(in crate::signals) fn new(signals: SigSet) -> io::Result<Self> {
+            signals.thread_block()?;
+            let (sender, receiver) = unbounded_channel();
+            let terminal = Terminal::open();
+            std::thread::Builder::new().spawn(move || {
+                while let Ok(signal) = signals.wait() {
+                    let _ = sender.send(Arrival {
+                        signal,
+                        is_from_terminal: OF_TERMINALS.contains(&signal) && terminal.is_ours(),
+                    });
+                }
+            })?;
+            Ok(Self(receiver))
+        }
+
+        pub(in crate::signals) async fn next(&mut self) -> Arrival {
+            match self.0.recv().await {
+                Some(arrival) => arrival,
+                None => std::future::pending().await,
+            }
+        }
+
+        pub(in crate::signals) fn try_next(&mut self) -> Option<Arrival> {
+            self.0.try_recv().ok()
+        }
+    }
+}

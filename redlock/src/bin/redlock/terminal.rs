@@ -1,0 +1,75 @@
+//! The controlling terminal.
+//!
+//! The caller's shell gives the terminal to the process group of `redlock`, and the command shares
+//! it. A command in another group, such as `timeout`, is stopped when it uses the terminal. Only
+//! then does `redlock` lend the terminal to that group, until the command stops or ends.
+
+use std::fs::File;
+
+use nix::sys::signal::Signal;
+use nix::unistd::{Pid, getpgid, getpgrp};
+use rustix::termios::{tcgetpgrp, tcsetpgrp};
+
+use crate::signals;
+
+/// The controlling terminal, if this process has one.
+pub(crate) struct Terminal {
+    device: Option<File>,
+    is_lent: bool,
+}
+
+impl Terminal {
+    pub(crate) fn open() -> Self {
+        Self {
+            device: File::open("/dev/tty").ok(),
+            is_lent: false,
+        }
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.device.is_some()
+    }
+
+    /// Whether the process group of `redlock` is in the foreground.
+    pub(crate) fn is_ours(&self) -> bool {
+        self.foreground() == Some(getpgrp())
+    }
+
+    /// Acts on `signal`, which has stopped the command. True if the command can continue.
+    pub(crate) fn serve(&mut self, command: Pid, signal: Signal) -> bool {
+        // In the group of `redlock`, both get the same signals from the terminal.
+        if !self.exists() || getpgid(Some(command)) != Ok(command) {
+            return false;
+        }
+        let wants_it = matches!(signal, Signal::SIGTTIN | Signal::SIGTTOU);
+        if wants_it && self.is_ours() {
+            self.is_lent = self.give(command);
+            return self.is_lent;
+        }
+        let is_in_background = wants_it && self.foreground() != Some(command);
+        if is_in_background || (signal == Signal::SIGTSTP && self.take_back(command)) {
+            // The shell watches this group, and must see it stop.
+            signals::send_to_own_group(signal);
+        }
+        false
+    }
+
+    /// Takes the terminal back from the command. False if the command does not have it from us.
+    pub(crate) fn take_back(&mut self, command: Pid) -> bool {
+        std::mem::take(&mut self.is_lent)
+            && self.foreground() == Some(command)
+            && self.give(getpgrp())
+    }
+
+    fn foreground(&self) -> Option<Pid> {
+        let group = tcgetpgrp(self.device.as_ref()?).ok()?;
+        Some(Pid::from_raw(group.as_raw_pid()))
+    }
+
+    /// This works from the background too, because SIGTTOU is blocked or ignored.
+    fn give(&self, group: Pid) -> bool {
+        let group = rustix::process::Pid::from_raw(group.as_raw());
+        let target = self.device.as_ref().zip(group);
+        target.is_some_and(|(device, group)| tcsetpgrp(device, group).is_ok())
+    }
+}

@@ -1,0 +1,244 @@
+//! The watchdog: a second process of this program, which starts the job and ends it.
+//!
+//! `redlock` cannot act when it is killed or stopped, so it gives the watchdog a deadline, and
+//! moves it with each beat. The watchdog stops the job while `redlock` is stopped. It kills the job
+//! at the deadline, and when the link closes.
+
+mod handle;
+mod link;
+
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::{AsFd as _, RawFd};
+use std::time::Duration;
+
+use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::{Pid, getpgrp, getppid, setpgid};
+use tokio::signal::unix::{self, SignalKind};
+use tokio::time::sleep;
+
+pub(crate) use self::handle::Watchdog;
+use self::link::Link;
+pub(crate) use self::link::{Moment, Order, Report};
+use crate::child;
+use crate::family::{Change, Family, Reach};
+use crate::signals::Signals;
+use crate::terminal::Terminal;
+
+/// The first argument of a watchdog. The job's standard input and the command follow.
+pub(crate) const ARGUMENT: &str = "--internal-watchdog";
+/// Longest pause between two orders of a `redlock` that runs.
+pub(crate) const BEAT: Duration = Duration::from_millis(50);
+/// After this long without a beat, `redlock` may be stopped.
+pub(crate) const SILENCE: Duration = Duration::from_millis(100);
+/// How long a job may handle Ctrl-Z before it is stopped. An editor restores the terminal first.
+const SUSPENDING: Duration = Duration::from_millis(250);
+/// How often to look at a job about which the system sends no signal.
+const SURVEY: Duration = Duration::from_millis(500);
+/// How often to look at a job that is about to stop.
+const LOOK: Duration = Duration::from_millis(10);
+
+/// Runs this process as the watchdog. Its standard input is the link to `redlock`.
+pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> {
+    // A service manager signals all processes of a service. The watchdog must outlive the job.
+    let mut blocked = SigSet::all();
+    blocked.remove(Signal::SIGCHLD);
+    blocked.thread_set_mask()?;
+    // `killall redlock` must miss the watchdog.
+    #[cfg(target_os = "linux")]
+    nix::sys::prctl::set_name(c"lock-watchdog")?;
+    let children = unix::signal(SignalKind::child())?;
+    let mut link = Link::new(io::stdin().as_fd().try_clone_to_owned()?.into())?;
+    let redlock = getppid();
+    let mut family = Family::new();
+    let Some(Order::KillAt(deadline)) = link.receive().await else {
+        return Ok(());
+    };
+    if Moment::now() >= deadline {
+        link.send(&Report::Killing).await;
+        link.send(&Report::Gone).await;
+        return Ok(());
+    }
+    let report = start(&mut family, input, command);
+    link.send(&report).await;
+    if let Report::Started { .. } = report {
+        let now = Moment::now();
+        let watch = Watch {
+            link,
+            family,
+            redlock,
+            deadline,
+            heard_at: now,
+            surveyed_at: now,
+            state: State::Running,
+        };
+        watch.run(children).await;
+    }
+    Ok(())
+}
+
+/// Leaves the process group of `redlock`, and starts the command.
+fn start(family: &mut Family, input: RawFd, command: &[OsString]) -> Report {
+    let callers_group = getpgrp();
+    // Without a list of processes, only a group of its own tells the job from the caller. A group
+    // from outside the PID namespace has no number, and cannot be joined.
+    let has_own_group =
+        !Terminal::open().exists() || !family.can_be_listed() || callers_group.as_raw() == 0;
+    let _ = setpgid(Pid::this(), Pid::this());
+    let early = Signals::listen().map(|mut signals| signals.take_ending());
+    let group = (!has_own_group).then_some(callers_group);
+    let command = match child::start(command, input, group) {
+        Ok(command) => command,
+        Err(error) => return Report::Refused(error as i32),
+    };
+    family.follow(command, has_own_group);
+    if !has_own_group {
+        // `redlock` takes it that the terminal has sent these to the command too.
+        for arrival in early.iter().flatten().filter(|it| it.is_from_terminal) {
+            family.signal(arrival.signal, Reach::All);
+        }
+    }
+    Report::Started {
+        command: command.as_raw(),
+        has_own_group,
+    }
+}
+
+/// The watchdog of a job that has started.
+struct Watch {
+    link: Link<Report, Order>,
+    family: Family,
+    redlock: Pid,
+    /// When to kill the job.
+    deadline: Moment,
+    /// When `redlock` last gave an order.
+    heard_at: Moment,
+    surveyed_at: Moment,
+    state: State,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Running,
+    /// Stopped, because `redlock` is.
+    Frozen,
+    Killed,
+    Gone,
+}
+
+impl Watch {
+    async fn run(mut self, mut children: unix::Signal) {
+        loop {
+            let pause = match self.state {
+                State::Running | State::Frozen => self.deadline.since(Moment::now()).min(BEAT),
+                State::Killed => BEAT,
+                State::Gone => Duration::MAX,
+            };
+            tokio::select! {
+                biased;
+                order = self.link.receive() => match order {
+                    Some(Order::Leave) => return,
+                    Some(order) => self.obey(order).await,
+                    None => return self.family.kill_and_wait().await,
+                },
+                _ = children.recv() => {}
+                () = sleep(pause) => {}
+            }
+            // An order that waits may move the deadline.
+            if self.state != State::Gone && !self.link.has_more() {
+                self.enforce().await;
+                self.report().await;
+            }
+        }
+    }
+
+    async fn obey(&mut self, order: Order) {
+        self.heard_at = Moment::now();
+        let is_alive = matches!(self.state, State::Running | State::Frozen);
+        match order {
+            Order::KillAt(deadline) => {
+                self.deadline = deadline;
+                if self.state == State::Frozen && self.heard_at < deadline {
+                    self.state = State::Running;
+                    self.family.signal(Signal::SIGCONT, Reach::All);
+                }
+            }
+            Order::Signal(signal, reach) => {
+                if let Ok(signal) = Signal::try_from(signal)
+                    && is_alive
+                    && (signal != Signal::SIGCONT || self.heard_at < self.deadline)
+                {
+                    self.family.signal(signal, reach);
+                }
+            }
+            Order::Suspend(signal, reach) => {
+                if let Ok(signal) = Signal::try_from(signal)
+                    && is_alive
+                {
+                    self.suspend(signal, reach).await;
+                }
+                self.link.send(&Report::Suspended).await;
+            }
+            Order::Leave => {}
+        }
+    }
+
+    async fn suspend(&mut self, signal: Signal, reach: Reach) {
+        self.family.signal(signal, reach);
+        let limit = self.deadline.min(Moment::now().after(SUSPENDING));
+        while Moment::now() < limit && !self.family.is_stopped() {
+            sleep(LOOK).await;
+        }
+        self.freeze();
+        self.report().await;
+    }
+
+    fn freeze(&mut self) {
+        self.state = State::Frozen;
+        self.surveyed_at = Moment::now();
+        self.family.freeze();
+    }
+
+    /// Kills the job at the deadline, and keeps it stopped while `redlock` is.
+    async fn enforce(&mut self) {
+        let now = Moment::now();
+        if self.state == State::Killed {
+            // A killed process may just have started another one.
+            self.family.kill();
+        } else if now >= self.deadline {
+            self.family.kill();
+            self.state = State::Killed;
+            self.link.send(&Report::Killing).await;
+        } else if now.since(self.heard_at) > SILENCE
+            // Another process may have continued a job that is frozen.
+            && (self.state == State::Running || now.since(self.surveyed_at) > SURVEY)
+            && self.family.has_stopped(self.redlock)
+        {
+            self.freeze();
+        }
+    }
+
+    /// Tells `redlock` what has happened to the job.
+    async fn report(&mut self) {
+        for change in self.family.reap() {
+            let report = match change {
+                Change::Ended(exit) => Report::Ended(exit),
+                Change::Stopped(signal) if self.state == State::Running => Report::Stopped(signal),
+                Change::Stopped(_) => continue,
+            };
+            self.link.send(&report).await;
+        }
+        let now = Moment::now();
+        if self.family.is_gone() {
+            self.state = State::Gone;
+            self.link.send(&Report::Gone).await;
+        } else if self.state == State::Running && now.since(self.surveyed_at) > SURVEY {
+            self.surveyed_at = now;
+            self.family.remember();
+            if self.family.waits_for_terminal() {
+                let report = Report::Stopped(Signal::SIGTTIN as i32);
+                self.link.send(&report).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The watchdog, as `redlock` sees it.
+
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tokio::signal::unix::{self, SignalKind};
+
+use super::ARGUMENT;
+use super::link::{Link, Order, Report};
+use crate::child;
+use crate::family::{self, Family, Reach};
+use crate::output::Failure;
+
+/// A running watchdog. It kills the job if this is dropped.
+pub(crate) struct Watchdog {
+    process: std::process::Child,
+    link: Link<Order, Report>,
+    children: unix::Signal,
+    program: OsString,
+    command: Option<Pid>,
+    /// The job, for the case that the watchdog dies.
+    family: Family,
+    has_died: bool,
+}
+
+impl Watchdog {
+    /// Starts a watchdog. It starts the command when it gets its first deadline.
+    pub(crate) fn start(command: &[OsString], environment: &[(&str, String)]) -> io::Result<Self> {
+        let family = Family::new();
+        let children = unix::signal(SignalKind::child())?;
+        let (ours, theirs) = UnixStream::pair()?;
+        let link = Link::new(ours)?;
+        // Safe Rust can take over only the standard streams. So the link becomes the watchdog's
+        // standard input, and the real one travels as a copy that is inherited.
+        let input = rustix::io::dup(io::stdin())?;
+        let process = Command::new(this_program())
+            .arg0("lock-watchdog")
+            .args([ARGUMENT, &input.as_raw_fd().to_string()])
+            .args(command)
+            .envs(environment.iter().map(|(name, value)| (name, value)))
+            .stdin(OwnedFd::from(theirs))
+            .spawn()?;
+        Ok(Self {
+            process,
+            link,
+            children,
+            program: command.first().cloned().unwrap_or_default(),
+            command: None,
+            family,
+            has_died: false,
+        })
+    }
+
+    /// Returns the process of the command, once it has started.
+    pub(crate) fn command(&self) -> Option<Pid> {
+        self.command
+    }
+
+    pub(crate) async fn order(&mut self, order: Order) {
+        self.link.send(&order).await;
+    }
+
+    pub(crate) async fn signal(&mut self, signal: Signal, reach: Reach) {
+        self.order(Order::Signal(signal as i32, reach)).await;
+    }
+
+    /// Waits for the next report. Fails if the command cannot be started, or the watchdog has died.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel-safe: no report is lost.
+    pub(crate) async fn next(&mut self) -> Result<Report, Failure> {
+        let report = loop {
+            tokio::select! {
+                report = self.link.receive() => break report,
+                _ = self.children.recv() => self.tend_children(),
+            }
+        };
+        match report {
+            Some(Report::Refused(errno)) => {
+                let error = io::Error::from_raw_os_error(errno);
+                Err(child::refusal(&self.program, &error))
+            }
+            Some(
+                report @ Report::Started {
+                    command,
+                    has_own_group,
+                },
+            ) => {
+                self.command = Some(Pid::from_raw(command));
+                self.family.follow(Pid::from_raw(command), has_own_group);
+                Ok(report)
+            }
+            Some(report) => Ok(report),
+            None => {
+                self.has_died = true;
+                let cause = "the process that watched it has died";
+                Err(Failure::system("the command was killed", &cause))
+            }
+        }
+    }
+
+    /// Ends the watchdog, and leaves the job's background processes alone. If the watchdog has
+    /// died, kills the job in its place.
+    pub(crate) async fn dismiss(&mut self) {
+        if self.has_died {
+            return self.family.kill_and_wait().await;
+        }
+        self.order(Order::Leave).await;
+        let _ = self.process.wait();
+    }
+
+    /// Continues a watchdog that was stopped. Reaps the orphans that the first process of a
+    /// container inherits.
+    fn tend_children(&mut self) {
+        for (child, change) in family::changed_children().changes {
+            if matches!(change, family::Change::Stopped(_))
+                && u32::try_from(child.as_raw()) == Ok(self.process.id())
+            {
+                let _ = kill(child, Signal::SIGCONT);
+            }
+        }
+    }
+}
+
+/// Returns the file of this program.
+fn this_program() -> PathBuf {
+    // This name still works after an upgrade has replaced the file.
+    let running = PathBuf::from("/proc/self/exe");
+    if running.exists() {
+        return running;
+    }
+    let called = || std::env::args_os().next().unwrap_or_default().into();
+    std::env::current_exe().unwrap_or_else(|_| called())
+}

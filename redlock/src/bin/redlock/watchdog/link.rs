@@ -1,0 +1,109 @@
+//! The messages between `redlock` and its watchdog: lines of JSON over a pair of sockets.
+
+use std::io;
+use std::marker::PhantomData;
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
+use tokio::net::UnixStream;
+
+use crate::family::Reach;
+use crate::status::Exit;
+
+/// What `redlock` tells the watchdog. Signals are numbers.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Order {
+    /// Kill the job at this moment, and let it run until then. The first such order starts it.
+    KillAt(Moment),
+    /// Send a signal to the job.
+    Signal(i32, Reach),
+    /// Send a signal that stops, and then stop what still runs.
+    Suspend(i32, Reach),
+    /// Exit, and leave the job's background processes alone.
+    Leave,
+}
+
+/// What the watchdog tells `redlock`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Report {
+    /// The command runs.
+    Started { command: i32, has_own_group: bool },
+    /// The command cannot be started, with this `errno`.
+    Refused(i32),
+    /// This signal has stopped the command.
+    Stopped(i32),
+    /// [`Order::Suspend`] is carried out.
+    Suspended,
+    /// The command has ended.
+    Ended(Exit),
+    /// The deadline has come.
+    Killing,
+    /// No process of the job is left.
+    Gone,
+}
+
+/// A point in time that means the same to both processes, however late a message is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Moment(Duration);
+
+impl Moment {
+    pub(crate) fn now() -> Self {
+        // Like a lease, this clock runs while the computer sleeps.
+        #[cfg(target_os = "linux")]
+        let clock = ClockId::Boottime;
+        #[cfg(not(target_os = "linux"))]
+        let clock = ClockId::Monotonic;
+        Self(Duration::try_from(clock_gettime(clock)).unwrap_or_default())
+    }
+
+    pub(crate) fn after(self, delay: Duration) -> Self {
+        Self(self.0.saturating_add(delay))
+    }
+
+    /// Returns the time since `earlier`. Zero if that is later.
+    pub(crate) fn since(self, earlier: Self) -> Duration {
+        self.0.saturating_sub(earlier.0)
+    }
+}
+
+/// One end of the link.
+pub(super) struct Link<Sent, Received> {
+    lines: Lines<BufReader<UnixStream>>,
+    messages: PhantomData<(Sent, Received)>,
+}
+
+impl<Sent: Serialize, Received: DeserializeOwned> Link<Sent, Received> {
+    pub(super) fn new(socket: std::os::unix::net::UnixStream) -> io::Result<Self> {
+        socket.set_nonblocking(true)?;
+        Ok(Self {
+            lines: BufReader::new(UnixStream::from_std(socket)?).lines(),
+            messages: PhantomData,
+        })
+    }
+
+    /// Sends a message. If the other process is gone, [`receive`](Self::receive) says so.
+    pub(super) async fn send(&mut self, message: &Sent) {
+        if let Ok(line) = serde_json::to_string(message) {
+            let socket = self.lines.get_mut();
+            let _ = socket.write_all(format!("{line}\n").as_bytes()).await;
+        }
+    }
+
+    /// Waits for the next message. `None` if the other process is gone.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel-safe: no message is lost.
+    pub(super) async fn receive(&mut self) -> Option<Received> {
+        let line = self.lines.next_line().await.ok()??;
+        serde_json::from_str(&line).ok()
+    }
+
+    /// Whether another message has arrived together with the last one.
+    pub(super) fn has_more(&mut self) -> bool {
+        self.lines.get_ref().buffer().contains(&b'\n')
+    }
+}

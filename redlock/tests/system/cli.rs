@@ -1,0 +1,7 @@
+//! `redlock run` with shells, terminals and the tools that start and end jobs.
+
+mod endings;
+mod job_control;
+mod killed;
+mod lock_end;
+mod without_proc;

@@ -56,6 +56,14 @@ const NSS_WRAPPER: Need = Need {
     },
 };
 
+const PS: Need = Need {
+    what: "ps",
+    packages: &["procps"],
+    present: || on_path("ps"),
+    replaceable: false,
+    needed_by: |test| test.is_in("without_proc"),
+};
+
 const PROMTOOL: Need = Need {
     what: "promtool",
     packages: &["prometheus"],
@@ -101,11 +109,12 @@ const COMPOSE: Need = Need {
 };
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 8] = [
+const WITHOUT_CONTAINERS: [&Need; 9] = [
     &REDIS,
     &SQL,
     &FAKETIME,
     &NSS_WRAPPER,
+    &PS,
     &PROMTOOL,
     &HAPROXY,
     &CHROMIUM,

@@ -9,6 +9,7 @@ mod needs;
 mod python;
 mod selection;
 mod setup;
+mod shared_servers;
 mod simulate;
 mod test;
 

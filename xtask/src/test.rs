@@ -10,6 +10,7 @@ use clap::ValueEnum;
 
 use crate::command::{announce, cargo, install_while_building, root, run};
 use crate::selection::{self, Test};
+use crate::shared_servers::{self, Kind, SharedServers};
 use crate::{containers, needs, python, setup};
 
 /// The options of `cargo xtask test`.
@@ -76,6 +77,9 @@ fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
         .filter(|(name, _)| !some || is_changed(name))
         .flat_map(|(_, programs)| *programs);
     let mut command = runner("quick");
+    let has_stock = !some || is_changed("stock");
+    let shared = has_stock.then_some(shared_servers::SQL);
+    let _servers = SharedServers::start(shared.as_slice(), &mut command)?;
     command
         .arg("--lib")
         .args(programs.flat_map(|program| ["--test", program]))
@@ -97,7 +101,8 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
         "--doc",
         "--all-features",
     ]))?;
-    run_tests_with(options, Some(&python), no_containers.as_deref())
+    let shared = shared_servers::of_all(no_containers.is_none());
+    run_tests_with(options, &shared, Some(&python), no_containers.as_deref())
 }
 
 /// Runs the tests that the arguments choose, and installs only what these need.
@@ -114,7 +119,13 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
     setup::install(&setup::packages_to_install(&needs::of(&tests))?)?;
     let needs_python = tests.iter().any(needs::PYTHON.needed_by);
     let python = needs_python.then(python::environment).transpose()?;
-    run_tests_with(options, python.as_deref(), no_containers.as_deref())
+    let shared = shared_servers::of(&tests);
+    run_tests_with(
+        options,
+        &shared,
+        python.as_deref(),
+        no_containers.as_deref(),
+    )
 }
 
 fn needs_containers(test: &Test) -> bool {
@@ -137,12 +148,14 @@ fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
 
 fn run_tests_with(
     options: &Options,
+    shared: &[Kind],
     python: Option<&Path>,
     no_containers: Option<&str>,
 ) -> anyhow::Result<ExitCode> {
-    announce("tests");
     let profile = no_containers.map_or("default", |_| "without-containers");
     let mut command = runner(profile);
+    let _servers = SharedServers::start(shared, &mut command)?;
+    announce("tests");
     command.envs(python.map(|python| ("TESTKIT_PYTHON", python)));
     let status = match no_containers {
         None => command.args(&options.runner).status()?,

@@ -1,5 +1,5 @@
-//! Gives a test a process of its own. Failpoints and metrics belong to the process, and `cargo test`
-//! runs all tests as threads of one process.
+//! Gives a test a process of its own. Failpoints and metrics belong to the process, and
+//! `cargo test` runs all tests as threads of one process.
 
 use std::process::Command;
 

@@ -11,8 +11,9 @@ use crate::sql::{Row, SqlServer, shared_mysql9, shared_sql};
 
 /// An empty database with a unique name. It is removed when this value is dropped.
 ///
-/// A test on a shared server must neither stop the server, nor change or read its global state: variables, users,
-/// global locks, status counters and the list of processes. Such a test uses [`SqlDatabase::on`] with a new server.
+/// A test on a shared server must neither stop the server, nor change or read its global state:
+/// variables, users, global locks, status counters and the list of processes. Such a test uses
+/// [`SqlDatabase::on`] with a new server.
 #[derive(Debug)]
 pub struct SqlDatabase {
     server: SqlServer,
@@ -92,7 +93,7 @@ impl SqlDatabase {
         self.server.query(&self.name, sql).await
     }
 
-    /// Ends the sessions of the database first, because an open transaction would block `DROP DATABASE`.
+    /// Ends the database's sessions first, because an open transaction blocks `DROP DATABASE`.
     async fn remove(&self) -> io::Result<()> {
         let Self { server, name } = self;
         let sessions = format!("SELECT id FROM information_schema.processlist WHERE db = '{name}'");

@@ -8,8 +8,8 @@ use crate::error::StartError;
 use crate::host::Host;
 use crate::sql::SqlServer;
 
-/// The server in `TEST_DATABASE_URL` if it is set, else a new one. A named server cannot be stopped.
-/// A test must use its own database there: see [`SqlDatabase`](crate::SqlDatabase).
+/// The server in `TEST_DATABASE_URL` if it is set, else a new one. A named server cannot be
+/// stopped. A test must use its own database there: see [`SqlDatabase`](crate::SqlDatabase).
 ///
 /// # Errors
 ///

@@ -1,0 +1,138 @@
+//! The SQL servers that the tests of one run share. Each test is a process of its own, so the
+//! servers come from outside. A test finds their URLs in variables, and creates its own database.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, ensure};
+
+use crate::command::{announce, cargo, run, target};
+use crate::selection::Test;
+
+/// The program of `testkit` that runs a server until its standard input ends. So no server
+/// outlives this process, even if that is killed.
+const PROGRAM: &str = "testkit-shared";
+
+/// A server that tests can share.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Kind {
+    /// The argument of [`PROGRAM`].
+    name: &'static str,
+    /// The variable for its URL.
+    variable: &'static str,
+}
+
+/// The installed MariaDB or MySQL.
+pub(crate) const SQL: Kind = Kind {
+    name: "sql",
+    variable: "TEST_DATABASE_URL",
+};
+
+/// MySQL 9 in a container.
+const MYSQL9: Kind = Kind {
+    name: "mysql9",
+    variable: "TEST_MYSQL_URL",
+};
+
+/// The servers of the whole suite, with or without its container tests.
+pub(crate) fn of_all(containers: bool) -> Vec<Kind> {
+    let mysql9 = containers.then_some(MYSQL9);
+    [SQL].into_iter().chain(mysql9).collect()
+}
+
+/// The servers of these tests. Only the tests of `stock` share servers.
+pub(crate) fn of(tests: &[Test]) -> Vec<Kind> {
+    let sharing = tests
+        .iter()
+        .filter(|test| test.package() == "stock" && test.uses_servers());
+    let (mysql9, sql): (Vec<_>, Vec<_>) = sharing.partition(|test| test.is_in("containers"));
+    // A single test starts its own server just as fast.
+    [(SQL, sql), (MYSQL9, mysql9)]
+        .into_iter()
+        .filter_map(|(kind, tests)| (tests.len() > 1).then_some(kind))
+        .collect()
+}
+
+/// Running servers. They are stopped when this value is dropped.
+#[derive(Debug, Default)]
+pub(crate) struct SharedServers {
+    programs: Vec<(Kind, Child)>,
+}
+
+impl SharedServers {
+    /// Starts these servers side by side, and gives their URLs to the test runner. Leaves out a
+    /// server whose variable is already set.
+    ///
+    /// # Errors
+    ///
+    /// If a server does not start. Its program has then printed the reason.
+    pub(crate) fn start(kinds: &[Kind], runner: &mut Command) -> anyhow::Result<Self> {
+        let is_unset =
+            |kind: &&Kind| std::env::var(kind.variable).map_or(true, |url| url.trim().is_empty());
+        let kinds: Vec<_> = kinds.iter().filter(is_unset).collect();
+        let mut servers = Self::default();
+        if kinds.is_empty() {
+            return Ok(servers);
+        }
+        announce("shared SQL servers");
+        build()?;
+        for &kind in kinds {
+            let program = Command::new(target().join("debug").join(PROGRAM))
+                .arg(kind.name)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .with_context(|| format!("cannot start {PROGRAM}"))?;
+            servers.programs.push((kind, program));
+        }
+        for (kind, program) in &mut servers.programs {
+            let output = program.stdout.take().context("the server's output")?;
+            let mut url = String::new();
+            BufReader::new(output).read_line(&mut url)?;
+            ensure!(!url.is_empty(), "`{PROGRAM} {}` has failed", kind.name);
+            runner.env(kind.variable, url.trim());
+        }
+        Ok(servers)
+    }
+}
+
+impl Drop for SharedServers {
+    fn drop(&mut self) {
+        for (_, program) in &mut self.programs {
+            // `wait` closes the program's standard input first.
+            let _ = program.wait();
+        }
+    }
+}
+
+/// Also names a test program. Otherwise dependencies would be built again, without the features
+/// that tests need.
+fn build() -> anyhow::Result<()> {
+    let mut command = cargo(&["build", "--workspace", "--all-features"]);
+    run(command.args(["--bin", PROGRAM, "--test", "stock-tests"]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_started_if_several_tests_can_share_it() {
+        for (binary, names, expected) in [
+            ("stock::stock-tests", "standalone::a standalone::b", ""),
+            ("stock::stock-tests", "servers::a containers::b", ""),
+            ("stock::stock-tests", "servers::a timed::b", "sql"),
+            (
+                "stock::stock-tests",
+                "containers::a timed::containers::b",
+                "mysql9",
+            ),
+            ("redlock::redlock-tests", "servers::a servers::b", ""),
+        ] {
+            let test = |name| Test::parse(&format!("{binary} {name}"));
+            let tests: Vec<_> = names.split(' ').filter_map(test).collect();
+            let kinds: Vec<_> = of(&tests).iter().map(|kind| kind.name).collect();
+            assert_eq!(kinds.join(" "), expected, "{names}");
+        }
+    }
+}

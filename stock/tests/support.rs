@@ -3,7 +3,6 @@
 pub(crate) mod backends;
 #[cfg(feature = "server-tests")]
 pub(crate) mod browser;
-#[cfg(feature = "server-tests")]
 pub(crate) mod cache;
 pub(crate) mod changes;
 pub(crate) mod command;

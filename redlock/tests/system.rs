@@ -4,3 +4,4 @@ mod cli;
 mod faketime;
 mod nodes;
 mod python;
+mod redis_6_2;

@@ -14,24 +14,29 @@ const IMAGES: [&str; 5] = [
     "debian:bookworm-slim",
 ];
 
+/// How long the engine may take for a question.
+const QUICK: Duration = Duration::from_secs(15);
+
 /// `Err` with the reason if the tests cannot run. Missing images are pulled.
 pub(crate) fn check() -> Result<(), String> {
-    let quick = Duration::from_secs(15);
-    if !docker(&["info"], quick) {
+    if !docker(&["info"], QUICK) {
         return Err("no container engine answers (`docker info` fails)".to_owned());
     }
-    for image in IMAGES {
-        if docker(&["image", "inspect", image], quick) {
-            continue;
-        }
-        eprintln!("  pulling {image}");
-        if !docker(&["pull", "--quiet", image], Duration::from_secs(300)) {
-            return Err(format!(
-                "the engine neither has nor can pull the image {image}"
-            ));
-        }
+    match IMAGES.into_iter().find(|image| !has_or_pulls(image)) {
+        Some(image) => Err(format!(
+            "the engine neither has nor can pull the image {image}"
+        )),
+        None => Ok(()),
     }
-    Ok(())
+}
+
+/// Whether the engine has `image`, or can pull it.
+pub(crate) fn has_or_pulls(image: &str) -> bool {
+    if docker(&["image", "inspect", image], QUICK) {
+        return true;
+    }
+    eprintln!("  pulling {image}");
+    docker(&["pull", "--quiet", image], Duration::from_secs(300))
 }
 
 fn docker(args: &[&str], within: Duration) -> bool {

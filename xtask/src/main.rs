@@ -6,6 +6,7 @@ mod containers;
 mod layers;
 mod lint;
 mod needs;
+mod oldest_redis;
 mod python;
 mod selection;
 mod setup;

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader, IsTerminal};
 use std::num::NonZero;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
 use anyhow::{Context, bail};
@@ -11,7 +11,7 @@ use clap::ValueEnum;
 use crate::command::{announce, cargo, install_while_building, root, run};
 use crate::selection::{self, Test};
 use crate::shared_servers::{self, Kind, SharedServers};
-use crate::{containers, needs, python, setup};
+use crate::{containers, needs, oldest_redis, python, setup};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
@@ -101,8 +101,13 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
         "--doc",
         "--all-features",
     ]))?;
-    let shared = shared_servers::of_all(no_containers.is_none());
-    run_tests_with(options, &shared, Some(&python), no_containers.as_deref())
+    let provided = Provided {
+        shared: shared_servers::of_all(no_containers.is_none()),
+        python: Some(python),
+        oldest_redis: Some(oldest_redis::provide()),
+        no_containers,
+    };
+    run_tests_with(options, &provided)
 }
 
 /// Runs the tests that the arguments choose, and installs only what these need.
@@ -119,13 +124,43 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
     setup::install(&setup::packages_to_install(&needs::of(&tests))?)?;
     let needs_python = tests.iter().any(needs::PYTHON.needed_by);
     let python = needs_python.then(python::environment).transpose()?;
-    let shared = shared_servers::of(&tests);
-    run_tests_with(
-        options,
-        &shared,
-        python.as_deref(),
-        no_containers.as_deref(),
-    )
+    let provided = Provided {
+        shared: shared_servers::of(&tests),
+        python,
+        oldest_redis: tests
+            .iter()
+            .any(needs_oldest_redis)
+            .then(oldest_redis::provide),
+        no_containers,
+    };
+    run_tests_with(options, &provided)
+}
+
+/// What the tests get. `None` where no chosen test needs it.
+struct Provided {
+    shared: Vec<Kind>,
+    python: Option<PathBuf>,
+    /// The error is why its tests cannot run.
+    oldest_redis: Option<Result<oldest_redis::Source, String>>,
+    /// Why container tests cannot run.
+    no_containers: Option<String>,
+}
+
+impl Provided {
+    /// The reason why `test` cannot run, if there is one.
+    fn lacks(&self, test: &Test) -> Option<&str> {
+        match &self.oldest_redis {
+            Some(Err(reason)) if needs_oldest_redis(test) => Some(reason),
+            _ => self
+                .no_containers
+                .as_deref()
+                .filter(|_| needs_containers(test)),
+        }
+    }
+}
+
+fn needs_oldest_redis(test: &Test) -> bool {
+    test.is_in(oldest_redis::TESTS)
 }
 
 fn needs_containers(test: &Test) -> bool {
@@ -146,22 +181,40 @@ fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
     Ok(reason)
 }
 
-fn run_tests_with(
-    options: &Options,
-    shared: &[Kind],
-    python: Option<&Path>,
-    no_containers: Option<&str>,
-) -> anyhow::Result<ExitCode> {
-    let profile = no_containers.map_or("default", |_| "without-containers");
-    let mut command = runner(profile);
-    let _servers = SharedServers::start(shared, &mut command)?;
+fn run_tests_with(options: &Options, provided: &Provided) -> anyhow::Result<ExitCode> {
+    let mut is_complete = provided.no_containers.is_none();
+    let mut command = runner(if is_complete {
+        "default"
+    } else {
+        "without-containers"
+    });
+    let _servers = SharedServers::start(&provided.shared, &mut command)?;
     announce("tests");
-    command.envs(python.map(|python| ("TESTKIT_PYTHON", python)));
-    let status = match no_containers {
-        None => command.args(&options.runner).status()?,
-        Some(reason) => without_containers(command, &options.runner, reason)?,
-    };
-    Ok(code(status))
+    command.envs(
+        provided
+            .python
+            .iter()
+            .map(|python| ("TESTKIT_PYTHON", python)),
+    );
+    let mut arguments = options.runner.clone();
+    match &provided.oldest_redis {
+        Some(Ok(source)) => source.pass_to(&mut command),
+        Some(Err(_)) => {
+            is_complete = false;
+            if !arguments.iter().any(|argument| argument == "--") {
+                arguments.push("--".to_owned());
+            }
+            arguments.extend(["--skip".to_owned(), format!("{}::", oldest_redis::TESTS)]);
+        }
+        None => {}
+    }
+    if is_complete {
+        return Ok(code(command.args(arguments).status()?));
+    }
+    let chosen = selection::list(&options.runner)?;
+    let not_run = |test| Some(format!("     NOT RUN {test}: {}", provided.lacks(test)?));
+    let left_out: Vec<_> = chosen.iter().filter_map(not_run).collect();
+    Ok(code(without(&left_out, command, &arguments)?))
 }
 
 /// Builds all tests before the doc tests run. `cargo test --doc` builds only the libraries, which leaves processors idle.
@@ -201,14 +254,12 @@ fn wait_together(command: &mut Command) {
     }
 }
 
-/// Runs the other tests, and prints the skipped ones right above the runner's summary.
-fn without_containers(
+/// Runs the other tests, and prints the lines of `left_out` right above the runner's summary.
+fn without(
+    left_out: &[String],
     mut command: Command,
     arguments: &[String],
-    reason: &str,
 ) -> anyhow::Result<ExitStatus> {
-    let mut left_out = selection::list(arguments)?;
-    left_out.retain(needs_containers);
     if std::io::stderr().is_terminal() {
         command.arg("--color=always");
     }
@@ -217,8 +268,8 @@ fn without_containers(
     for line in lines {
         let line = line?;
         if line.contains("Summary [") {
-            for test in &left_out {
-                eprintln!("     NOT RUN {test}: {reason}");
+            for test in left_out {
+                eprintln!("{test}");
             }
         }
         eprintln!("{line}");

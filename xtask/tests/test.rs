@@ -13,6 +13,7 @@ use std::process::Command;
 
 const STANDALONE: &str = "redlock::redlock-tests standalone::settings::ttls";
 const CONTAINER: &str = "redlock::redlock-tests containers::nodes::conformance::redis_8";
+const OLDEST: &str = "redlock::redlock-tests system::redis_6_2::users";
 
 const CARGO: &str = r#"#!/bin/sh
 case $2 in
@@ -27,7 +28,7 @@ const DOCKER: &str = "#!/bin/sh\nexit 1\n";
 /// Runs the command as if its arguments chose these tests. Returns its success and its messages.
 fn xtask(chosen: &[&str], options: &[&str]) -> (bool, String) {
     let folder = tempfile::tempdir().unwrap();
-    for (name, script) in [("cargo", CARGO), ("docker", DOCKER)] {
+    for (name, script) in [("cargo", CARGO), ("docker", DOCKER), ("redis-server", "")] {
         let path = folder.path().join(name);
         fs::write(&path, script).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
@@ -38,6 +39,7 @@ fn xtask(chosen: &[&str], options: &[&str]) -> (bool, String) {
         .args(["--", "filter"])
         .env_clear()
         .env("PATH", folder.path())
+        .env("CARGO_TARGET_DIR", folder.path())
         .env("CHOSEN", chosen.join("\n"))
         .output()
         .unwrap();
@@ -66,6 +68,18 @@ fn container_tests_without_an_engine_are_listed_as_not_run() {
     assert!(said.contains("--profile without-containers"), "{said}");
     assert!(
         said.contains(&format!("NOT RUN {CONTAINER}: no container engine")),
+        "{said}"
+    );
+    assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");
+}
+
+#[test]
+fn tests_of_redis_6_2_without_micromamba_and_image_are_listed_as_not_run() {
+    let (success, said) = xtask(&[STANDALONE, OLDEST], &[]);
+    assert!(success, "{said}");
+    assert!(said.contains("filter -- --skip redis_6_2::"), "{said}");
+    assert!(
+        said.contains(&format!("NOT RUN {OLDEST}: Redis 6.2 is left out")),
         "{said}"
     );
     assert_eq!(said.matches("NOT RUN").count(), 1, "{said}");

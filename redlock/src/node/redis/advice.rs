@@ -41,6 +41,10 @@ pub(super) fn explain(
     if text.contains("no permissions") {
         return NodeError::unsent(Cause::Auth, text);
     }
+    // The connection was closed in the middle of an answer. The next one may work.
+    if error.kind() == ErrorKind::Parse && text.contains("end of input") {
+        return NodeError::unsent(Cause::Refused, "the answer to the login was cut off");
+    }
     if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
         return failure.with_advice(advice).into_lasting();
     }

@@ -15,6 +15,8 @@ use crate::signals;
 /// The controlling terminal, if this process has one.
 pub(crate) struct Terminal {
     device: Option<File>,
+    /// The process group of `redlock`. The watchdog leaves it later.
+    group: Pid,
     is_lent: bool,
 }
 
@@ -22,6 +24,7 @@ impl Terminal {
     pub(crate) fn open() -> Self {
         Self {
             device: File::open("/dev/tty").ok(),
+            group: getpgrp(),
             is_lent: false,
         }
     }
@@ -32,7 +35,7 @@ impl Terminal {
 
     /// Whether the process group of `redlock` is in the foreground.
     pub(crate) fn is_ours(&self) -> bool {
-        self.foreground() == Some(getpgrp())
+        self.foreground() == Some(self.group)
     }
 
     /// Acts on `signal`, which has stopped the command. True if the command can continue.
@@ -58,7 +61,7 @@ impl Terminal {
     pub(crate) fn take_back(&mut self, command: Pid) -> bool {
         std::mem::take(&mut self.is_lent)
             && self.foreground() == Some(command)
-            && self.give(getpgrp())
+            && self.give(self.group)
     }
 
     fn foreground(&self) -> Option<Pid> {

@@ -59,13 +59,15 @@ pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> 
         link.send(&Report::Gone).await;
         return Ok(());
     }
-    let report = start(&mut family, input, command);
+    let terminal = Terminal::open();
+    let report = start(&mut family, &terminal, input, command);
     link.send(&report).await;
     if let Report::Started { .. } = report {
         let now = Moment::now();
         let watch = Watch {
             link,
             family,
+            terminal,
             redlock,
             deadline,
             heard_at: now,
@@ -78,12 +80,12 @@ pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> 
 }
 
 /// Leaves the process group of `redlock`, and starts the command.
-fn start(family: &mut Family, input: RawFd, command: &[OsString]) -> Report {
+fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsString]) -> Report {
     let callers_group = getpgrp();
     // Without a list of processes, only a group of its own tells the job from the caller. A group
     // from outside the PID namespace has no number, and cannot be joined.
     let has_own_group =
-        !Terminal::open().exists() || !family.can_be_listed() || callers_group.as_raw() == 0;
+        !terminal.exists() || !family.can_be_listed() || callers_group.as_raw() == 0;
     let _ = setpgid(Pid::this(), Pid::this());
     let early = Signals::listen().map(|mut signals| signals.take_ending());
     let group = (!has_own_group).then_some(callers_group);
@@ -108,6 +110,7 @@ fn start(family: &mut Family, input: RawFd, command: &[OsString]) -> Report {
 struct Watch {
     link: Link<Report, Order>,
     family: Family,
+    terminal: Terminal,
     redlock: Pid,
     /// When to kill the job.
     deadline: Moment,
@@ -235,7 +238,8 @@ impl Watch {
         } else if self.state == State::Running && now.since(self.surveyed_at) > SURVEY {
             self.surveyed_at = now;
             self.family.remember();
-            if self.family.waits_for_terminal() {
+            // This is a guess. In the background, a wrong one would stop a healthy job.
+            if self.terminal.is_ours() && self.family.waits_for_terminal() {
                 let report = Report::Stopped(Signal::SIGTTIN as i32);
                 self.link.send(&report).await;
             }

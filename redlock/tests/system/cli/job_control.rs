@@ -179,3 +179,30 @@ async fn ctrl_z_does_not_leave_a_job_stopped_in_a_terminal_without_a_shell() {
     assert_status(&ended(terminal).await, 0);
     assert_eq!(jobs.log(), ["yes", "no"]);
 }
+
+/// A paused or traced process looks like one that waits for the terminal.
+#[tokio::test]
+async fn a_background_job_under_timeout_goes_on_while_one_of_its_processes_is_paused() {
+    let (_server, jobs) = jobs().await;
+    let job = "#!/bin/sh\nsleep 60 &\nkill -STOP $!\nsleep 3\nkill -KILL $!\n";
+    jobs.write("job", job);
+    let mut shell = Shell::start(&jobs).await;
+    let line = "./locked -- timeout 60 ./job & wait $!\n";
+    shell.press(line).await;
+    assert_eq!(shell.prompt().await, 0);
+}
+
+#[tokio::test]
+async fn a_background_job_under_timeout_reads_its_answer_after_fg() {
+    let (_server, jobs) = jobs().await;
+    jobs.write("steps", &format!("{LOCKED} timeout 60 ./ask\nexit $?\n"));
+    let mut shell = Shell::start(&jobs).await;
+    for line in [&format!("{LOCKED} timeout 60 ./ask"), "bash steps"] {
+        shell.press(&format!("rm -f ask.pid; {line} &\n")).await;
+        shell.prompt().await;
+        jobs.until_stopped("ask").await;
+        shell.press("fg\nyes\nno\n").await;
+        assert_eq!(shell.prompt().await, 0, "{line}");
+    }
+    assert_eq!(jobs.log(), ["yes", "no", "yes", "no"]);
+}

@@ -200,14 +200,14 @@ impl Family {
         }
     }
 
-    /// Whether the command has left the caller's group, and runs while a process of its new group
+    /// Whether the command leads a process group, and runs while another process of that group
     /// is stopped. This is how `timeout` looks when its child wants to use the terminal.
     pub(crate) fn waits_for_terminal(&mut self) -> bool {
-        let has_left = |command: &Pid| getpgid(Some(*command)) == Ok(*command);
-        let Some(command) = self.command.filter(has_left) else {
+        let is_leader = |command: &Pid| getpgid(Some(*command)) == Ok(*command);
+        let Some(command) = self.command.filter(is_leader) else {
             return false;
         };
-        if self.own_group.is_some() || !self.look() {
+        if !self.look() {
             return false;
         }
         let stopped = |member: &&Process| member.group == command && member.state == State::Stopped;

@@ -12,7 +12,8 @@
 //! **The process group and the terminal** belong to the caller. With a controlling terminal, the
 //! command stays in the group of `redlock`, so the shell's job control, pipelines and Ctrl-C for a
 //! calling script work as usual. Without one, the command gets a group of its own, so a signal to
-//! the caller's group reaches it once. [`Terminal`] has the exception.
+//! the caller's group reaches it once. So does the command of a script in the background.
+//! [`Terminal`] says how a command in another group can use the terminal.
 //!
 //! **The lock may end** when the command has ended by itself, or when the whole job is gone. It is
 //! renewed until then. If renewals fail, the job is gone before the validity is.

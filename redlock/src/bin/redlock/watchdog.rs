@@ -82,10 +82,11 @@ pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> 
 /// Leaves the process group of `redlock`, and starts the command.
 fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsString]) -> Report {
     let callers_group = getpgrp();
+    // In the background, `kill 0` in the job must not end the script that has called `redlock`.
+    let may_share = terminal.is_ours() || (terminal.exists() && callers_group == getppid());
     // Without a list of processes, only a group of its own tells the job from the caller. A group
     // from outside the PID namespace has no number, and cannot be joined.
-    let has_own_group =
-        !terminal.exists() || !family.can_be_listed() || callers_group.as_raw() == 0;
+    let has_own_group = !may_share || !family.can_be_listed() || callers_group.as_raw() == 0;
     let _ = setpgid(Pid::this(), Pid::this());
     let early = Signals::listen().map(|mut signals| signals.take_ending());
     let group = (!has_own_group).then_some(callers_group);

@@ -206,3 +206,29 @@ async fn a_background_job_under_timeout_reads_its_answer_after_fg() {
     }
     assert_eq!(jobs.log(), ["yes", "no", "yes", "no"]);
 }
+
+#[tokio::test]
+async fn a_job_that_ends_its_process_group_spares_a_calling_script_in_the_background() {
+    let (_server, jobs) = jobs().await;
+    let steps = "./locked -- sh -c 'kill 0'\necho next step after $? >> log\n";
+    jobs.write("steps", steps);
+    let mut shell = Shell::start(&jobs).await;
+    shell.press("bash steps & wait $!\n").await;
+    assert_eq!(shell.prompt().await, 0);
+    assert_eq!(jobs.log(), ["next step after 143"]);
+}
+
+#[tokio::test]
+async fn a_script_from_the_background_reads_its_answer_after_fg_and_ends_with_ctrl_c() {
+    let (_server, jobs) = jobs().await;
+    jobs.write("steps", &format!("{LOCKED} ./ask\necho next step >> log\n"));
+    let mut shell = Shell::start(&jobs).await;
+    shell.press("bash steps & wait $!\n").await;
+    shell.prompt().await;
+    jobs.until_stopped("redlock").await;
+    shell.press("fg\nyes\n").await;
+    jobs.until("yes").await;
+    shell.press(CTRL_C).await;
+    assert_eq!(shell.prompt().await, INTERRUPTED);
+    assert_eq!(jobs.log(), ["yes"]);
+}

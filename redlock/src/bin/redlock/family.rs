@@ -33,6 +33,8 @@ pub(crate) enum Reach {
     OutsideCallersGroup,
     /// Those that have not left the command's process group.
     CommandsGroup,
+    /// The command alone.
+    Command,
 }
 
 /// What has happened to a child process.
@@ -91,6 +93,12 @@ impl Family {
     /// Sends `signal` once to each process. Errors are ignored: the process has ended, or is
     /// awaited.
     pub(crate) fn signal(&mut self, signal: Signal, reach: Reach) {
+        if reach == Reach::Command {
+            if let Some(command) = self.command {
+                let _ = kill(command, signal);
+            }
+            return;
+        }
         // First, so that processes which the signal's handlers start do not get it.
         self.look();
         if let Some(group) = self.own_group {
@@ -99,6 +107,7 @@ impl Family {
         let is_reached = |member: &&Process| match reach {
             _ if Some(member.group) == self.own_group => false,
             Reach::All => true,
+            Reach::Command => false,
             Reach::OutsideCallersGroup => member.group != self.callers_group,
             Reach::CommandsGroup => {
                 member.group == self.callers_group || Some(member.group) == self.command

@@ -58,8 +58,9 @@ impl Command {
 /// the lock.
 ///
 /// HUP, INT, QUIT, TERM and ALRM are forwarded to the command and its descendants, and the lock is
-/// kept until they are gone. USR1 and USR2 are forwarded to the command's process group. The
-/// command is stopped while redlock is stopped, and killed if redlock is killed.
+/// kept until they are gone. USR1 and USR2 are forwarded to the command's process group, or in
+/// the foreground of a terminal to the command. The command is stopped while redlock is stopped,
+/// and killed if redlock is killed.
 ///
 /// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock; 69 if no quorum of
 /// nodes answers; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be

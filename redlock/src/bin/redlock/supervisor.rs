@@ -237,10 +237,12 @@ impl<'a> Supervisor<'a> {
     fn reach(&self, arrival: Arrival) -> Reach {
         if arrival.is_from_terminal {
             Reach::OutsideCallersGroup
-        } else if Meaning::of(arrival.signal) == Meaning::Custom {
-            Reach::CommandsGroup
-        } else {
+        } else if Meaning::of(arrival.signal) != Meaning::Custom {
             Reach::All
+        } else if self.terminal.is_ours() {
+            Reach::Command
+        } else {
+            Reach::CommandsGroup
         }
     }
 
@@ -303,6 +305,14 @@ impl<'a> Supervisor<'a> {
         {
             // Ctrl-C went to the command alone, but must end a calling script too.
             signals::send_to_own_group(Signal::SIGINT);
+        }
+        if let Exit::Signal(signal) = own_exit(exit, &self.passed)
+            && let Ok(signal) = Signal::try_from(signal)
+            && Meaning::of(signal) == Meaning::Custom
+            && self.terminal.is_ours()
+        {
+            // The signal went to the command alone, and has turned out to end the job.
+            self.pass(signal, Reach::CommandsGroup).await;
         }
         // A signal to the whole group may end the command before this process has read its own.
         for arrival in self.signals.take_ending() {

@@ -4,7 +4,7 @@ use testkit::RedisServer;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::support::cli::{assert_status, ended, output};
-use crate::support::jobs::{Jobs, Shell};
+use crate::support::jobs::{Jobs, Shell, kill};
 
 const CTRL_C: &str = "\x03";
 const CTRL_Z: &str = "\x1a";
@@ -231,4 +231,19 @@ async fn a_script_from_the_background_reads_its_answer_after_fg_and_ends_with_ct
     shell.press(CTRL_C).await;
     assert_eq!(shell.prompt().await, INTERRUPTED);
     assert_eq!(jobs.log(), ["yes"]);
+}
+
+#[tokio::test]
+async fn usr1_for_a_script_in_the_foreground_spares_its_programs() {
+    let (_server, jobs) = jobs().await;
+    let job = "#!/bin/sh\ntrap 'echo progress >> log' USR1\n./work 0 &\nwait\nwait\n";
+    jobs.write("job", job);
+    let mut shell = Shell::start(&jobs).await;
+    shell.press("./locked -- ./job\n").await;
+    jobs.until("started").await;
+    kill("USR1", &jobs.pid("redlock").await).await;
+    jobs.until("progress").await;
+    jobs.notes.end();
+    assert_eq!(shell.prompt().await, 0);
+    assert_eq!(jobs.log(), ["started", "progress", "finished"]);
 }

@@ -31,13 +31,12 @@ use crate::status::{OK, SYSTEM, USAGE};
 
 fn main() -> ExitCode {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
-    if let [first, input, command @ ..] = &words[..]
+    if let [first, input] = &words[..]
         && first == watchdog::ARGUMENT
         && let Some(input) = input.to_str().and_then(|number| number.parse().ok())
     {
         // If this fails, `redlock` reports that its watchdog has died.
-        let served =
-            runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input, command)));
+        let served = runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
         return ExitCode::from(served.map_or(SYSTEM, |()| OK));
     }
     let cli = match Cli::try_parse() {

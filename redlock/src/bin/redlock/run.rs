@@ -82,6 +82,7 @@ async fn under_the_lock(
         json!({ "resources": options.resources(), "fence": guard.fence().get() }),
     );
     let watchdog = Watchdog::start(&options.command, &environment(options, &guard))
+        .await
         .map_err(|error| Failure::system("the command cannot be watched", &error))?;
     let supervisor = Supervisor::new(&guard, signals, watchdog, Timing::of(options), output);
     match supervisor.run().await? {

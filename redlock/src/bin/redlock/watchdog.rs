@@ -25,7 +25,7 @@ use crate::family::{Change, Family, Reach};
 use crate::signals::Signals;
 use crate::terminal::Terminal;
 
-/// The first argument of a watchdog. The job's standard input and the command follow.
+/// The first argument of a watchdog. The job's standard input follows.
 pub(crate) const ARGUMENT: &str = "--internal-watchdog";
 /// Longest pause between two orders of a `redlock` that runs.
 pub(crate) const BEAT: Duration = Duration::from_millis(50);
@@ -39,7 +39,7 @@ const SURVEY: Duration = Duration::from_millis(500);
 const LOOK: Duration = Duration::from_millis(10);
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
-pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> {
+pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
     // A service manager signals all processes of a service. The watchdog must outlive the job.
     let mut blocked = SigSet::all();
     blocked.remove(Signal::SIGCHLD);
@@ -51,6 +51,9 @@ pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> 
     let mut link = Link::new(io::stdin().as_fd().try_clone_to_owned()?.into())?;
     let redlock = getppid();
     let mut family = Family::new();
+    let Some(Order::Prepare(command)) = link.receive().await else {
+        return Ok(());
+    };
     let Some(Order::KillAt(deadline)) = link.receive().await else {
         return Ok(());
     };
@@ -60,7 +63,7 @@ pub(crate) async fn serve(input: RawFd, command: &[OsString]) -> io::Result<()> 
         return Ok(());
     }
     let terminal = Terminal::open();
-    let report = start(&mut family, &terminal, input, command);
+    let report = start(&mut family, &terminal, input, &command);
     link.send(&report).await;
     if let Report::Started { .. } = report {
         let now = Moment::now();
@@ -183,7 +186,7 @@ impl Watch {
                 }
                 self.link.send(&Report::Suspended).await;
             }
-            Order::Leave => {}
+            Order::Prepare(_) | Order::Leave => {}
         }
     }
 

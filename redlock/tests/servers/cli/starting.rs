@@ -48,6 +48,7 @@ async fn the_command_has_the_files_and_signal_settings_of_its_caller() {
     for job in [
         "cat - /dev/fd/7",
         "ls /proc/self/fd",
+        r#"sh -c 'printf "%s|" "$@" | od -c' sh "$(printf '\377\n.')" '' --"#,
         // The C library keeps some higher signals for itself.
         r"sed -En 's/^(SigBlk|SigIgn):.*(.{7})$/\1 \2/p' /proc/self/status",
     ] {

@@ -2,7 +2,7 @@
 
 use std::os::unix::process::ExitStatusExt as _;
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 use testkit::{RedisServer, eventually};
 
 use crate::support::SECOND;
@@ -130,4 +130,30 @@ async fn a_job_goes_on_after_a_stop_that_has_used_most_of_the_lease() {
     jobs.notes.end();
     assert_status(&ended(first.unwrap()).await, 0);
     assert_eq!(jobs.log(), ["started", "finished"]);
+}
+
+#[tokio::test]
+async fn the_whole_job_dies_when_all_processes_that_name_its_script_are_killed() {
+    let (server, jobs) = jobs().await;
+    let job = "#!/bin/sh\necho $PPID > watchdog.pid\necho $$ > nightly.pid\n./work 0\ntrue\n";
+    jobs.write("nightly", job);
+    let _first = jobs.detached("./locked -- ./nightly").spawn().unwrap();
+    jobs.until("started").await;
+    // As `pkill -KILL -f nightly` does, but only among the processes of this test.
+    let mut named = Vec::new();
+    for process in ["redlock", "watchdog", "nightly"] {
+        let pid = jobs.pid(process).await;
+        let line = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap();
+        if line.contains("./nightly") {
+            named.push(Pid::from_raw(pid.parse().unwrap()).unwrap());
+        }
+    }
+    // Stopped first, so that none of them can act on the death of another.
+    for signal in [Signal::STOP, Signal::KILL] {
+        for pid in &named {
+            let _ = kill_process(*pid, signal);
+        }
+    }
+    let log = jobs.log_with_second(&server.url()).await;
+    assert_eq!(log, ["started", "second job"]);
 }

@@ -32,21 +32,24 @@ pub(crate) struct Watchdog {
 
 impl Watchdog {
     /// Starts a watchdog. It starts the command when it gets its first deadline.
-    pub(crate) fn start(command: &[OsString], environment: &[(&str, String)]) -> io::Result<Self> {
+    pub(crate) async fn start(
+        command: &[OsString],
+        environment: &[(&str, String)],
+    ) -> io::Result<Self> {
         let family = Family::new();
         let children = unix::signal(SignalKind::child())?;
         let (ours, theirs) = UnixStream::pair()?;
-        let link = Link::new(ours)?;
+        let mut link = Link::new(ours)?;
         // Safe Rust can take over only the standard streams. So the link becomes the watchdog's
         // standard input, and the real one travels as a copy that is inherited.
         let input = rustix::io::dup(io::stdin())?;
         let process = Command::new(this_program())
             .arg0("lock-watchdog")
             .args([ARGUMENT, &input.as_raw_fd().to_string()])
-            .args(command)
             .envs(environment.iter().map(|(name, value)| (name, value)))
             .stdin(OwnedFd::from(theirs))
             .spawn()?;
+        link.send(&Order::Prepare(command.to_vec())).await;
         Ok(Self {
             process,
             link,

@@ -1,5 +1,6 @@
 //! The messages between `redlock` and its watchdog: lines of JSON over a pair of sockets.
 
+use std::ffi::OsString;
 use std::io;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -14,8 +15,11 @@ use crate::family::Reach;
 use crate::status::Exit;
 
 /// What `redlock` tells the watchdog. Signals are numbers.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Order {
+    /// The first order: this is the command. As an argument of the watchdog, it would make
+    /// `pkill -f COMMAND` hit `redlock` and the watchdog together.
+    Prepare(Vec<OsString>),
     /// Kill the job at this moment, and let it run until then. The first such order starts it.
     KillAt(Moment),
     /// Send a signal to the job.

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
-use crate::{layers, python, setup};
+use crate::{layers, needs, python, setup};
 
 /// Common feature combinations of `redlock`, in addition to the defaults of each crate.
 const COMBINATIONS: [&[&str]; 6] = [
@@ -15,6 +15,9 @@ const COMBINATIONS: [&[&str]; 6] = [
     &["--no-default-features", "--features", "cli"],
 ];
 
+/// The scripts that `luacheck` checks, by the rules in `.luacheckrc`.
+const LUA: [&str; 1] = ["redlock/src/node/redis/lock.lua"];
+
 /// Runs every check. Stops at the first failure.
 ///
 /// # Errors
@@ -25,7 +28,9 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     run(&mut cargo(&["fmt", "--all", "--check"]))?;
     announce("layers");
     layers::check(&root())?;
-    setup::python()?;
+    setup::install(&setup::packages_to_install(&needs::LINT)?)?;
+    announce("Lua");
+    run(Command::new("luacheck").args(LUA).current_dir(root()))?;
     let python = install_while_building(python::environment, check_crates)?;
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.

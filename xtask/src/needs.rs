@@ -80,6 +80,14 @@ const HAPROXY: Need = Need {
     needed_by: |test| test.is_in("deployment"),
 };
 
+const TWEMPROXY: Need = Need {
+    what: "twemproxy",
+    packages: &["nutcracker"],
+    present: || on_path("nutcracker"),
+    replaceable: false,
+    needed_by: |test| test.is_in("twemproxy"),
+};
+
 const CHROMIUM: Need = Need {
     what: "Chromium and chromedriver",
     packages: &["chromium", "chromium-driver"],
@@ -108,6 +116,17 @@ const COMPOSE: Need = Need {
     needed_by: |test| test.is_in("containers") && test.is_in("compose"),
 };
 
+const LUACHECK: Need = Need {
+    what: "luacheck",
+    packages: &["lua-check"],
+    present: || on_path("luacheck"),
+    replaceable: false,
+    needed_by: |_| false,
+};
+
+/// What `cargo xtask lint` needs.
+pub(crate) const LINT: [&Need; 2] = [&PYTHON, &LUACHECK];
+
 /// What all tests need on a machine without a container engine.
 const WITHOUT_CONTAINERS: [&Need; 9] = [
     &REDIS,
@@ -117,6 +136,7 @@ const WITHOUT_CONTAINERS: [&Need; 9] = [
     &PS,
     &PROMTOOL,
     &HAPROXY,
+    &TWEMPROXY,
     &CHROMIUM,
     &PYTHON,
 ];

@@ -9,7 +9,7 @@ use anyhow::bail;
 
 use crate::command::{announce, cargo, run, run_quietly, succeeds};
 use crate::containers;
-use crate::needs::{self, Need};
+use crate::needs::Need;
 
 /// Installs packages without starting their services, because tests start their own servers. Small systems could not
 /// start services anyway.
@@ -60,15 +60,6 @@ pub(crate) fn packages_to_install(needs: &[&Need]) -> anyhow::Result<Vec<&'stati
         "please install what is missing. On Debian and Ubuntu, as root: apt-get install {}",
         packages.join(" ")
     );
-}
-
-/// Installs Python if it is missing.
-///
-/// # Errors
-///
-/// If it cannot be installed.
-pub(crate) fn python() -> anyhow::Result<()> {
-    install(&packages_to_install(&[&needs::PYTHON])?)
 }
 
 /// Installs the test runner if it is missing.

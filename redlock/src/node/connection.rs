@@ -60,6 +60,8 @@ struct Known {
     eligibility: Eligibility,
     connection: ConnectionState,
     handshake_at: Option<Instant>,
+    /// Whether release notices worked on the last connection.
+    publishes: bool,
     /// Why there is no connection, if the last attempt failed.
     outage: Option<NodeError>,
     /// Whether the current outage was logged.
@@ -75,6 +77,7 @@ impl<S: Session + 'static> Connection<S> {
             eligibility: Eligibility::new(transport.clock),
             connection: ConnectionState::Connecting,
             handshake_at: None,
+            publishes: !transport.is_cluster,
             outage: None,
             has_warned: false,
             problems: BTreeSet::new(),
@@ -141,7 +144,7 @@ impl<S: Session + 'static> Connection<S> {
             handshake_at: known.handshake_at,
             undelivered: self.state.backlog.releases.taken(),
             postponed: self.state.backlog.postponed.taken(),
-            publishes: !self.transport.is_cluster,
+            publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
             ..NodeStatus::of(refusal.as_ref())
         }
@@ -192,6 +195,7 @@ impl State {
     fn introduced(&self, session: &impl Session, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.handshake_at = Some(Instant::now());
+        known.publishes = session.publishes();
         known.eligibility.missing_permission = session.missing_permission();
         drop(known);
         self.informed(info);

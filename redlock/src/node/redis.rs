@@ -1,6 +1,7 @@
 mod advice;
 mod call;
 mod dial;
+mod dialect;
 mod permissions;
 mod reply;
 mod script;

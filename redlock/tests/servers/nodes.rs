@@ -9,6 +9,7 @@ mod crypto_provider;
 mod duplicates;
 mod managed_services;
 mod max_ttl;
+mod missing_commands;
 mod outage;
 mod partial_answers;
 mod quarantine;

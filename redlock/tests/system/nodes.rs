@@ -4,3 +4,4 @@ mod long_outage;
 mod outage_logs;
 mod several_addresses;
 mod slow_lookup;
+mod twemproxy;

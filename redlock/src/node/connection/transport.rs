@@ -43,6 +43,11 @@ pub(crate) trait Session: Send {
         None
     }
 
+    /// Whether the last [`introduce`](Self::introduce) has found that release notices work.
+    fn publishes(&self) -> bool {
+        true
+    }
+
     /// Sends `requests` as one call when the returned future is first polled.
     fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer>;
 

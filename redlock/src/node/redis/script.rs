@@ -8,6 +8,7 @@ use redis::{Cmd, ErrorKind, RedisError, Script};
 use super::url::without_secret;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
+use crate::protocol::resource::MAX_TTL_KEY;
 
 /// The script without comments and indentation, because a server takes at most 16 kB before the
 /// login. The lines keep their numbers.
@@ -25,9 +26,18 @@ pub fn script() -> &'static str {
     &SOURCE
 }
 
+/// Returns the command that loads the script.
 pub(super) fn load() -> Cmd {
     let mut command = redis::cmd("SCRIPT");
     command.arg("LOAD").arg(SOURCE.as_str());
+    command
+}
+
+/// Returns a command that loads the script by running it without requests. Proxies need its key to
+/// choose a server.
+pub(super) fn load_by_eval() -> Cmd {
+    let mut command = redis::cmd("EVAL");
+    command.arg(SOURCE.as_str()).arg(1).arg(MAX_TTL_KEY);
     command
 }
 
@@ -71,7 +81,15 @@ const NOT_NOW: [&str; 3] = [
     "upstream failure",
 ];
 
-/// The same for those that stay: the server or a proxy lacks a command, or the database that the URL names.
+/// How twemproxy says that it cannot reach its server, after the code `ERR`.
+const NO_SERVER: [&str; 4] = [
+    "connection refused",
+    "connection reset",
+    "connection timed out",
+    "broken pipe",
+];
+
+/// Refusals that stay: the server or a proxy lacks a command, or the database that the URL names.
 const NEVER: [&str; 4] = [
     "unknown command",
     "unsupported command",
@@ -94,6 +112,7 @@ pub(super) fn cause(error: &RedisError) -> Cause {
     match error.code().and_then(cause_of_code) {
         Some(cause) => cause,
         None if says(error, &NOT_NOW) => Cause::NotReady,
+        None if error.code() == Some("ERR") && says(error, &NO_SERVER) => Cause::NotReady,
         None if error.kind() == ErrorKind::AuthenticationFailed => Cause::Auth,
         None if error.is_timeout() => Cause::Timeout,
         None if error.is_io_error() || error.is_connection_refusal() => Cause::Refused,
@@ -203,6 +222,9 @@ mod tests {
             // Envoy.
             "no upstream host",
             "upstream failure",
+            // twemproxy.
+            "ERR Connection refused",
+            "ERR Connection timed out",
         ] {
             assert_eq!(understood(answer), (Cause::NotReady, false), "{answer}");
         }

@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join, join3};
+use futures_util::future::{OptionFuture, join, join3, join4};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
-use redis::{
-    AsyncConnectionConfig, Cmd, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, PushKind,
-    RedisError, Value,
-};
+use redis::{AsyncConnectionConfig, Cmd, ConnectionInfo, PushInfo, PushKind, Value};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
 use super::dial::{Dialer, Link};
+use super::dialect::{Dialect, Login};
 use super::{advice, call, permissions, reply, script};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
@@ -33,6 +31,8 @@ pub(super) struct RedisSession {
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
+    dialect: Dialect,
+    publishes: bool,
     missing_permission: Option<NodeError>,
     /// Closes the socket when the session is dropped.
     _driver: JoinSet<()>,
@@ -47,26 +47,14 @@ impl RedisSession {
         progress: &Progress,
     ) -> Result<Self, NodeError> {
         let (sender, events) = unbounded_channel();
-        let connect = |protocol, config| dialer.connect(speaking(protocol, info), config, progress);
-        let connected = match connect(ProtocolVersion::RESP3, config().set_push_sender(sender))
-            .await
-        {
-            Err(first) if may_refuse_resp3(&first) => {
-                let connection = connect(ProtocolVersion::RESP2, config()).await;
-                // The first error has the server's words. The second one only says that the login failed. If the first one is
-                // about `HELLO` itself, it may repeat the password.
-                connection
-                    .map(|it| (it, false))
-                    .map_err(|second| match second.kind() {
-                        ErrorKind::AuthenticationFailed if script::cause(&first) == Cause::Auth => {
-                            first
-                        }
-                        _ => second,
-                    })
-            }
-            connected => connected.map(|it| (it, true)),
+        let login = Login {
+            dialer,
+            info,
+            config: config(),
+            progress,
         };
-        let (Link { connection, driver }, publishes) = connected.map_err(|error| {
+        let connected = login.connect(sender).await;
+        let (Link { connection, driver }, dialect) = connected.map_err(|error| {
             // A server may repeat the login in its error.
             let secret = info.redis_settings().password();
             let failure = script::node_error(&error, secret, false).into_unsent();
@@ -74,7 +62,9 @@ impl RedisSession {
         })?;
         Ok(Self {
             send: sender_over(connection.clone(), false),
-            subscriber: publishes.then_some(connection),
+            subscriber: (dialect == Dialect::Resp3).then_some(connection),
+            dialect,
+            publishes: false,
             events,
             limits: CallLimits {
                 calls: CALLS,
@@ -93,6 +83,8 @@ impl RedisSession {
         Self {
             send: sender_over(connection, true),
             subscriber: None,
+            dialect: Dialect::Resp2,
+            publishes: false,
             events,
             limits,
             missing_permission: None,
@@ -113,12 +105,6 @@ impl RedisSession {
     }
 }
 
-/// Whether the failed login may work with RESP2. It does not if the answer was no RESP at all.
-fn may_refuse_resp3(error: &RedisError) -> bool {
-    let has_answered = !error.is_io_error() && error.kind() != ErrorKind::Parse;
-    has_answered && script::cause(error) != Cause::NotReady
-}
-
 /// Turns off the client's timeouts: after a request was given up, the order on the node would be unknown.
 fn config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
@@ -126,17 +112,6 @@ fn config() -> AsyncConnectionConfig {
         .set_response_timeout(None);
     // The buffer has room for every open call, so a call is sent at once.
     config.set_pipeline_buffer_size(2 * CALLS)
-}
-
-/// Returns `info` for a login with `protocol`.
-fn speaking(protocol: ProtocolVersion, info: &ConnectionInfo) -> ConnectionInfo {
-    // Some services refuse `CLIENT SETINFO`. Without it the login is one command, whose error is never lost.
-    let settings = info
-        .redis_settings()
-        .clone()
-        .set_protocol(protocol)
-        .set_skip_set_lib_name();
-    info.clone().set_redis_settings(settings)
 }
 
 /// Sends commands over clones of `connection`.
@@ -164,11 +139,20 @@ impl Session for RedisSession {
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
-        let loading = (self.send)(script::load());
-        let asking = self.ask_info(max_ttl);
-        let checking = permissions::check(&self.send);
-        let (loaded, info, missing_permission) = join3(loading, asking, checking).await;
-        self.missing_permission = missing_permission;
+        let (loaded, info) = match self.dialect {
+            Dialect::KeysOnly => self.greet(script::load_by_eval(), max_ttl).await,
+            Dialect::Resp3 | Dialect::Resp2 => match self.greet(script::load(), max_ttl).await {
+                (loaded, info) if is_never_allowed(&loaded) => {
+                    let (evaluated, later_info) = self.greet(script::load_by_eval(), max_ttl).await;
+                    if is_never_allowed(&evaluated) {
+                        (loaded, info)
+                    } else {
+                        (evaluated, later_info)
+                    }
+                }
+                answers => answers,
+            },
+        };
         let failed = |error| match error {
             CallError::UnknownScript => {
                 NodeError::new(Cause::Protocol, "the lock script is refused")
@@ -183,6 +167,10 @@ impl Session for RedisSession {
             self.limits.keys = 1;
         }
         Ok(info)
+    }
+
+    fn publishes(&self) -> bool {
+        self.publishes
     }
 
     fn missing_permission(&self) -> Option<NodeError> {
@@ -252,14 +240,57 @@ impl Session for RedisSession {
     }
 }
 
+/// The answer to one command.
+type Answer = Result<Value, CallError>;
+
+/// Whether the server lacks the command, or the user may not run it.
+fn is_never_allowed(answer: &Answer) -> bool {
+    matches!(answer, Err(CallError::Refused(error)) if error.is_lasting())
+}
+
 impl RedisSession {
+    /// Loads the script with `load`, sends `INFO`, and finds out what the user may do, all in one
+    /// round trip. Returns the answers to the first two.
+    async fn greet(&mut self, load: Cmd, max_ttl: Option<Duration>) -> (Answer, Answer) {
+        let loading = (self.send)(load);
+        let asking = self.ask_info(max_ttl);
+        let checking = permissions::check(&self.send);
+        let trying = OptionFuture::from(self.try_notices());
+        let (loaded, info, missing_permission, publishes) =
+            join4(loading, asking, checking, trying).await;
+        self.missing_permission = missing_permission;
+        self.publishes = publishes == Some(true);
+        (loaded, info)
+    }
+
+    /// Tries whether the user may subscribe and publish, on a channel that belongs to no lock.
+    /// `None` if the connection cannot carry notices.
+    fn try_notices(&mut self) -> Option<impl Future<Output = bool> + Send + use<>> {
+        self.subscriber.as_ref()?;
+        let no_key = [String::new()];
+        let mut publish = redis::cmd("PUBLISH");
+        publish.arg(CHANNEL).arg("");
+        let trying = join3(
+            self.subscribe(&no_key, true),
+            self.subscribe(&no_key, false),
+            (self.send)(publish),
+        );
+        Some(async move {
+            let (subscribed, _, published) = trying.await;
+            !is_never_allowed(&subscribed) && !is_never_allowed(&published)
+        })
+    }
+
     /// Sends `INFO`, and tells the server the longest lease of this client. The answer is nil if the user may not run
     /// `INFO`, or if any server of a cluster could answer.
     fn ask_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
         if self.is_routed() {
             return Box::pin(std::future::ready(Ok(Value::Nil)));
         }
-        let asking = (self.send)(redis::cmd("INFO"));
+        let asking: Call<Value> = match self.dialect {
+            Dialect::KeysOnly => Box::pin(std::future::ready(Ok(Value::Nil))),
+            Dialect::Resp3 | Dialect::Resp2 => (self.send)(redis::cmd("INFO")),
+        };
         let telling = OptionFuture::from(max_ttl.map(|max_ttl| (self.send)(call::tell(max_ttl))));
         Box::pin(async move {
             let (info, told) = join(asking, telling).await;
@@ -269,6 +300,7 @@ impl RedisSession {
             };
             match info {
                 Err(CallError::Refused(error)) if error.is_lasting() => Ok(Value::Nil),
+                Ok(Value::Nil) => Ok(Value::Nil),
                 info => Ok(Value::Array(vec![info?, told])),
             }
         })

@@ -97,40 +97,24 @@ async fn every_task_of_four_processes_gets_its_share() {
     .await;
 }
 
-/// A server that refuses RESP3 reports no releases, so a client cannot count the other processes.
+/// Two tasks of one process take turns. Each kind of server has its own reason to send no notices.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn processes_take_turns_without_release_notices() {
-    let server = RedisServer::start().await.unwrap();
-    command(&server, &["ACL", "SETUSER", "default", "-hello"]).await;
-    let manager = || {
-        Redlock::builder()
-            .nodes([server.url()])
-            .restart_guard(RestartGuard::Off)
-            .build()
-            .unwrap()
-    };
-    let (many, one) = (manager(), manager());
-    let busy: Vec<_> = (0..8)
-        .map(|_| tokio::spawn(keep_busy(many.clone(), "order:42")))
-        .collect();
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    let mut waits = Vec::new();
-    for _ in 0..10 {
-        let asked = Instant::now();
-        one.lock("order:42")
-            .wait(10 * SECOND)
-            .await
-            .unwrap()
-            .release()
-            .await
-            .unwrap();
-        waits.push(asked.elapsed());
-        // A process that asks again at once comes before the others.
-        tokio::time::sleep(Duration::from_millis(150)).await;
+async fn a_process_waits_less_than_a_second_without_release_notices() {
+    for rule in ["-hello", "resetchannels", "-subscribe", "-publish"] {
+        let servers = RedisServer::fleet(1).await.unwrap();
+        command(&servers[0], &["ACL", "SETUSER", "default", rule]).await;
+        let (many, one) = (connected(&servers).await, connected(&servers).await);
+        let mut busy = tokio::task::JoinSet::new();
+        for _ in 0..2 {
+            busy.spawn(keep_busy(many.clone(), "order:42"));
+        }
+        for _ in 0..10 {
+            // A process that asks again at once comes before the others.
+            tokio::time::sleep(millis(150)).await;
+            let guard = one.lock("order:42").wait(SECOND).await;
+            guard.expect(rule).release().await.unwrap();
+        }
     }
-    println!("waited {waits:?}");
-    assert!(waits.iter().sum::<Duration>() < 10 * SECOND, "{waits:?}");
-    busy.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 /// Sixteen tasks of one process take turns without a pause. A task of another process must get the lock too.

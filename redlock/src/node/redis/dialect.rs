@@ -1,0 +1,96 @@
+//! Logs in with the protocol that a server or proxy understands.
+
+use redis::{
+    AsyncConnectionConfig, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, RedisResult, Value,
+};
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::dial::{Dialer, Link};
+use super::script;
+use crate::error::Cause;
+use crate::node::connection::{Progress, Step};
+
+/// What the other end of a connection understands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dialect {
+    /// RESP3, which carries notices beside the answers.
+    Resp3,
+    /// RESP2. A command that is not supported gets an error.
+    Resp2,
+    /// RESP2, and only commands with a key. Any other one closes the connection, as in twemproxy.
+    KeysOnly,
+}
+
+/// The way to one server.
+pub(super) struct Login<'a> {
+    pub(super) dialer: &'a Dialer,
+    pub(super) info: &'a ConnectionInfo,
+    pub(super) config: AsyncConnectionConfig,
+    pub(super) progress: &'a Progress,
+}
+
+impl Login<'_> {
+    /// Connects with RESP3 and sends its notices to `notices`. Falls back to RESP2.
+    pub(super) async fn connect(
+        &self,
+        notices: UnboundedSender<PushInfo>,
+    ) -> RedisResult<(Link, Dialect)> {
+        let config = self.config.clone().set_push_sender(notices);
+        let first = match self.speak(ProtocolVersion::RESP3, config).await {
+            Ok(link) => return Ok((link, Dialect::Resp3)),
+            Err(first) => first,
+        };
+        if first.is_io_error() {
+            if self.progress.current() == Step::Login && self.closes_at_info().await {
+                return Ok((self.speak_resp2().await?, Dialect::KeysOnly));
+            }
+            return Err(first);
+        }
+        // RESP2 does not help if the answer was no RESP at all.
+        if first.kind() == ErrorKind::Parse || script::cause(&first) == Cause::NotReady {
+            return Err(first);
+        }
+        match self.speak_resp2().await {
+            Ok(link) => Ok((link, Dialect::Resp2)),
+            // The first error has the server's words. The second one only says that the login has
+            // failed. If the first one is about `HELLO` itself, it may repeat the password.
+            Err(second)
+                if second.kind() == ErrorKind::AuthenticationFailed
+                    && script::cause(&first) == Cause::Auth =>
+            {
+                Err(first)
+            }
+            Err(second) => Err(second),
+        }
+    }
+
+    /// Whether one connection answers `PING`, and is then closed at `INFO`. A failed `HELLO` is not
+    /// enough to give up `INFO`, on which the restart guard depends.
+    async fn closes_at_info(&self) -> bool {
+        let Ok(mut link) = self.speak_resp2().await else {
+            return false;
+        };
+        let mut ask = async |name| link.connection.send_packed_command(&redis::cmd(name)).await;
+        let pong = ask("PING").await;
+        matches!(pong, Ok(Value::SimpleString(text)) if text == "PONG")
+            && ask("INFO").await.is_err_and(|error| error.is_io_error())
+    }
+
+    async fn speak_resp2(&self) -> RedisResult<Link> {
+        self.speak(ProtocolVersion::RESP2, self.config.clone())
+            .await
+    }
+
+    async fn speak(
+        &self,
+        protocol: ProtocolVersion,
+        config: AsyncConnectionConfig,
+    ) -> RedisResult<Link> {
+        // Some services refuse `CLIENT SETINFO`. Without it the login is one command, whose error is
+        // never lost.
+        let settings = self.info.redis_settings().clone();
+        let settings = settings.set_protocol(protocol).set_skip_set_lib_name();
+        let info = self.info.clone().set_redis_settings(settings);
+        self.dialer.connect(info, config, self.progress).await
+    }
+}

@@ -1,0 +1,58 @@
+//! Servers that lack commands, as proxies do.
+
+use redlock::node::Request;
+use redlock::node::suite::ask;
+use redlock::{Node as _, RedisNode};
+use testkit::RedisServer;
+
+use crate::support::{command, connected, keeps_the_rules};
+
+async fn without(commands: &[&str]) -> RedisServer {
+    let rename = |builder: testkit::RedisBuilder, name: &&str| {
+        builder.arg("--rename-command").arg(*name).arg("")
+    };
+    let builder = commands.iter().fold(RedisServer::builder(), rename);
+    builder.start().await.unwrap()
+}
+
+#[tokio::test]
+async fn locks_work_on_a_server_without_script() {
+    keeps_the_rules(&without(&["SCRIPT"]).await).await;
+}
+
+#[tokio::test]
+async fn locks_work_with_each_command_missing_that_a_proxy_may_refuse() {
+    let all = ["SCRIPT", "HELLO", "SUBSCRIBE", "PUBLISH", "CLIENT"];
+    for missing in all.chunks(1).chain([&all[..], &["EVAL"]]) {
+        let servers = [without(missing).await];
+        let (one, other) = (connected(&servers).await, connected(&servers).await);
+        let guard = one.lock("job").await.unwrap();
+        let waiting = tokio::spawn(other.lock("job"));
+        assert!(other.try_lock("job").await.unwrap_err().is_contended());
+        guard.release().await.unwrap();
+        waiting.await.unwrap().unwrap().release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_user_without_script_loads_a_forgotten_script_again() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let rules = ["ACL", "SETUSER", "default", "-script", "+script|flush"];
+    command(&servers[0], &rules).await;
+    let guard = connected(&servers).await.lock("job").await.unwrap();
+    command(&servers[0], &["SCRIPT", "FLUSH"]).await;
+    guard.release().await.unwrap();
+    assert_eq!(servers[0].keys("job").await, Vec::<String>::new());
+}
+
+/// Waiting processes take turns by pausing only if their nodes report this.
+#[tokio::test]
+async fn a_node_knows_when_it_gets_no_release_notices() {
+    for rule in ["+@all", "-hello", "resetchannels", "-subscribe", "-publish"] {
+        let server = RedisServer::start().await.unwrap();
+        command(&server, &["ACL", "SETUSER", "default", rule]).await;
+        let node = RedisNode::open(&server.url()).unwrap();
+        ask(&node, Request::Info { max_ttl: None }).await.unwrap();
+        assert_eq!(node.status().publishes, rule == "+@all", "{rule}");
+    }
+}

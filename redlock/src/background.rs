@@ -6,11 +6,11 @@ use std::io;
 use std::sync::mpsc;
 use std::thread;
 
+use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::task::AbortHandle;
 
 use crate::clock::Clock;
-use crate::mutex::Mutex;
 
 /// Most log lines that wait for a log which blocks.
 const LOG_LINES: usize = 1024;

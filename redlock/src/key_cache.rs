@@ -1,6 +1,6 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-use crate::mutex::Mutex;
+use parking_lot::Mutex;
 
 /// The number of slots. Two keys with the same slot evict each other.
 const SLOTS: usize = 4096;

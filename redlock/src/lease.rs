@@ -7,10 +7,11 @@ mod grant;
 pub(crate) mod renewals;
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use self::extend::renewal_delay;
@@ -21,7 +22,6 @@ use crate::background;
 use crate::clock::Moment;
 use crate::error::{ExtendError, LossReason};
 use crate::metrics;
-use crate::mutex::Mutex;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;

@@ -63,7 +63,6 @@ mod manager;
 mod metrics;
 #[cfg(feature = "metrics")]
 pub mod metrics;
-mod mutex;
 pub mod node;
 #[doc(hidden)]
 pub mod protocol;

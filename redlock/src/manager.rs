@@ -214,7 +214,8 @@ impl Redlock {
     }
 }
 
-/// Waits for `condition`, at most `timeout`. True if it was met.
+/// Waits for `condition`, at most `timeout`. True if it was met. It polls, because a [`Node`](crate::Node)
+/// reports its status only when asked.
 async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
     let met = async {
         while !condition() {

@@ -10,6 +10,8 @@ mod ticket;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use self::fairness::Fairness;
 use self::pauses::Pauses;
 pub(crate) use self::pauses::poll_interval;
@@ -18,7 +20,6 @@ pub(crate) use self::ticket::{Ticket, Turn};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
-use crate::mutex::Mutex;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
 

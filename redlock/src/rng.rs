@@ -1,9 +1,8 @@
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt, SeedableRng, TryRng};
-
-use crate::mutex::Mutex;
 
 /// A source of randomness for owner values and pauses.
 pub(crate) enum Rng {

@@ -7,12 +7,12 @@ pub(crate) mod nodes;
 
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use self::nodes::Nodes;
 use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
-use crate::mutex::Mutex;
 use crate::node::{Answered, Reply};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::quorum::{Outcome, Tally, quorum};

@@ -27,7 +27,7 @@ const REDLOCK: House = House {
         &["error"],
         &["protocol"],
         &["background", "metrics", "key_cache"],
-        &["clock", "rng", "failpoint", "mutex"],
+        &["clock", "rng", "failpoint"],
     ],
 };
 

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use super::Lease;
 use crate::background;
 use crate::clock::{Clock, Moment};
-use crate::mutex::Mutex;
 
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while there are leases.
 const RECHECK: Duration = Duration::from_millis(250);

@@ -5,6 +5,7 @@
 mod attempts;
 mod backlog;
 mod exchange;
+mod inbox;
 mod pending;
 mod postponed;
 mod progress;
@@ -18,6 +19,7 @@ mod worker;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
@@ -34,7 +36,6 @@ pub(crate) use self::transport::{Call, CallError, Notice, Session, Transport};
 use self::worker::Worker;
 use crate::background;
 use crate::error::{Cause, NodeError};
-use crate::mutex::Mutex;
 use crate::node::eligibility::Eligibility;
 use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Responder, Subscriber};
 

@@ -6,10 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::mutex::Mutex;
 use crate::node::{NodeInfo, Request, Role};
 use crate::protocol::limits::Limits;
 use crate::protocol::resource::MAX_TTL_KEY;

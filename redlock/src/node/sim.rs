@@ -12,13 +12,14 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 pub use self::network::SimNetwork;
 pub use self::server::SimCounts;
 use self::server::{Released, Server, deliver_notices};
 use self::transport::{SimSession, SimTransport};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
-use crate::mutex::Mutex;
 use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
 use crate::node::{Answered, Node, NodeStatus, Peers, Request, Responder, Subscriber};

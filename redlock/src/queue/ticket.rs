@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
-use crate::mutex::Mutex;
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::owner_of;
 

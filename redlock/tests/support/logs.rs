@@ -2,8 +2,9 @@
 //! process.
 
 use std::fmt::{self, Write};
-use std::sync::{Mutex, Once, PoisonError};
+use std::sync::Once;
 
+use parking_lot::Mutex;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
@@ -18,7 +19,7 @@ pub(crate) fn keep() {
 
 /// The lines about `node`, in order. Other tests use other names.
 pub(crate) fn about(node: &str) -> Vec<(Level, String)> {
-    let lines = LINES.lock().unwrap_or_else(PoisonError::into_inner);
+    let lines = LINES.lock();
     lines
         .iter()
         .filter(|(_, text)| text.contains(node))
@@ -36,10 +37,7 @@ impl Subscriber for Keeper {
     fn event(&self, event: &Event<'_>) {
         let mut text = Text::default();
         event.record(&mut text);
-        LINES
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push((*event.metadata().level(), text.0));
+        LINES.lock().push((*event.metadata().level(), text.0));
     }
 
     fn new_span(&self, _: &Attributes<'_>) -> Id {

@@ -14,6 +14,8 @@ use super::{Session, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::NodeInfo;
 
+/// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
+pub(super) const CONNECT: Duration = Duration::from_secs(2);
 /// How long the attempt continues that has exceeded its limit.
 const SLOWEST: Duration = Duration::from_secs(60);
 

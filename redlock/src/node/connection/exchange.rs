@@ -8,9 +8,10 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use super::attempts::CONNECT;
+use super::inbox::Inbox;
 use super::postponed::Postponed;
 use super::replay::Replay;
-use super::worker::{CONNECT, Inbox};
 use super::{Call, CallError, Notice, Pending, Session, State};
 use crate::error::{Cause, NodeError};
 use crate::metrics;

@@ -4,9 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::mutex::Mutex;
 
 /// A step of connecting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,23 +1,18 @@
-use std::collections::VecDeque;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
 
-use super::attempts::{Attempts, Connected};
+use super::attempts::{Attempts, CONNECT, Connected};
 use super::exchange::Exchange;
+use super::inbox::Inbox;
 use super::{Pending, Session, State, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
-/// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
-pub(super) const CONNECT: Duration = Duration::from_secs(2);
 /// First and longest pause between attempts to connect.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
-/// Most releases that are kept for an unreachable node. Beyond this limit, keys expire with their ttl.
-const UNDELIVERED: usize = 16 * 1024;
 
 /// The task that owns a node's connection. It connects, and connects again when the connection breaks.
 pub(super) struct Worker<S> {
@@ -25,13 +20,6 @@ pub(super) struct Worker<S> {
     attempts: Attempts<S>,
     state: Arc<State>,
     inbox: Inbox,
-}
-
-/// The requests to one node, in order.
-pub(super) struct Inbox {
-    requests: UnboundedReceiver<Pending>,
-    /// Requests that go before the others: undelivered releases, and requests that found no script.
-    pub(super) first: VecDeque<Pending>,
 }
 
 impl<S: Session + 'static> Worker<S> {
@@ -44,10 +32,7 @@ impl<S: Session + 'static> Worker<S> {
             attempts: Attempts::new(Arc::clone(&transport)),
             transport,
             state,
-            inbox: Inbox {
-                requests,
-                first: VecDeque::new(),
-            },
+            inbox: Inbox::new(requests),
         }
     }
 
@@ -86,7 +71,7 @@ impl<S: Session + 'static> Worker<S> {
             }
             pause = pause.min(PAUSES.1);
             let jitter = self.transport.rng.between(pause / 2, pause);
-            refuse_during(&mut self.inbox, error, sleep(jitter)).await;
+            self.inbox.refuse_during(error, sleep(jitter)).await;
             self.inbox.first.retain(|release| !release.is_expired());
             pause *= 2;
         }
@@ -100,7 +85,7 @@ impl<S: Session + 'static> Worker<S> {
         };
         let connecting = self.attempts.connect(limit, max_ttl);
         let Connected { session, info } = match outage {
-            Some(outage) => refuse_during(&mut self.inbox, outage, connecting).await?,
+            Some(outage) => self.inbox.refuse_during(outage, connecting).await?,
             None => {
                 self.state.known.lock().connection = ConnectionState::Connecting;
                 connecting.await?
@@ -131,50 +116,5 @@ impl<S: Session + 'static> Worker<S> {
             }
         }
         ended
-    }
-}
-
-impl Inbox {
-    /// Whether no request is left, and none can come, because every handle is dropped.
-    pub(super) fn is_done(&self) -> bool {
-        self.first.is_empty() && self.requests.is_closed() && self.requests.is_empty()
-    }
-
-    /// Waits for the next request. `None` when every handle is dropped. Cancel-safe.
-    pub(super) async fn next(&mut self) -> Option<Pending> {
-        match self.first.pop_front() {
-            None => self.requests.recv().await,
-            first => first,
-        }
-    }
-
-    /// Returns the next request that is ready, without waiting.
-    pub(super) fn ready(&mut self) -> Option<Pending> {
-        self.first
-            .pop_front()
-            .or_else(|| self.requests.try_recv().ok())
-    }
-
-    /// Keeps an undelivered release for the next connection.
-    pub(super) fn keep(&mut self, release: Option<Pending>) {
-        if self.first.len() < UNDELIVERED {
-            self.first.extend(release);
-        }
-    }
-}
-
-/// Refuses requests with `outage` until `until` is over. Keeps releases.
-async fn refuse_during<O>(
-    inbox: &mut Inbox,
-    outage: &NodeError,
-    until: impl Future<Output = O>,
-) -> O {
-    let mut until = pin!(until);
-    loop {
-        tokio::select! {
-            biased;
-            output = &mut until => return output,
-            Some(pending) = inbox.requests.recv() => inbox.keep(pending.fail(outage)),
-        }
     }
 }

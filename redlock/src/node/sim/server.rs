@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::{Cause, NodeError};
-use crate::mutex::Mutex;
 use crate::node::{KeyState, NodeInfo, Reply, Request};
 use crate::protocol::fencing::{FencingToken, granted, raised};
 use crate::protocol::limits::{millis, told_for};

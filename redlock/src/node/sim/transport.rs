@@ -4,10 +4,11 @@
 //! the client notices that the connection is dead.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt as _;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -17,7 +18,6 @@ use super::network::SimNetwork;
 use super::server::{OnStop, Server, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
-use crate::mutex::Mutex;
 use crate::node::connection::{Call, CallLimits, Notice, Pending, Session, Transport};
 use crate::node::{Answered, NodeInfo, Reply, Request};
 use crate::rng::Rng;

@@ -48,11 +48,15 @@ async fn a_user_without_script_loads_a_forgotten_script_again() {
 /// Waiting processes take turns by pausing only if their nodes report this.
 #[tokio::test]
 async fn a_node_knows_when_it_gets_no_release_notices() {
-    for rule in ["+@all", "-hello", "resetchannels", "-subscribe", "-publish"] {
-        let server = RedisServer::start().await.unwrap();
-        command(&server, &["ACL", "SETUSER", "default", rule]).await;
+    let publishes = async |server: &RedisServer| {
         let node = RedisNode::open(&server.url()).unwrap();
         ask(&node, Request::Info { max_ttl: None }).await.unwrap();
-        assert_eq!(node.status().publishes, rule == "+@all", "{rule}");
+        node.status().publishes
+    };
+    assert!(!publishes(&without(&["HELLO"]).await).await);
+    for rule in ["+@all", "resetchannels", "-subscribe", "-publish"] {
+        let server = RedisServer::start().await.unwrap();
+        command(&server, &["ACL", "SETUSER", "default", rule]).await;
+        assert_eq!(publishes(&server).await, rule == "+@all", "{rule}");
     }
 }

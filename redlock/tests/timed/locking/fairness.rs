@@ -7,7 +7,7 @@ use redlock::{Redlock, RestartGuard};
 use testkit::RedisServer;
 
 use crate::support::queue::assert_free;
-use crate::support::{SECOND, command, connected, lock_keys, millis, own_process};
+use crate::support::{SECOND, connected, lock_keys, millis, own_process};
 
 const PROCESSES: usize = 4;
 const TASKS: usize = 8;
@@ -100,9 +100,15 @@ async fn every_task_of_four_processes_gets_its_share() {
 /// Two tasks of one process take turns. Each kind of server has its own reason to send no notices.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_waits_less_than_a_second_without_release_notices() {
-    for rule in ["-hello", "resetchannels", "-subscribe", "-publish"] {
-        let servers = RedisServer::fleet(1).await.unwrap();
-        command(&servers[0], &["ACL", "SETUSER", "default", rule]).await;
+    for setting in [
+        r#"--rename-command HELLO """#,
+        "--user default on nopass ~* resetchannels +@all",
+        "--user default on nopass ~* &* +@all -subscribe",
+        "--user default on nopass ~* &* +@all -publish",
+    ] {
+        let words = setting.split(' ').map(|word| word.trim_matches('"'));
+        let server = words.fold(RedisServer::builder(), testkit::RedisBuilder::arg);
+        let servers = [server.start().await.unwrap()];
         let (many, one) = (connected(&servers).await, connected(&servers).await);
         let mut busy = tokio::task::JoinSet::new();
         for _ in 0..2 {
@@ -112,7 +118,7 @@ async fn a_process_waits_less_than_a_second_without_release_notices() {
             // A process that asks again at once comes before the others.
             tokio::time::sleep(millis(150)).await;
             let guard = one.lock("order:42").wait(SECOND).await;
-            guard.expect(rule).release().await.unwrap();
+            guard.expect(setting).release().await.unwrap();
         }
     }
 }

@@ -88,8 +88,7 @@ pub(crate) async fn each_rule_of_the_guide(server: &RedisServer) {
             "+get" | "+set" | "+del" | "+pttl" | "+pexpire" => Expected::Refused(missing),
             "&redlock:released:*" | "+publish" | "+subscribe" => Expected::Warns("no notices"),
             "+info" => Expected::Warns("INFO is not permitted"),
-            "+script|load" => Expected::Refused("'script"),
-            "+eval" | "+unsubscribe" => Expected::Works,
+            "+script|load" | "+eval" | "+unsubscribe" => Expected::Works,
             other => panic!("what happens without {other}?"),
         };
         command(server, &["SCRIPT", "FLUSH"]).await;

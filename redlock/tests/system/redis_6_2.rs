@@ -3,6 +3,7 @@
 use testkit::RedisServer;
 
 use crate::support::agreement::compare;
+use crate::support::full_node::serves_held_leases_when_full;
 use crate::support::users::{each_rule_of_the_guide, restricted_users};
 use crate::support::{command, keeps_the_rules};
 
@@ -36,4 +37,9 @@ async fn the_user_of_the_guide_with_each_permission_missing_in_turn() {
 #[tokio::test]
 async fn users_who_may_only_read_or_only_use_some_keys() {
     restricted_users(&start().await).await;
+}
+
+#[tokio::test]
+async fn a_full_server_serves_held_leases_and_says_that_it_is_full() {
+    serves_held_leases_when_full(&start().await).await;
 }

@@ -128,7 +128,7 @@ const LUACHECK: Need = Need {
 pub(crate) const LINT: [&Need; 2] = [&PYTHON, &LUACHECK];
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 9] = [
+const WITHOUT_CONTAINERS: [&Need; 10] = [
     &REDIS,
     &SQL,
     &FAKETIME,

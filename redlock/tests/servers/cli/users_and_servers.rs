@@ -2,7 +2,7 @@
 
 use testkit::RedisServer;
 
-use crate::support::cli::{assert_status, stderr, stdout};
+use crate::support::cli::{assert_status, manager, stderr, stdout};
 use crate::support::command;
 use crate::support::topologies::{Sentinel, cluster};
 use crate::support::users::{
@@ -25,6 +25,21 @@ async fn users_who_may_only_read_or_only_use_some_keys() {
     restricted_users(&server).await;
     let url = user(&server, &["%R~*", "&*", "+@all"]).await;
     both_do("keys to read", &url, &[], Expected::Refused("~redlock:*")).await;
+}
+
+#[tokio::test]
+async fn a_server_without_script() {
+    let server = server_without("SCRIPT").await;
+    both_do("no SCRIPT", &server.url(), &[], Expected::Works).await;
+    let _held = manager(std::slice::from_ref(&server))
+        .lock("job")
+        .await
+        .unwrap();
+    assert_status(
+        &against(&server.url(), &["release", "--force", "job"]).await,
+        0,
+    );
+    assert_eq!(server.keys("job").await, [""; 0]);
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use redis::{ConnectionAddr, ErrorKind, RedisError};
 
+use super::script;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Step;
 
@@ -41,9 +42,9 @@ pub(super) fn explain(
     if text.contains("no permissions") {
         return NodeError::unsent(Cause::Auth, text);
     }
-    // The connection was closed in the middle of an answer. The next one may work.
-    if error.kind() == ErrorKind::Parse && text.contains("end of input") {
-        return NodeError::unsent(Cause::Refused, "the answer to the login was cut off");
+    // The server has begun to answer, so the scheme is right.
+    if script::is_cut_off(error) {
+        return failure;
     }
     if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
         return failure.with_advice(advice).into_lasting();

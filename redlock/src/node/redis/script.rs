@@ -46,13 +46,23 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
     let failure = node_error(error, None, routes);
     match error.code() {
         Some("NOSCRIPT") => CallError::UnknownScript,
-        _ if error.is_io_error() || error.is_unrecoverable_error() => CallError::Broken(failure),
+        _ if error.is_io_error() || is_cut_off(error) || error.is_unrecoverable_error() => {
+            CallError::Broken(failure)
+        }
         _ => CallError::Refused(failure),
     }
 }
 
+/// Whether the connection was closed in the middle of an answer. The next connection may work.
+pub(super) fn is_cut_off(error: &RedisError) -> bool {
+    error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
+}
+
 /// Converts `error`, and removes `secret` from its text.
 pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool) -> NodeError {
+    if is_cut_off(error) {
+        return NodeError::new(Cause::Refused, "an answer was cut off");
+    }
     let mut text = without_secret(&error.to_string(), secret);
     let advice = match error.code() {
         Some("CROSSSLOT") => {

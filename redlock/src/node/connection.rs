@@ -18,6 +18,7 @@ mod worker;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -184,6 +185,11 @@ impl<S: Session + 'static> Connection<S> {
 }
 
 impl State {
+    /// Returns `limit`, or the node timeout if that is longer.
+    fn at_least_node_timeout(&self, limit: Duration) -> Duration {
+        limit.max(self.known.lock().eligibility.node_timeout())
+    }
+
     /// Loads the script on a server, and notes its `INFO`.
     async fn introduce(&self, session: &mut impl Session) -> Result<(), NodeError> {
         let max_ttl = self.known.lock().eligibility.max_ttl();

@@ -17,7 +17,8 @@ use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::{Reply, Request, Role};
 
-/// How often `INFO` is sent. After this time without an answer, a connection with open calls is given up.
+/// How often `INFO` is sent. After this time without an answer, or the node timeout if that is
+/// longer, a connection with open calls is given up.
 const SILENCE: Duration = Duration::from_secs(5);
 /// The same at the end of a quarantine: the node votes after one more `INFO`.
 const END_OF_QUARANTINE: Duration = Duration::from_millis(250);
@@ -92,10 +93,11 @@ impl<'a, S: Session> Exchange<'a, S> {
     /// Gives up a silent connection, and sends `INFO` when it is due. Returns when to check again.
     fn check(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
-        if !self.open.is_empty() && now >= self.last_answer + SILENCE {
+        let silence = self.state.at_least_node_timeout(SILENCE);
+        if !self.open.is_empty() && now >= self.last_answer + silence {
             return Err(NodeError::new(
                 Cause::Timeout,
-                format!("no answer for {SILENCE:?}"),
+                format!("no answer for {silence:?}"),
             ));
         }
         if now >= self.next_info {
@@ -110,7 +112,7 @@ impl<'a, S: Session> Exchange<'a, S> {
             self.call(vec![info]);
             self.next_info = now + until_info(self.state);
         }
-        Ok(self.next_info.min(self.last_answer + SILENCE))
+        Ok(self.next_info.min(self.last_answer + silence))
     }
 
     /// Sends `next` and all other ready requests as one call, of about `most_keys` lock keys.
@@ -184,7 +186,8 @@ impl<'a, S: Session> Exchange<'a, S> {
     async fn load(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
-        timeout(CONNECT, self.state.introduce(&mut self.session))
+        let limit = self.state.at_least_node_timeout(CONNECT);
+        timeout(limit, self.state.introduce(&mut self.session))
             .await
             .map_err(silent)??;
         for pending in self.replay.finish().into_iter().rev() {

@@ -9,7 +9,9 @@ use super::*;
 use crate::clock::Clock;
 use crate::node::{Answered, Reply};
 use crate::protocol::fencing::FencingToken;
+use crate::protocol::limits::Limits;
 use crate::protocol::resource::Claim;
+use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
 
 /// A server with one key.
@@ -125,4 +127,102 @@ async fn keeps_its_grant(calls: usize) -> bool {
     // Time is paused, so the worker has done everything by then.
     tokio::time::sleep(Duration::from_secs(1)).await;
     server.lock().is_locked
+}
+
+/// A server whose calls and introductions each take `delay`.
+#[derive(Clone)]
+struct Slow {
+    delay: Duration,
+    server: Arc<Mutex<Server>>,
+}
+
+impl Session for Slow {
+    type Answer = Vec<Answered>;
+
+    async fn introduce(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
+        tokio::time::sleep(self.delay).await;
+        Ok(None)
+    }
+
+    fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer> {
+        let (delay, answer) = (self.delay, self.server.call(requests));
+        Box::pin(async move {
+            tokio::time::sleep(delay).await;
+            answer.await
+        })
+    }
+
+    fn replies(_: &[Pending], answer: Self::Answer) -> Vec<Answered> {
+        answer
+    }
+
+    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::Answer> {
+        self.server.subscribe(keys, is_wanted)
+    }
+
+    async fn notice(&mut self) -> Result<Notice, NodeError> {
+        self.server.notice().await
+    }
+
+    fn limits(&self) -> CallLimits {
+        self.server.limits()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_answer_within_the_node_timeout_keeps_the_connection() {
+    assert_eq!(connections_for_an_acquire(7, Vec::new()).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_load_of_the_script_within_the_node_timeout_keeps_the_connection() {
+    let errors = vec![CallError::UnknownScript];
+    assert_eq!(connections_for_an_acquire(3, errors).await, 1);
+}
+
+/// Counts the connections until a slow server has answered, with a node timeout of 20 s.
+async fn connections_for_an_acquire(delay_seconds: u64, errors: Vec<CallError>) -> usize {
+    let server = Server {
+        is_locked: false,
+        calls: 2,
+        errors,
+    };
+    let session = Slow {
+        delay: Duration::from_secs(delay_seconds),
+        server: Arc::new(Mutex::new(server)),
+    };
+    let connections = Arc::new(Mutex::new(0));
+    let counter = Arc::clone(&connections);
+    let transport = Transport {
+        connect: Box::new(move |_| {
+            *counter.lock() += 1;
+            Box::pin(std::future::ready(Ok(session.clone())))
+        }),
+        clock: Clock::Tokio {
+            epoch: Duration::ZERO,
+        },
+        rng: Arc::new(Rng::System),
+        is_cluster: false,
+    };
+    let ttl = Duration::from_secs(600);
+    let limits = Limits {
+        ttl,
+        max_ttl: ttl,
+        node_timeout: Duration::from_secs(20),
+        drift_factor: 0.0,
+        remember: ttl,
+    };
+    let connection = Connection::new("node".into(), transport);
+    connection.join(&Peers::new(limits, RestartGuard::Off));
+    let (deliver, answer) = tokio::sync::oneshot::channel();
+    let request = Request::Acquire {
+        claim: Arc::new(Claim::new(["order:42".to_owned()].into(), "value")),
+        ttl,
+        proposal: FencingToken::ZERO,
+        span: 1,
+    };
+    connection.send(request, Responder::new(|answer| drop(deliver.send(answer))));
+    let answer = tokio::time::timeout(ttl, answer).await.unwrap().unwrap();
+    assert!(matches!(answer, Ok(Reply::Granted { .. })), "{answer:?}");
+    *connections.lock()
 }

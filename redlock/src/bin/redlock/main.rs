@@ -103,8 +103,13 @@ fn misused(error: &clap::Error) -> ExitCode {
     ExitCode::from(USAGE)
 }
 
-/// Hides our arguments with an `@` in `message`, because they may be URLs with a password.
+/// Hides our arguments with an `@` in `message`, because they may be URLs with a password. Replaces
+/// a message with PEM text, because clap may repeat any part of a private key.
 fn without_secrets(message: &str) -> String {
+    if settings::is_pem(message) {
+        return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
+            .to_owned();
+    }
     let words = std::env::args_os()
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned());

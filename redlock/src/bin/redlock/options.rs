@@ -207,7 +207,13 @@ pub(crate) struct NodeOptions {
     #[arg(long, value_name = "FILE", requires = "key")]
     pub(crate) cert: Option<PathBuf>,
     /// PEM file with the private key of --cert.
-    #[arg(long, value_name = "FILE", requires = "cert")]
+    // Without `allow_hyphen_values`, clap would print a key that is given in the place of its file.
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "cert",
+        allow_hyphen_values = true
+    )]
     pub(crate) key: Option<PathBuf>,
     /// Print JSON, one object per line: answers on standard output, events and errors on standard error.
     #[arg(long)]

@@ -159,11 +159,16 @@ fn certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, Failur
     }))
 }
 
+/// Whether `text` is the content of a PEM file, which may be a private key.
+pub(crate) fn is_pem(text: &str) -> bool {
+    text.contains("-----BEGIN") || text.contains("-----END")
+}
+
 fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
     std::fs::read(path).map_err(|error| {
         // A key or a URL may have been given in the place of a file.
         let path = path.to_string_lossy();
-        let is_secret = path.contains(['\n', '@']);
+        let is_secret = option == "--key" || path.contains(['\n', '@']) || is_pem(&path);
         let path = if is_secret { "***" } else { &path };
         Failure::usage(format!("{option}: `{path}` cannot be read: {error}"))
     })

@@ -63,3 +63,35 @@ async fn passwords_in_the_wrong_place_are_not_repeated() {
     }
     printed(&["run", "--help"], Some(url), &[0]).await;
 }
+
+#[tokio::test]
+async fn a_key_in_the_place_of_its_file_is_not_repeated() {
+    let body = ENDS.join("+/") + "==";
+    let lines = [
+        "-----BEGIN PRIVATE KEY-----",
+        &body,
+        "-----END PRIVATE KEY-----",
+    ];
+    let pems = [
+        lines.join("\n"),
+        lines.join(" "),
+        format!(" {}", lines.concat()),
+    ];
+    let file = env!("CARGO_MANIFEST_PATH");
+    let mut cases = vec![("--key", body.clone()), ("--key", format!("--{body}"))];
+    for option in ["--key", "--cert", "--cacert"] {
+        cases.extend(pems.clone().map(|pem| (option, pem)));
+    }
+    for (option, value) in cases {
+        let other: &[&str] = match option {
+            "--key" => &["preflight", "--cert", file],
+            "--cert" => &["preflight", "--key", file],
+            _ => &["preflight", "--json"],
+        };
+        for given in [&[option, &value][..], &[&format!("{option}={value}")]] {
+            let args = [other, given].concat();
+            let text = printed(&args, Some("rediss://127.0.0.1:1"), &[64]).await;
+            assert!(text.contains(option), "{text}");
+        }
+    }
+}

@@ -26,8 +26,8 @@ pub enum LockError {
         /// The [owner](crate::Builder::owner) of the lock, or the value if another kind of client has set it. `None` if
         /// no client is known to hold a quorum of nodes, for example because several ask at the same moment.
         holder: Option<String>,
-        /// Whether keys that never expire are in the way. Such a key is no lease, and may be data of
-        /// an application, so the message does not show it.
+        /// Whether keys that never expire leave no quorum. Such a key is no lease, and may be data
+        /// of an application, so the message does not show it.
         never_expires: bool,
     },
     /// No quorum of nodes granted the lock, because nodes did not answer or do not vote.

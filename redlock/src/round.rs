@@ -141,14 +141,19 @@ pub(crate) struct Verdict {
 
 impl Verdict {
     /// Returns the nodes that failed. A silent node counts only if the round timed out, because a round that is lost
-    /// early does not wait for all nodes.
+    /// early does not wait for all nodes. Beside a key that never expires, it does wait.
     pub(crate) fn failures(&self, nodes: &Nodes) -> Vec<NodeFailure> {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
+        let data = NodeError::new(Cause::WrongType, "the key never expires, so it is no lease");
+        let has_waited = self.tally.outcome() == Outcome::Pending || self.has_some_data();
         let failure = |(name, answer): (&str, &Option<Answered>)| match answer {
             Some(Ok(Reply::NotHeld)) => Some(NodeFailure::new(name, &lost)),
+            Some(Ok(Reply::Held {
+                remaining: None, ..
+            })) => Some(NodeFailure::new(name, &data)),
             Some(Ok(_)) => None,
             Some(Err(error)) => Some(NodeFailure::new(name, error)),
-            None if self.tally.outcome() != Outcome::Pending => None,
+            None if !has_waited => None,
             None => Some(NodeFailure::new(name, &nodes.timeout_error(self.limit))),
         };
         nodes
@@ -193,12 +198,27 @@ impl Verdict {
         self.lasting() > nodes - quorum(nodes)
     }
 
-    /// Whether keys that never expire are the only holders, or leave no quorum by themselves.
+    /// How many nodes have a key that never expires.
+    fn data(&self) -> usize {
+        self.held().filter(|(_, left)| left.is_none()).count()
+    }
+
+    /// Whether keys that never expire leave no quorum by themselves.
     pub(crate) fn is_blocked_by_data(&self) -> bool {
-        let leases = self.held().filter(|(_, left)| left.is_some()).count();
-        let data = self.held().count() - leases;
         let nodes = self.answers.len();
-        data > 0 && (leases == 0 || data > nodes - quorum(nodes))
+        self.data() > nodes - quorum(nodes)
+    }
+
+    /// Whether there are keys that never expire, but too few to prevent a quorum by themselves.
+    pub(crate) fn has_some_data(&self) -> bool {
+        self.data() > 0 && !self.is_blocked_by_data()
+    }
+
+    /// Whether keys that never expire leave a quorum only with nodes that have failed or are
+    /// silent. The end of a lease does not help then, but the return of a node does.
+    pub(crate) fn lacks_nodes_beside_data(&self) -> bool {
+        let replies = self.answers.iter().flatten().flatten().count();
+        self.has_some_data() && replies - self.data() < quorum(self.answers.len())
     }
 
     /// The tokens of the nodes that granted.

@@ -18,7 +18,8 @@ pub enum Cause {
     /// Wrong user or password, or a user who may not run the commands the lock needs.
     #[error("not authorized")]
     Auth,
-    /// The key holds something that is no lock. Redisson keeps a hash there.
+    /// The key holds something that is no lock: another type, or a value that never expires.
+    /// Redisson keeps a hash there.
     #[error("wrong type")]
     WrongType,
     /// The server was started so recently that it may have forgotten a lease that still stands.

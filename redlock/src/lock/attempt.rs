@@ -134,7 +134,8 @@ impl Attempt<'_> {
         // The round may take longer while connections come up.
         let extra = plan.left.unwrap_or(CONNECTING).min(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
-        if verdict.tally.outcome() == Outcome::Lost && verdict.lasting() > 0 {
+        let may_last = verdict.lasting() > 0 || verdict.has_some_data();
+        if verdict.tally.outcome() == Outcome::Lost && may_last {
             // Only all answers tell whether a retry can succeed.
             verdict = nodes
                 .wait(&self.round, Until::Complete, limit, Duration::ZERO)
@@ -219,6 +220,7 @@ impl Attempt<'_> {
         if held().next().is_none()
             || verdict.tally.outcome() == Outcome::Pending
             || verdict.tally.crippled()
+            || verdict.lacks_nodes_beside_data()
         {
             return self.unavailable(verdict);
         }

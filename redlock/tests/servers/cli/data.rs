@@ -1,10 +1,14 @@
 //! A lock name that is the key of an application's data.
 
-use serde_json::Value;
-use testkit::{RedisServer, Reply};
+use std::net::SocketAddr;
 
-use crate::support::cli::{assert_status, json, manager, output, redlock, stderr, stdout};
-use crate::support::command;
+use serde_json::Value;
+use testkit::{RedisServer, Reply, eventually};
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpSocket, TcpStream};
+
+use crate::support::cli::{assert_status, ended, json, manager, output, redlock, stderr, stdout};
+use crate::support::{SECOND, command};
 
 const DATA: &str = r#"{"rows":17}"#;
 
@@ -95,4 +99,73 @@ async fn the_messages_of_the_library_do_not_show_data() {
         assert!(said.contains("never expires"), "{said}");
         assert!(!said.contains("rows"), "{said}");
     }
+}
+
+#[tokio::test]
+async fn data_on_one_node_and_a_dead_node_are_both_named() {
+    let servers = with_data(1).await;
+    let (dead, _reserved) = closed_port();
+    let nodes = format!("{},{},redis://{dead}", servers[0].url(), servers[1].url());
+    // The second time, the attempt of another client is on the free node.
+    for _ in 0..2 {
+        for options in [&["--if-held", "skip"][..], &[]] {
+            let run = ["run", "report", "--nodes", &nodes, "--wait", "0"];
+            let args = [&run, options, &["--", "true"]].concat();
+            let refused = output(redlock(&servers, &args)).await;
+            assert_status(&refused, 69);
+            let said = stderr(&refused);
+            assert!(said.contains(&format!("{dead}: no connection")), "{said}");
+            assert!(said.contains("never expires"), "{said}");
+            assert!(!said.contains("rows"), "{said}");
+        }
+        command(&servers[1], &["SET", "report", "theirs", "EX", "600"]).await;
+    }
+}
+
+/// Returns an address that refuses connections, and the socket that reserves it.
+fn closed_port() -> (SocketAddr, TcpSocket) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    (socket.local_addr().unwrap(), socket)
+}
+
+#[tokio::test]
+async fn a_job_that_may_be_skipped_waits_for_a_node_beside_data() {
+    let servers = with_data(1).await;
+    let (late, socket) = closed_port();
+    let nodes = format!("{},{},redis://{late}", servers[0].url(), servers[1].url());
+    let run = ["run", "report", "--nodes", &nodes, "--if-held", "skip"];
+    let args = [&run[..], &["--", "echo", "done"]].concat();
+    let child = redlock(&servers, &args).spawn().unwrap();
+    // The first attempt leaves a counter on the free node.
+    eventually(30 * SECOND, || async {
+        !servers[1].keys("redlock:fence:*").await.is_empty()
+    })
+    .await;
+    let (listener, upstream) = (socket.listen(8).unwrap(), servers[2].addr());
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = TcpStream::connect(upstream).await.unwrap();
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
+    let done = ended(child).await;
+    assert_status(&done, 0);
+    assert_eq!(stdout(&done), "done\n");
+}
+
+#[tokio::test]
+async fn a_key_of_another_type_is_named_and_kept() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    command(&servers[0], &["HSET", "h", "a", "b"]).await;
+    for args in [
+        &["run", "h", "--if-held", "skip", "--wait", "0", "--", "true"][..],
+        &["inspect", "h"],
+        &["release", "--force", "h", "--include-data"],
+    ] {
+        let refused = output(redlock(&servers, args)).await;
+        assert_status(&refused, 69);
+        assert!(stderr(&refused).contains("wrong type"), "{refused:?}");
+    }
+    assert_eq!(servers[0].keys("h").await, ["h"]);
 }

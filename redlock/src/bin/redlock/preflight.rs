@@ -9,20 +9,29 @@ use crate::output::{self, Failure, Output};
 use crate::settings::Urls;
 use crate::status::OK;
 
+const SOME_NAMES: &str = "names outside the user's key patterns cannot be locked: give a \
+    --key-prefix that the user may use";
+
 pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> Result<u8, Failure> {
     let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
     let mut preflight = redlock.preflight().await;
+    let locks_some_names = preflight.has_quorum();
     // With these options, `run` would fail for some names.
     for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
         node.ineligible = Some(Cause::Auth);
     }
     let quorum = preflight.has_quorum();
+    let votes = if locks_some_names && !quorum {
+        SOME_NAMES.to_owned()
+    } else {
+        votes(&preflight)
+    };
     output.answer(
         || {
             if options.verbose {
-                format!("{}\n{preflight}", votes(&preflight))
+                format!("{votes}\n{preflight}")
             } else {
-                summary(&preflight)
+                summary(&votes, &preflight)
             }
         },
         || {
@@ -35,18 +44,22 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     );
     if quorum {
         Ok(OK)
+    } else if locks_some_names {
+        Err(Failure::unavailable(
+            "no quorum of lock nodes votes on every name",
+        ))
     } else {
         Err(Failure::unavailable("no quorum of lock nodes votes"))
     }
 }
 
 /// What matters: how many nodes vote, and what to fix.
-fn summary(preflight: &Preflight) -> String {
+fn summary(votes: &str, preflight: &Preflight) -> String {
     let warnings = preflight
         .warnings
         .iter()
         .map(|warning| format!("\nwarning: {warning}"));
-    votes(preflight) + &warnings.collect::<String>()
+    votes.to_owned() + &warnings.collect::<String>()
 }
 
 fn votes(preflight: &Preflight) -> String {

@@ -126,3 +126,15 @@ async fn a_user_who_may_load_scripts_but_not_run_eval_can_release_by_force() {
     assert_status(&against(&url, &["release", "--force", "job"]).await, 0);
     assert_eq!(server.keys("job").await, [""; 0]);
 }
+
+#[tokio::test]
+async fn preflight_says_that_a_user_may_lock_only_some_names() {
+    let server = RedisServer::start().await.unwrap();
+    let url = user(&server, &["~app:*", "~redlock:*", "&*", "+@all"]).await;
+    assert_status(&against(&url, &["run", "app:j", "--", "true"]).await, 0);
+    let refused = against(&url, &["preflight"]).await;
+    assert_status(&refused, 69);
+    let said = stdout(&refused) + &stderr(&refused);
+    assert!(!said.contains("no lock can be taken"), "{said}");
+    assert!(said.contains("--key-prefix"), "{said}");
+}

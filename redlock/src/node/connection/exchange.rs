@@ -120,13 +120,19 @@ impl<'a, S: Session> Exchange<'a, S> {
         let mut requests = Vec::new();
         let mut keys = 0;
         while let Some(pending) = next {
+            if pending.is_alone && !requests.is_empty() {
+                self.inbox.first.push_front(pending);
+                break;
+            }
+            let is_alone = pending.is_alone;
             keys += pending.request.lock_keys().len();
+            self.postponed.cancel_for(&pending.request);
             match pending.request {
                 // A call of its own, because it is no operation of the script.
                 Request::Info { .. } => self.call(vec![pending]),
                 _ => requests.extend(self.admit(pending)),
             }
-            next = if keys < most_keys {
+            next = if keys < most_keys && !is_alone {
                 self.inbox.ready()
             } else {
                 None
@@ -197,7 +203,7 @@ impl<'a, S: Session> Exchange<'a, S> {
     }
 
     fn answered(&mut self, answer: Result<S::Answer, CallError>) -> Result<(), NodeError> {
-        let Some((requests, since)) = self.open.pop_front() else {
+        let Some((mut requests, since)) = self.open.pop_front() else {
             return Ok(());
         };
         self.last_answer = Instant::now();
@@ -208,6 +214,16 @@ impl<'a, S: Session> Exchange<'a, S> {
         );
         let replies = match answer {
             Ok(answer) => S::replies(&requests, answer),
+            Err(CallError::Refused(error))
+                if *error.cause() == Cause::Auth && requests.len() > 1 =>
+            {
+                // One forbidden key stops the whole call before it runs. The replay keeps the order.
+                for pending in &mut requests {
+                    pending.is_alone = true;
+                }
+                self.replay.add(requests);
+                return Ok(());
+            }
             Err(CallError::Refused(error)) => vec![Err(error); requests.len()],
             Err(CallError::UnknownScript) => {
                 // Open calls may still run, if another client loads the script. So the next call waits for them.
@@ -255,6 +271,8 @@ impl<'a, S: Session> Exchange<'a, S> {
             self.replay.add([pending]);
             return Ok(());
         }
+        // The release may have been refused after this request was sent.
+        self.postponed.cancel_for(&pending.request);
         let mut outcome = Ok(());
         match &mut reply {
             // The release that was sent first may have deleted the key.

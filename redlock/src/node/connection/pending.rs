@@ -16,6 +16,8 @@ pub(crate) struct Pending {
     /// When the keys of a release have expired.
     expires: Option<Instant>,
     purpose: Purpose,
+    /// Whether the request needs a call of its own, because a call that it shared was forbidden.
+    pub(super) is_alone: bool,
     /// Counts the request in the backlog. The worker sends its own requests also without a slot.
     _slot: Option<Slot>,
     /// Counts a release that the node has refused.
@@ -54,6 +56,7 @@ impl Pending {
             responder,
             expires,
             purpose: Purpose::First,
+            is_alone: false,
             _slot: slot,
             postponed: None,
         }

@@ -2,11 +2,14 @@
 //! expired. The connection stays open meanwhile, because the node may carry out other requests.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::Pending;
+use crate::node::Request;
+use crate::protocol::fencing::FencingToken;
 
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -29,6 +32,20 @@ impl Postponed {
             self.pause.as_mut().reset(Instant::now() + PAUSE);
         }
         self.releases.push(release);
+    }
+
+    /// Drops the releases of a mark that `request` sets anew. They would delete the new mark.
+    pub(super) fn cancel_for(&mut self, request: &Request) {
+        if let Request::Heal { claim, token, .. } = request
+            && *token == FencingToken::ZERO
+        {
+            self.releases.retain(|release| {
+                !release
+                    .request
+                    .claim()
+                    .is_some_and(|other| Arc::ptr_eq(claim, other))
+            });
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,4 +1,5 @@
-//! Requests that found no script on the server. They are sent again once it is loaded.
+//! Requests that found no script on the server, or shared a call with a forbidden key. They are
+//! sent again once the open calls are answered and the script is loaded.
 
 use super::Pending;
 use crate::error::{Cause, NodeError};

@@ -25,13 +25,13 @@ struct Server {
 
 impl Server {
     fn reply(&mut self, pending: &Pending) -> Answered {
-        self.is_locked = matches!(pending.request, Request::Acquire { .. });
-        Ok(if self.is_locked {
-            Reply::Granted {
+        self.is_locked = !matches!(pending.request, Request::Release { .. });
+        Ok(match pending.request {
+            Request::Acquire { .. } => Reply::Granted {
                 token: FencingToken::ZERO,
-            }
-        } else {
-            Reply::Released { listeners: 0 }
+            },
+            Request::Release { .. } => Reply::Released { listeners: 0 },
+            _ => Reply::Done,
         })
     }
 }
@@ -92,21 +92,7 @@ async fn keeps_its_grant(calls: usize) -> bool {
         CallError::UnknownScript,
         CallError::Broken(NodeError::new(Cause::Refused, "closed")),
     ];
-    let server = Arc::new(Mutex::new(Server {
-        is_locked: false,
-        calls,
-        errors,
-    }));
-    let session = Arc::clone(&server);
-    let transport = Transport {
-        connect: Box::new(move |_| Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
-        clock: Clock::Tokio {
-            epoch: Duration::ZERO,
-        },
-        rng: Arc::new(Rng::System),
-        is_cluster: false,
-    };
-    let connection = Connection::new("node".into(), transport);
+    let (server, connection) = connect(calls, errors);
     let (claim, ttl) = (
         Arc::new(Claim::new(["order:42".to_owned()].into(), "value")),
         Duration::from_secs(10),
@@ -225,4 +211,47 @@ async fn connections_for_an_acquire(delay_seconds: u64, errors: Vec<CallError>) 
     let answer = tokio::time::timeout(ttl, answer).await.unwrap().unwrap();
     assert!(matches!(answer, Ok(Reply::Granted { .. })), "{answer:?}");
     *connections.lock()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_release_does_not_delete_a_mark_that_was_set_after_it() {
+    // The mark is sent before the refusal arrives, or just before the release is due again.
+    for pause in [0, 100].map(Duration::from_millis) {
+        let busy = CallError::Refused(NodeError::new(Cause::NotReady, "BUSY"));
+        let (server, connection) = connect(2, vec![busy]);
+        let claim = Arc::new(Claim::new(["mark".to_owned()].into(), "value"));
+        let ttl = Duration::from_secs(2);
+        let release = Request::Release {
+            claim: Arc::clone(&claim),
+            notify: false,
+            keep: Duration::ZERO,
+            ttl,
+        };
+        connection.send(release, Responder::new(drop));
+        tokio::time::sleep(pause).await;
+        connection.send(Request::mark(&claim, ttl), Responder::new(drop));
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert!(server.lock().is_locked, "after {pause:?}");
+    }
+}
+
+fn connect(
+    calls: usize,
+    errors: Vec<CallError>,
+) -> (Arc<Mutex<Server>>, Connection<Arc<Mutex<Server>>>) {
+    let server = Arc::new(Mutex::new(Server {
+        is_locked: false,
+        calls,
+        errors,
+    }));
+    let session = Arc::clone(&server);
+    let transport = Transport {
+        connect: Box::new(move |_| Box::pin(std::future::ready(Ok(Arc::clone(&session))))),
+        clock: Clock::Tokio {
+            epoch: Duration::ZERO,
+        },
+        rng: Arc::new(Rng::System),
+        is_cluster: false,
+    };
+    (server, Connection::new("node".into(), transport))
 }

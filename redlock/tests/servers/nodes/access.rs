@@ -152,3 +152,29 @@ async fn a_unix_socket_will_do() {
     assert_eq!(server.keys("order:42").await, ["order:42"]);
     guard.release().await.unwrap();
 }
+
+/// The runtime has one thread, so the requests that are made together share a call.
+#[tokio::test]
+async fn a_forbidden_name_does_not_fail_the_requests_that_travel_with_it() {
+    let server = RedisServer::start().await.unwrap();
+    let url = user(&server, &["~app:*", "~redlock:*", "+@all", "allchannels"]).await;
+    let redlock = unguarded().nodes([&url]).build().unwrap();
+    let released = redlock.lock("app:released").await.unwrap();
+    let extended = redlock.lock("app:extended").await.unwrap();
+
+    let (forbidden, release, extension, acquired) = tokio::join!(
+        redlock.try_lock("forbidden"),
+        released.release(),
+        extended.extend(5 * SECOND),
+        redlock.try_lock("app:acquired"),
+    );
+    release.unwrap();
+    extension.unwrap();
+    let _acquired = acquired.unwrap();
+    let error = forbidden.unwrap_err().to_string();
+    assert!(error.contains("`forbidden`"), "{error}");
+    for (key, exists) in [("app:released", 0), ("app:acquired", 1)] {
+        let found = command(&server, &["EXISTS", key]).await;
+        assert_eq!(found, testkit::Reply::Int(exists), "{key}");
+    }
+}

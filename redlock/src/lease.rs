@@ -62,8 +62,6 @@ struct State {
     /// Whether the lease waits for the task that it was handed to. That task may never be polled again, so the lease is
     /// not renewed meanwhile.
     is_untaken: bool,
-    /// The nodes that did not grant the lease, and are not known to hold it yet.
-    gaps: Gaps,
     /// Set once, when the lease is over.
     loss: Option<LossReason>,
     /// The time under which the lease is in the schedule of renewals.
@@ -83,7 +81,6 @@ impl Lease {
         nodes: &Arc<Nodes>,
         renewals: &Arc<Renewals>,
         grant: Grant,
-        gaps: Gaps,
         options: LockOptions,
     ) -> Self {
         static LAST_ID: AtomicU64 = AtomicU64::new(0);
@@ -95,7 +92,6 @@ impl Lease {
                 .renew
                 .then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
             is_untaken: false,
-            gaps,
             loss: None,
             scheduled_at: None,
         };
@@ -284,9 +280,8 @@ impl Lease {
             token,
             ..grant.clone()
         };
-        let gaps = state.gaps.clone();
         drop(state);
-        let next = Self::new(nodes, renewals, next, gaps, options);
+        let next = Self::new(nodes, renewals, next, options);
         next.inner.state.lock().is_untaken = true;
         Some(next)
     }

@@ -39,6 +39,7 @@ impl Lease {
         // Not under the lock, because a loss is logged.
         let round =
             round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
+        self.inner.grant.gaps.asked(&round, |_| true);
         let verdict = nodes
             .wait(&round, Until::Decided, limit, self.validity())
             .await;
@@ -77,41 +78,46 @@ impl Lease {
         }
     }
 
-    /// Gives the lease back to nodes that had lost it, once every node has answered the extension or the node timeout
-    /// is over. No task waits for the answers: healed nodes count in the next extension.
+    /// Gives the lease to the nodes that lack it, once every node has answered the extension or the
+    /// node timeout is over. Healed nodes count in the next extension.
     pub(super) async fn heal(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
+        let limit = nodes.limits.round(ttl);
         let verdict = nodes
-            .wait(
-                extended,
-                Until::Complete,
-                nodes.limits.round(ttl),
-                Duration::ZERO,
-            )
+            .wait(extended, Until::Complete, limit, Duration::ZERO)
             .await;
         let is_lost = |node: usize| matches!(verdict.answers[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
             return;
         }
-        // `Lease::release` takes this lock too, so the heal is sent before the release or not at all.
-        let _sending = self.inner.sending.lock();
-        if self.loss().is_some() && !planted("heal-before-quorum") {
-            return;
-        }
-        metrics::count("redlock_heals_total", None, 1);
-        let claim = Arc::clone(&self.inner.grant.claim);
-        background::log(
-            move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"),
-        );
         let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
-        nodes.ask(|node| {
-            is_lost(node).then(|| Request::Heal {
-                claim: Arc::clone(claim),
-                ttl,
-                token,
+        let round = {
+            // `Lease::release` takes this lock too, so the heal is sent before the release or not at all.
+            let _sending = self.inner.sending.lock();
+            if self.loss().is_some() && !planted("heal-before-quorum") {
+                return;
+            }
+            nodes.ask(|node| {
+                is_lost(node).then(|| Request::Heal {
+                    claim: Arc::clone(claim),
+                    ttl,
+                    token,
+                })
             })
-        });
+        };
+        self.inner.grant.gaps.asked(&round, is_lost);
+        let healed = nodes
+            .wait(&round, Until::Complete, limit, Duration::ZERO)
+            .await;
+        let mut replies = healed.answers.iter().flatten().flatten();
+        if replies.any(|reply| *reply == Reply::Done) {
+            metrics::count("redlock_heals_total", None, 1);
+            let claim = Arc::clone(claim);
+            background::log(
+                move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"),
+            );
+        }
     }
 
     /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has taken the lease.

@@ -1,26 +1,34 @@
-//! Gives a new lease to the nodes that did not grant it.
+//! Brings the renewal of a new lease forward while some node lacks it.
 //!
 //! A lease on a bare quorum is lost if one of its nodes fails. The other nodes were often taken or
-//! unreachable only for a moment, so the client does not wait for the first renewal to heal them.
-//! These nodes are a minority, so they cannot bring back a lease that a quorum has lost.
+//! unreachable only for a moment, and a renewal heals them.
+//!
+//! NOTE: these nodes must not be healed without a renewal. Another client may have had the lock
+//! meanwhile, and a healed node could complete a quorum that hides this loss.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+
 use super::Lease;
 use crate::clock::Moment;
-use crate::metrics;
-use crate::node::{ConnectionState, Reply, Request};
+use crate::node::{ConnectionState, Reply};
+use crate::round::nodes::Nodes;
 use crate::round::{Round, Verdict};
 
 /// The first and shortest pause. Most answers have arrived by then, and short leases have ended.
 const SOON: Duration = Duration::from_millis(50);
-/// After this time, only renewals heal the lease.
+/// After this time, renewals are no longer brought forward.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The nodes that may lack a lease.
-#[derive(Clone)]
+/// The nodes that may lack a claim. All leases of the claim share them, so that one early renewal
+/// serves all readers.
 pub(crate) struct Gaps {
+    state: Mutex<State>,
+}
+
+struct State {
     gaps: Vec<Gap>,
     due: Moment,
 }
@@ -28,13 +36,13 @@ pub(crate) struct Gaps {
 #[derive(Clone)]
 struct Gap {
     node: usize,
-    /// The last round that asked the node to hold the lease.
+    /// The last round that asked the node to hold the claim.
     asked_in: Arc<Round>,
 }
 
 impl Gaps {
-    /// Returns the nodes that had not granted the lease when `round` was won with `verdict`.
-    pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Self {
+    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`.
+    pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Arc<Self> {
         let answers = verdict.answers.iter().enumerate();
         let others =
             answers.filter(|(_, answer)| !matches!(answer, Some(Ok(Reply::Granted { .. }))));
@@ -42,77 +50,71 @@ impl Gaps {
             node,
             asked_in: Arc::clone(round),
         };
-        Self {
+        let state = Mutex::new(State {
             gaps: others.map(gap).collect(),
             due: now.after(SOON),
-        }
+        });
+        Arc::new(Self { state })
     }
 
     /// Returns when to check the nodes next; `None` if no node is left.
     pub(super) fn due(&self) -> Option<Moment> {
-        (!self.gaps.is_empty()).then_some(self.due)
+        let state = self.state.lock();
+        (!state.gaps.is_empty()).then_some(state.due)
+    }
+
+    /// Notes that `round` asks the nodes that match `is_asked` to hold the claim.
+    pub(super) fn asked(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
+        let mut state = self.state.lock();
+        for gap in state.gaps.iter_mut().filter(|gap| is_asked(gap.node)) {
+            gap.asked_in = Arc::clone(round);
+        }
+    }
+
+    /// Returns the nodes that still lack a claim of this `age`, if a check is due. Plans the next.
+    fn check(&self, now: Moment, age: Duration) -> Vec<Gap> {
+        let mut state = self.state.lock();
+        if state.due > now {
+            return Vec::new();
+        }
+        state.due = now.after(SOON.max(age / 2));
+        state.gaps.retain(|gap| !gap.is_closed() && age < PATIENCE);
+        // A process may hold very many leases.
+        state.gaps.shrink_to_fit();
+        state.gaps.clone()
     }
 }
 
 impl Gap {
-    /// Whether the node needs no further heal: it holds the lease, or it never will.
+    /// Whether the node needs no heal: it holds the claim, or it never will.
     fn is_closed(&self) -> bool {
         match self.asked_in.answer(self.node) {
             None | Some(Ok(Reply::Held { .. } | Reply::NotHeld)) => false,
-            Some(Ok(Reply::Done)) => {
-                metrics::count("redlock_heals_total", None, 1);
-                true
-            }
             Some(Ok(_)) => true,
             Some(Err(error)) => error.is_lasting(),
         }
     }
+
+    /// Whether the node is neither silent nor down.
+    fn is_reachable(&self, nodes: &Nodes) -> bool {
+        self.asked_in.answer(self.node).is_some()
+            && nodes.status(self.node).connection == ConnectionState::Up
+    }
 }
 
 impl Lease {
-    /// Sends a heal to each node that lacks the lease, if that is due. Plans the next check.
-    pub(super) fn close_gaps(&self) {
-        let now = self.inner.nodes.clock.now();
-        let state = self.inner.state.lock();
-        if state.gaps.due().is_none_or(|due| due > now) {
-            return;
-        }
-        let mut gaps = state.gaps.gaps.clone();
-        drop(state);
-        let age = now.since(self.inner.grant.claimed_at);
-        gaps.retain(|gap| !gap.is_closed() && age < PATIENCE);
-        if gaps.is_empty() {
-            // Frees the memory too, because a process may hold very many leases.
-            gaps = Vec::new();
-        } else {
-            self.heal_gaps(&mut gaps, now);
-        }
-        let due = now.after(SOON.max(age / 2));
-        self.inner.state.lock().gaps = Gaps { gaps, due };
-    }
-
-    fn heal_gaps(&self, gaps: &mut [Gap], now: Moment) {
+    /// Makes the renewal due now, if a check finds a reachable node that lacks the lease. A lease
+    /// without renewal stays as it is.
+    pub(super) fn check_gaps(&self) {
         let nodes = &self.inner.nodes;
-        // A node that is silent or down gets no further request.
-        let is_reachable = |gap: &&mut Gap| {
-            gap.asked_in.answer(gap.node).is_some()
-                && nodes.status(gap.node).connection == ConnectionState::Up
-        };
-        let reachable: Vec<_> = gaps.iter_mut().filter(is_reachable).collect();
-        // `Lease::release` takes this lock too, so the heal is sent before the release or not at all.
-        let _sending = self.inner.sending.lock();
-        let Some(ttl) = self.remaining(now).filter(|_| !reachable.is_empty()) else {
+        let now = nodes.clock.now();
+        if self.inner.state.lock().renew_at.is_none() {
             return;
-        };
-        let heal = Request::Heal {
-            claim: Arc::clone(self.claim()),
-            ttl,
-            token: self.inner.grant.range.top,
-        };
-        let is_asked = |node| reachable.iter().any(|gap| gap.node == node);
-        let round = nodes.ask(|node| is_asked(node).then(|| heal.clone()));
-        for gap in reachable {
-            gap.asked_in = Arc::clone(&round);
+        }
+        let grant = &self.inner.grant;
+        let gaps = grant.gaps.check(now, now.since(grant.claimed_at));
+        if gaps.iter().any(|gap| gap.is_reachable(nodes)) {
+            self.inner.state.lock().renew_at = Some(now);
         }
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::Gaps;
 use crate::clock::Moment;
 use crate::protocol::fencing::{FencingToken, TokenRange};
 use crate::protocol::limits::Access;
@@ -21,6 +22,8 @@ pub(crate) struct Grant {
     /// The reserved tokens, for the leases that follow in this process.
     pub(crate) range: TokenRange,
     pub(crate) holders: Holders,
+    /// The nodes that did not grant the claim, and are not known to hold it yet.
+    pub(crate) gaps: Arc<Gaps>,
 }
 
 /// The guards of this process that hold one claim.

@@ -120,7 +120,8 @@ impl Lease {
     /// Returns when the task should check this lease next; `None` once it is over.
     fn next_due(&self) -> Option<Moment> {
         let state = self.inner.state.lock();
-        let sooner = [state.renew_at, state.gaps.due()].into_iter().flatten();
+        let check_at = state.renew_at.and(self.inner.grant.gaps.due());
+        let sooner = [state.renew_at, check_at].into_iter().flatten();
         let due = sooner.fold(state.end(), Moment::min);
         state.loss.is_none().then_some(due)
     }
@@ -138,7 +139,7 @@ async fn run(renewals: Arc<Renewals>) {
             if lease.loss().is_some() {
                 continue;
             }
-            lease.close_gaps();
+            lease.check_gaps();
             let limit = lease.begin_renewal();
             renewals.schedule(&lease);
             if let Some(limit) = limit {

@@ -177,9 +177,9 @@ impl Attempt<'_> {
             token,
             range: TokenRange::new(top, now, plan.is_contended),
             holders: Holders::first(options.access),
+            gaps: Gaps::of(&self.round, &verdict, now),
         };
-        let gaps = Gaps::of(&self.round, &verdict, now);
-        Ok(Lease::new(nodes, &shared.renewals, grant, gaps, options))
+        Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
     /// Returns the largest token that the nodes granted. If fewer than a quorum granted exactly this token, writes it

@@ -92,3 +92,26 @@ fn what_happens_is_counted() {
     );
     assert_eq!(at("redlock_renewals_total lost"), 1, "{seen:#?}");
 }
+
+#[test]
+fn a_heal_that_the_node_refuses_is_not_counted() {
+    let recorder = DebuggingRecorder::new();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()
+        .unwrap();
+    let taken_for_a_while = async {
+        let [a, b, c] = ["a", "b", "c"].map(redlock::SimNode::new);
+        let only_c = || crate::support::unguarded().node(c.clone());
+        let other = only_c().build().unwrap();
+        let obstacle = other.lock("job").await.unwrap();
+        let redlock = only_c().node(a).node(b).build().unwrap();
+        let _guard = redlock.lock("job").await.unwrap();
+        tokio::time::sleep(10 * SECOND).await;
+        drop(obstacle);
+        tokio::time::sleep(10 * SECOND).await;
+    };
+    ::metrics::with_local_recorder(&recorder, || runtime.block_on(taken_for_a_while));
+    assert_eq!(seen(&recorder.snapshotter())["redlock_heals_total"], 1);
+}

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
-use crate::{layers, needs, python, setup};
+use crate::{api, layers, needs, python, setup};
 
 /// Common feature combinations of `redlock`, in addition to the defaults of each crate.
 const COMBINATIONS: [&[&str]; 6] = [
@@ -67,6 +67,8 @@ fn check_crates() -> anyhow::Result<()> {
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);
     run(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
+    announce("public API");
+    api::check()?;
     for published in ["redlock", "stock"] {
         // A build of the workspace unifies features. This would hide features that a crate forgot to enable.
         announce(&format!("{published} on its own"));

@@ -1,5 +1,6 @@
 //! The project's own commands, run as `cargo xtask …`.
 
+mod api;
 mod chaos;
 mod command;
 mod containers;
@@ -8,6 +9,7 @@ mod lint;
 mod needs;
 mod oldest_redis;
 mod python;
+mod release;
 mod selection;
 mod setup;
 mod shared_servers;
@@ -31,6 +33,12 @@ enum Verb {
     Test(test::Options),
     /// Check formatting, dependencies, packages, clippy, documentation, and every crate and feature combination.
     Lint,
+    /// Write the public API of both crates into their `public-api.txt`, and compare it with the releases.
+    Api,
+    /// Build releases from the git history, and run them beside the present version.
+    Beside(release::Beside),
+    /// Record what a release offers, stores and answers, so that tests keep it working.
+    Record(release::Record),
     /// Run scenarios with faults on real processes, and check their invariants.
     Chaos(chaos::Options),
     /// Repeat seeds of the simulation, with or without a planted bug.
@@ -42,6 +50,9 @@ fn main() -> ExitCode {
         Verb::Test(options) => test::run_tests(&options),
         Verb::Chaos(options) => chaos::run(&options),
         Verb::Simulate(options) => simulate::replay(&options),
+        Verb::Api => api::update(),
+        Verb::Beside(options) => release::run_beside(&options),
+        Verb::Record(options) => release::record(&options),
         Verb::Lint => lint::check_all().map(|()| ExitCode::SUCCESS),
     };
     done.unwrap_or_else(|error| {

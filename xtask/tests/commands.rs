@@ -12,7 +12,8 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 4] = [
+const LEFT_OUT: [(&str, &str); 5] = [
+    ("xtask record TAG", "it would add a recording"),
     ("xtask", "a name in a sentence"),
     ("xtask chaos", "a name in a sentence"),
     (

@@ -1,0 +1,64 @@
+//! What a program relies on in a crate's manifest: features, and the crates whose types it shares.
+
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use serde_json::Value;
+
+use super::Lines;
+use crate::command::cargo;
+
+/// Crates whose types or globals a program shares with ours. It needs the same major version.
+const PUBLIC: [&str; 7] = [
+    "anyhow", "axum", "clap", "metrics", "redis", "sqlx", "tokio",
+];
+
+/// Features that are only for our tests.
+const FOR_TESTS: [&str; 2] = ["failpoints", "server-tests"];
+
+/// The lines of the crate `name` in the workspace `source`.
+pub(super) fn lines(source: &Path, name: &str) -> anyhow::Result<Lines> {
+    let mut metadata = cargo(&["metadata", "--no-deps", "--format-version=1"]);
+    let output = metadata.current_dir(source).output()?;
+    ensure!(output.status.success(), "`cargo metadata` failed");
+    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    let package = list(&metadata["packages"]).find(|package| package["name"] == name);
+    let package = package.with_context(|| format!("there is no package {name}"))?;
+
+    let mut lines = Lines::new();
+    let features = package["features"].as_object().context("features")?;
+    for (feature, enabled) in features {
+        if !FOR_TESTS.contains(&feature.as_str()) {
+            lines.insert(format!("feature {feature}"));
+            let own = list(enabled).filter_map(Value::as_str);
+            let own = own.filter(|other| features.contains_key(*other));
+            lines.extend(own.map(|other| format!("feature {feature} enables {other}")));
+        }
+    }
+    for dependency in list(&package["dependencies"]).filter(|it| it["kind"].is_null()) {
+        let text = |field| dependency[field].as_str().unwrap_or_default();
+        if PUBLIC.contains(&text("name")) {
+            lines.insert(format!(
+                "dependency {} {}",
+                text("name"),
+                major(text("req"))
+            ));
+        }
+    }
+    Ok(lines)
+}
+
+fn list(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+/// The numbers that compatible versions share: `1` of `^1.8`, and `0.25` of `^0.25.1`.
+fn major(requirement: &str) -> String {
+    let numbers = requirement.trim_start_matches(['^', '~', '=']);
+    let shared = if numbers.starts_with("0.") { 2 } else { 1 };
+    numbers
+        .split('.')
+        .take(shared)
+        .collect::<Vec<_>>()
+        .join(".")
+}

@@ -1,0 +1,148 @@
+//! `cargo xtask beside` and `cargo xtask record`: both build a release from the git history.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use anyhow::{Context, ensure};
+
+use crate::command::{announce, cargo, root, run, target};
+use crate::{api, setup};
+
+/// The options of `cargo xtask beside`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Beside {
+    /// Commits or tags [default: every recorded release].
+    releases: Vec<String>,
+}
+
+/// The options of `cargo xtask record`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Record {
+    /// A commit or a tag. It becomes the name of the recording.
+    release: String,
+}
+
+/// The folder that has a folder for each recorded release.
+fn recordings() -> PathBuf {
+    root().join("tests/releases/recorded")
+}
+
+/// The names and folders of the recorded releases.
+pub(crate) fn recorded() -> anyhow::Result<Vec<(String, PathBuf)>> {
+    let mut releases = Vec::new();
+    for entry in fs::read_dir(recordings()).context("cannot list the recorded releases")? {
+        let entry = entry?;
+        if entry.path().is_dir() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            releases.push((name, entry.path()));
+        }
+    }
+    releases.sort();
+    Ok(releases)
+}
+
+/// Runs the tests in which programs of a release work beside the present ones.
+pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
+    let mut releases = options.releases.clone();
+    if releases.is_empty() {
+        releases.extend(recorded()?.into_iter().map(|(name, _)| name));
+    }
+    setup::nextest()?;
+    for release in &releases {
+        let programs = build(release)?;
+        announce(&format!("{release} beside the present version"));
+        let mut tests = cargo(&["nextest", "run", "--workspace", "--all-features"]);
+        tests.args(["--test", "redlock-tests", "--test", "stock-tests"]);
+        tests.args(["--run-ignored", "only", "::compatibility::beside::"]);
+        run(tests.env("RELEASE_PROGRAMS", programs))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Records what a release offers, stores and answers. The folder appears only when it is complete.
+pub(crate) fn record(Record { release }: &Record) -> anyhow::Result<ExitCode> {
+    let folder = recordings().join(release);
+    ensure!(
+        !folder.exists(),
+        "{release} is recorded already, and a recording never changes"
+    );
+    let programs = build(release)?;
+    let draft = tempfile::tempdir_in(recordings().join(".."))?;
+    announce(&format!("the API of {release}"));
+    api::record(&check_out(release)?, &builds(), draft.path())?;
+    announce(&format!("the data and answers of {release}"));
+    // With the features of the whole workspace, the build of the tests is used again.
+    run(cargo(&["build", "--workspace", "--all-features"]).args(["--bin", "record"]))?;
+    let mut recorder = Command::new(target().join("debug/record"));
+    run(recorder.arg(programs).arg(draft.path()))?;
+    fs::rename(draft.keep(), &folder)?;
+    eprintln!("  recorded in {}", folder.display());
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The build folder of all releases. They share most dependencies.
+fn builds() -> PathBuf {
+    target().join("releases/build")
+}
+
+/// Returns the folder with the programs of a release, and builds them if it does not exist.
+fn build(release: &str) -> anyhow::Result<PathBuf> {
+    let folder = target().join("releases").join(commit(release)?);
+    if folder.exists() {
+        return Ok(folder);
+    }
+    announce(&format!("build {release}"));
+    let source = check_out(release)?;
+    let mut programs = vec!["redlock", "stock"];
+    if has_shared_locks(&source)? {
+        let reader = root().join("tests/releases/src/bin/reader.rs");
+        fs::copy(reader, source.join("redlock/src/bin/reader.rs"))?;
+        programs.push("reader");
+    }
+    let mut build = cargo(&["build", "--locked", "-p", "redlock", "-p", "stock"]);
+    build.args(["--features", "redlock/cli", "--bins"]);
+    run(build.current_dir(source).env("CARGO_TARGET_DIR", builds()))?;
+    let draft = tempfile::tempdir_in(builds())?;
+    for program in programs {
+        let built = builds().join("debug").join(program);
+        fs::copy(built, draft.path().join(program))?;
+    }
+    fs::rename(draft.keep(), &folder)?;
+    Ok(folder)
+}
+
+fn has_shared_locks(source: &Path) -> anyhow::Result<bool> {
+    let manager = fs::read_to_string(source.join("redlock/src/manager.rs"))?;
+    Ok(manager.contains("fn lock_shared"))
+}
+
+/// Unpacks the source of a release over that of the one before.
+fn check_out(release: &str) -> anyhow::Result<PathBuf> {
+    let source = target().join("releases/source");
+    if source.exists() {
+        fs::remove_dir_all(&source)?;
+    }
+    fs::create_dir_all(&source)?;
+    let archive = source.join("release.tar");
+    let mut git = Command::new("git");
+    git.current_dir(root()).args(["archive", "--output"]);
+    run(git.arg(&archive).arg(commit(release)?))?;
+    // With `-m` the files are new. Otherwise cargo would keep the build of another release.
+    let mut tar = Command::new("tar");
+    run(tar.current_dir(&source).arg("-xmf").arg(&archive))?;
+    Ok(source)
+}
+
+fn commit(release: &str) -> anyhow::Result<String> {
+    let mut git = Command::new("git");
+    git.args(["rev-parse", "--verify", "--quiet", "--end-of-options"]);
+    git.arg(format!("{release}^{{commit}}")).current_dir(root());
+    let output = git.output().context("cannot start `git`")?;
+    ensure!(
+        output.status.success(),
+        "`{release}` is no commit or tag of this repository. A shallow clone needs \
+         `git fetch --unshallow`"
+    );
+    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+}

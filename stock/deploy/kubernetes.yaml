@@ -44,6 +44,11 @@ spec:
             - { name: STOCK_BIND, value: "0.0.0.0:8080" }
           ports:
             - { name: http, containerPort: 8080 }
+          # An instance listens only after migrations and after the waiting orders of an earlier release.
+          startupProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 2
+            failureThreshold: 300
           # Fails only if the process hangs. It does not check the database or the lock nodes, so their outage restarts nothing.
           livenessProbe:
             httpGet: { path: /healthz, port: http }

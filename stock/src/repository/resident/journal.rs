@@ -6,32 +6,37 @@
 //! its epochs, because a later epoch may have sold its units again. All others join the refused
 //! orders, which `stock reconcile` lists.
 
+mod database;
 mod entry;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use redis::{Script, cmd};
 
-use self::entry::Accepted;
+use self::entry::{Accepted, Refused};
 use super::order::Place;
 use super::redis::{Entry, REFUSED, REQUESTS, ResidentRedis};
-use crate::domain::record::{RowWrite, StockRecord};
-use crate::domain::unit_of_work::UnitOfWork;
 use crate::error::RepositoryError;
-use crate::store::{Store, StoreError, Transaction};
+use crate::store::Store;
 
-/// The start of all keys.
-const PREFIX: &str = "product_stock:resident";
+/// The most entries that are read at once.
+const ENTRIES: usize = 64;
 
-/// How many entries of a stream share a transaction.
-const ENTRIES: usize = 16;
+/// A transaction takes no further entry once it has so many requests.
+const REQUESTS_AT_ONCE: usize = 2_000;
+
+/// The refused requests of each entry that leaves a stream, by the id of the entry.
+type Settled = HashMap<String, Vec<Refused>>;
+
+fn key(name: &str) -> String {
+    format!("product_stock:resident:{name}")
+}
 
 /// Empties the journal, and removes the keys that belong to it.
 pub(super) async fn carry_over(
     redis: &ResidentRedis,
     store: &Store,
 ) -> Result<(), RepositoryError> {
-    let key = |name: &str| format!("{PREFIX}:{name}");
     // These two commands are all that a Redis without a journal has to permit.
     let waiting: u64 = redis.ask(cmd("XLEN").arg(key("journal"))).await?;
     let counted: Option<String> = redis
@@ -40,40 +45,134 @@ pub(super) async fn carry_over(
     if waiting == 0 && counted.is_none() {
         return Ok(());
     }
+    tracing::info!(
+        entries = waiting,
+        "writing the journal of an earlier release"
+    );
+    close_records(redis).await?;
+    write_journal(redis, store).await?;
+    list_diverged(redis).await?;
+    let generation: Option<i64> = redis
+        .ask(cmd("HGET").arg(key("state")).arg("generation"))
+        .await?;
+    let generation = generation.unwrap_or(0);
+    for number in [generation, generation - 1] {
+        move_request_ids(redis, &key(&format!("requests:{number}"))).await?;
+    }
+    let rest = ["records", "state"].map(key);
+    redis.ask(cmd("UNLINK").arg(&rest)).await
+}
+
+/// Ends the sales of an instance of that release. After a rollback it loads the records again.
+async fn close_records(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     let records: Vec<String> = redis.ask(cmd("SMEMBERS").arg(key("records"))).await?;
-    // An instance of that release stops selling these records, and loads them again after a rollback.
     for records in records.chunks(1_000) {
         let mut closing = redis::pipe();
         for record in records {
-            closing.hdel(key(record), "run_id").ignore();
+            closing.hdel(key(record), &["run_id", "sequence"]).ignore();
             closing.unlink(key(&format!("{record}:holds"))).ignore();
         }
         redis
             .run(async |commands, _| closing.exec_async(commands).await)
             .await?;
     }
-    // That release moved entries that contradicted the database into a stream for each record.
-    let diverged: Vec<String> = redis.ask(cmd("HKEYS").arg(key("diverged"))).await?;
-    let kept = diverged.iter().filter_map(|name| name.rsplit_once(':'));
-    let kept = kept.map(|(record, _epoch)| key(&format!("{record}:kept")));
-    let streams: Vec<_> = kept.chain([key("journal")]).collect();
-    for stream in &streams {
-        empty_stream(redis, store, stream).await?;
-    }
-    let generation: Option<i64> = redis
-        .ask(cmd("HGET").arg(key("state")).arg("generation"))
-        .await?;
-    let generation = generation.unwrap_or(0);
-    let requests = [generation - 1, generation].map(|number| key(&format!("requests:{number}")));
-    for hash in &requests {
-        remember_requests(redis, hash).await?;
-    }
-    let others = ["records", "diverged", "state"].map(key);
-    redis.ask(cmd("UNLINK").arg(&requests).arg(&others)).await
+    Ok(())
 }
 
-/// Copies the request ids of a hash, so that a client's repeat gets its first answer.
-async fn remember_requests(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
+async fn write_journal(redis: &ResidentRedis, store: &Store) -> Result<(), RepositoryError> {
+    let journal = key("journal");
+    loop {
+        let (accepted, mut settled) = oldest(redis, &journal).await?;
+        if settled.is_empty() {
+            return Ok(());
+        }
+        let (records, refused) = database::write(store, &accepted).await?;
+        for (request, reason) in refused {
+            let of_entry = settled.entry(request.place.clone()).or_default();
+            of_entry.push(request.refused(reason));
+        }
+        redis.sync(&records, &[]).await?;
+        remove(redis, &journal, &settled).await?;
+    }
+}
+
+/// Lists the records that contradicted the database under that release, and the requests that it
+/// kept of them for an operator's decision. It has written their changes of other records.
+async fn list_diverged(redis: &ResidentRedis) -> Result<(), RepositoryError> {
+    let diverged: HashMap<String, String> = redis.ask(cmd("HGETALL").arg(key("diverged"))).await?;
+    for (name, why) in &diverged {
+        let record = name.rsplit_once(':').map_or("", |(record, _epoch)| record);
+        let reason = format!("the record {record} contradicted the database: {why}");
+        let kept = key(&format!("{record}:kept"));
+        loop {
+            let (accepted, mut settled) = oldest(redis, &kept).await?;
+            if settled.is_empty() {
+                break;
+            }
+            for request in accepted.into_iter().filter_map(|it| it.part_of(record)) {
+                let of_entry = settled.entry(request.place.clone()).or_default();
+                of_entry.push(request.refused(reason.clone()));
+            }
+            remove(redis, &kept, &settled).await?;
+        }
+        // Such a record may also lack requests that no stream has any more.
+        let mut list = cmd("XADD");
+        list.arg(REFUSED).arg(&["*", "reason", &reason]);
+        redis.ask::<()>(&list).await?;
+        redis
+            .ask::<()>(cmd("HDEL").arg(key("diverged")).arg(name))
+            .await?;
+    }
+    Ok(())
+}
+
+/// The accepted requests of the oldest entries of a stream. Damaged entries are refused already.
+async fn oldest(
+    redis: &ResidentRedis,
+    stream: &str,
+) -> Result<(Vec<Accepted>, Settled), RepositoryError> {
+    let mut range = cmd("XRANGE");
+    range.arg(stream).arg(&["-", "+", "COUNT"]).arg(ENTRIES);
+    let mut accepted = Vec::new();
+    let mut settled = Settled::new();
+    for (place, fields) in redis.ask::<Vec<Entry>>(&range).await? {
+        let mut refused = Vec::new();
+        match entry::parse(&place, &fields) {
+            Some(requests) => accepted.extend(requests),
+            None => refused.push(entry::unreadable(&place, &fields)),
+        }
+        settled.insert(place, refused);
+        if accepted.len() >= REQUESTS_AT_ONCE {
+            break;
+        }
+    }
+    Ok((accepted, settled))
+}
+
+/// Removes entries from a stream, and lists their refused requests.
+async fn remove(
+    redis: &ResidentRedis,
+    stream: &str,
+    settled: &Settled,
+) -> Result<(), RepositoryError> {
+    for [request_id, _, reason] in settled.values().flatten() {
+        tracing::error!(
+            request_id,
+            reason,
+            "an accepted request of the journal is not written; see `stock reconcile`"
+        );
+    }
+    let script = Script::new(include_str!("journal/remove.lua"));
+    let mut call = script.key(stream);
+    call.key(REFUSED)
+        .arg(serde_json::json!(settled).to_string());
+    redis
+        .run(async |commands, _| call.invoke_async(commands).await)
+        .await
+}
+
+/// Moves the request ids of a hash, so that a client's repeat gets its first answer.
+async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
     let mut scan = 0;
     loop {
         let (next, places): (u64, HashMap<String, String>) = redis
@@ -85,128 +184,11 @@ async fn remember_requests(redis: &ResidentRedis, hash: &str) -> Result<(), Repo
             let milliseconds = Place::parse(place).map_or(0, |place| place.milliseconds);
             add.arg(milliseconds).arg(id);
         }
-        if !places.is_empty() {
-            redis.ask::<()>(&add).await?;
-        }
-        if next == 0 {
-            return Ok(());
+        // A full Redis must not stop the start. The log still keeps a repeat from being written.
+        let is_refused = !places.is_empty() && redis.ask::<()>(&add).await.is_err();
+        if next == 0 || is_refused {
+            return redis.ask(cmd("UNLINK").arg(hash)).await;
         }
         scan = next;
     }
-}
-
-async fn empty_stream(
-    redis: &ResidentRedis,
-    store: &Store,
-    stream: &str,
-) -> Result<(), RepositoryError> {
-    let remove = Script::new(include_str!("journal/remove.lua"));
-    let mut oldest = cmd("XRANGE");
-    oldest.arg(stream).arg(&["-", "+", "COUNT"]).arg(ENTRIES);
-    loop {
-        let entries: Vec<Entry> = redis.ask(&oldest).await?;
-        if entries.is_empty() {
-            return Ok(());
-        }
-        let mut refused = HashMap::new();
-        let mut accepted = Vec::new();
-        for (place, fields) in &entries {
-            let mut refusals = Vec::new();
-            match entry::parse(place, fields) {
-                Some(requests) => accepted.extend(requests),
-                None => refusals.push(entry::unreadable(place, fields)),
-            }
-            refused.insert(place.clone(), refusals);
-        }
-        let (records, refusals) = write(store, &accepted).await?;
-        for (request, reason) in refusals {
-            tracing::error!(
-                request_id = %request.request.request_id,
-                reason,
-                "an accepted request of the journal cannot be written; see `stock reconcile`"
-            );
-            let of_entry = refused.entry(request.place.clone()).or_default();
-            of_entry.push(request.refused(reason));
-        }
-        redis.sync(&records, &[]).await?;
-        let mut call = remove.key(stream);
-        call.key(REFUSED)
-            .arg(serde_json::json!(refused).to_string());
-        redis
-            .run(async |commands, _| call.invoke_async::<()>(commands).await)
-            .await?;
-        tracing::info!(
-            requests = accepted.len(),
-            "a part of the journal of an earlier release is carried over"
-        );
-    }
-}
-
-/// The records after the requests that the database has now, and the other requests with the reason.
-type Written<'a> = (Vec<StockRecord>, Vec<(&'a Accepted, String)>);
-
-async fn write<'a>(store: &Store, accepted: &'a [Accepted]) -> Result<Written<'a>, StoreError> {
-    if accepted.is_empty() {
-        return Ok(Written::default());
-    }
-    let mut transaction = store.begin().await?;
-    match apply(&mut transaction, accepted).await {
-        Ok(written) => transaction.commit().await.map(|()| written),
-        Err(error) => {
-            transaction.rollback().await;
-            Err(error)
-        }
-    }
-}
-
-async fn apply<'a>(
-    transaction: &mut Transaction,
-    accepted: &'a [Accepted],
-) -> Result<Written<'a>, StoreError> {
-    let requests = || accepted.iter().map(|accepted| &accepted.request);
-    let mut keys: Vec<_> = requests().flat_map(|request| request.keys()).collect();
-    keys.sort_unstable();
-    keys.dedup();
-    let rows = transaction.lock_rows(&keys).await?;
-    let ids: Vec<_> = requests().map(|it| it.request_id.clone()).collect();
-    let logged = transaction.find_requests(&ids).await?;
-    let known: HashSet<_> = logged.iter().map(|it| it.request_id.clone()).collect();
-
-    let mut work = UnitOfWork::default();
-    work.put_known(logged);
-    for row in &rows {
-        work.put_row(*row, None);
-    }
-    let needed = work.needed_holds(requests());
-    if !needed.is_empty() {
-        for hold in transaction.find_holds(&needed).await? {
-            work.put_hold(hold);
-        }
-    }
-
-    let epochs: HashSet<_> = rows
-        .iter()
-        .filter_map(|row| Some((row.record.key, row.resident_epoch?)))
-        .collect();
-    let (mut records, mut refused) = Written::default();
-    for one in accepted {
-        let is_current = one.epochs.iter().all(|epoch| epochs.contains(epoch));
-        if !is_current && !known.contains(&one.request.request_id) {
-            let reason = "its record was loaded again or released before the request was written";
-            refused.push((one, reason.to_owned()));
-            continue;
-        }
-        match work.apply(&one.request) {
-            Ok(answer) => records.extend(answer.records),
-            Err(rejection) => refused.push((one, rejection.to_string())),
-        }
-    }
-    let mut writes = work.into_writes();
-    if writes.rows.is_empty() {
-        // Another instance's commit is visible a moment before it is on disk. This one follows it.
-        let unchanged = rows.first().map(|row| RowWrite::new(row, *row));
-        writes.rows.extend(unchanged);
-    }
-    transaction.put(&writes).await?;
-    Ok((records, refused))
 }

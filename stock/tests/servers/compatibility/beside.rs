@@ -91,3 +91,27 @@ async fn each_version_pays_and_expires_the_holds_of_the_other() -> anyhow::Resul
     }
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let release = programs::of_release("stock")?;
+    let waiting = ["--repository", "resident", "--resident-lag", "600"];
+    let old = site.serve(&release, &waiting).await?;
+    old.expect(&create("1/0", 1, 10)).await?;
+    old.expect(&order("first", "1/0/lock", 3, "first")).await?;
+    drop(old);
+    site.forget_leases().await?;
+
+    let reconciled = site.run(stock(), &["reconcile"]).await?;
+    assert!(reconciled.status.success(), "{reconciled:?}");
+
+    let old = site.serve(&release, &waiting).await?;
+    let record = old
+        .expect(&order("second", "1/0/lock", 7, "second"))
+        .await?;
+    assert_eq!(record["available_stock"], 0);
+    assert_eq!(record["locked_stock"], 10);
+    Ok(())
+}

@@ -146,23 +146,70 @@ async fn orders_whose_units_may_be_sold_again_are_listed_and_not_written() -> an
 }
 
 #[tokio::test]
-async fn a_damaged_entry_is_listed_and_entries_that_were_set_apart_are_written()
--> anyhow::Result<()> {
+async fn damaged_entries_and_those_that_were_set_apart_are_listed() -> anyhow::Result<()> {
+    let site = upgraded("cbd55d1", Servers::Redis).await?;
+    let kept = "product_stock:resident:9:0:kept";
+    let diverged = "product_stock:resident:diverged";
+    for command in [
+        &["RENAME", JOURNAL, kept][..],
+        &["HSET", diverged, "9:0:1", "why", "3:0:1", "sold up to 7"],
+        &["XADD", JOURNAL, "*", "q", "damaged-text"],
+    ] {
+        site.redis()?.command(command).await?;
+    }
+    let (status, said) = run(&site, &["reconcile"]).await?;
+    assert_eq!(status, Some(1), "{said}");
+    for listed in [&IN_JOURNAL[..], &["damaged-text", "sold up to 7"]].concat() {
+        assert!(said.contains(listed), "{listed}: {said}");
+    }
+    assert!(
+        !said.contains("of variant 10"),
+        "that part was written: {said}"
+    );
+    let instance = site.serve(stock(), &RESIDENT).await?;
+    assert!(logged(&instance).await?.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_waiting_count_is_written_only_if_the_record_has_not_changed_since() -> anyhow::Result<()>
+{
+    // The journal leaves 10/0 at version 4, with 17 units. Then it adds one, and counts 40.
+    for (version, stock_after, status) in [(4, 40, 0), (3, 18, 1)] {
+        let site = upgraded("cbd55d1", Servers::Redis).await?;
+        let record = ["HGET", "product_stock:resident:10:0", "epoch"];
+        let epoch = site.redis()?.command(&record).await?;
+        let records = format!(r#"[[10,0,"{}"]]"#, epoch.text().unwrap());
+        let requests = r#"[["more",0,[[0,5,1,null,null,null,null]]],
+            ["count",0,[[0,6,40,null,null,null,null]]]]"#;
+        let before = format!("14 0 3 0 3 {version} 4");
+        let entry = ["r", &records, "q", requests, "v", "yy", "b", &before];
+        let add = [&["XADD", JOURNAL, "*"], &entry[..]].concat();
+        site.redis()?.command(&add).await?;
+
+        let (exit, said) = run(&site, &["residents", "list"]).await?;
+        assert_eq!(exit, Some(status), "{said}");
+        let instance = site.serve(stock(), &RESIDENT).await?;
+        let record = instance.expect(&get("/v1/stocks/10/0")).await?;
+        assert_eq!(record["stock"], stock_after);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_journal_is_written_while_redis_is_full() -> anyhow::Result<()> {
     let site = upgraded("cbd55d1", Servers::Redis).await?;
     let redis = site.redis()?;
     redis
-        .command(&["RENAME", JOURNAL, "product_stock:resident:9:0:kept"])
+        .command(&["XADD", JOURNAL, "*", "q", "damaged"])
         .await?;
-    redis
-        .command(&["HSET", "product_stock:resident:diverged", "9:0:1", "why"])
-        .await?;
-    redis
-        .command(&["XADD", JOURNAL, "*", "q", "damaged-text"])
-        .await?;
-    let (status, said) = run(&site, &["reconcile"]).await?;
-    assert_eq!(status, Some(1), "{said}");
-    assert!(said.contains("damaged-text"), "{said}");
-    let instance = site.serve(stock(), &RESIDENT).await?;
-    assert_eq!(logged(&instance).await?, IN_JOURNAL);
+    redis.command(&["CONFIG", "SET", "maxmemory", "1"]).await?;
+    let (_, said) = run(&site, &["residents", "list"]).await?;
+    assert!(
+        said.contains("variant 9 in warehouse 0: version 3"),
+        "{said}"
+    );
+    assert!(said.contains("damaged"), "{said}");
+    assert!(journal(&site).await?.is_empty());
     Ok(())
 }

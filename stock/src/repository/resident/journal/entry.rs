@@ -41,6 +41,13 @@ pub(super) struct Accepted {
 }
 
 impl Accepted {
+    /// The request with only its changes of the record `VARIANT:WAREHOUSE`, if it has any.
+    pub(super) fn part_of(mut self, record: &str) -> Option<Self> {
+        let name = |key: StockKey| format!("{}:{}", key.variant_id, key.warehouse_id);
+        self.request.changes.retain(|it| name(it.key) == record);
+        (!self.request.changes.is_empty()).then_some(self)
+    }
+
     pub(super) fn refused(&self, reason: String) -> Refused {
         let describe = |change: &Change| {
             let what = format!(
@@ -65,14 +72,21 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
     let records: Records = serde_json::from_str(fields.get("r")?).ok()?;
     let requests: Requests = serde_json::from_str(fields.get("q")?).ok()?;
     let outcomes = fields.get("v").filter(|it| it.len() == requests.len())?;
-    let accepted = |(id, _, stored): (String, u64, Vec<StoredChange>)| {
+    let mut versions = versions(fields.get("b")?)?;
+    let mut accepted = |(id, _, stored): (String, u64, Vec<StoredChange>)| {
         let mut epochs = Vec::new();
         let mut changes = Vec::new();
+        let before = versions.clone();
         for stored in stored {
             let (variant, warehouse, epoch) = records.get(stored.0)?;
             let key = StockKey::new(*variant, *warehouse).ok()?;
             epochs.push((key, epoch.parse().ok()?));
-            changes.push(change(key, stored)?);
+            *versions.get_mut(stored.0)? += 1;
+            let version = before[stored.0];
+            let mut change = change(key, stored)?;
+            // Release 171aedf may have changed the row since. A late count would undo that.
+            change.version = (change.operation == Operation::Reset).then_some(version);
+            changes.push(change);
         }
         let request = Request {
             request_id: RequestId::stored(id),
@@ -97,6 +111,12 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
 pub(super) fn unreadable(place: &str, fields: &HashMap<String, String>) -> Refused {
     let reason = format!("the entry {place} of the journal cannot be read");
     [String::new(), serde_json::json!(fields).to_string(), reason]
+}
+
+/// The version of each record before the entry. The field `b` has seven numbers for each.
+fn versions(before: &str) -> Option<Vec<u64>> {
+    let versions = before.split(' ').skip(5).step_by(7);
+    versions.map(|version| version.parse().ok()).collect()
 }
 
 fn change(key: StockKey, stored: StoredChange) -> Option<Change> {

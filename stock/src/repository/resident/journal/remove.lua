@@ -5,12 +5,12 @@
 -- luacheck: read globals cjson
 
 for id, requests in pairs(cjson.decode(ARGV[1])) do
-  if redis.call('XRANGE', KEYS[1], id, id)[1] then
+  -- The removal comes first: a full server refuses only the first write of a script.
+  if redis.call('XDEL', KEYS[1], id) == 1 then
     for _, refused in ipairs(requests) do
       local request, changes, reason = unpack(refused)
       redis.call('XADD', KEYS[2], '*', 'reason', reason, 'request', request, 'order', changes)
     end
-    redis.call('XDEL', KEYS[1], id)
   end
 end
 if redis.call('XLEN', KEYS[1]) == 0 then redis.call('DEL', KEYS[1]) end

@@ -1,0 +1,94 @@
+//! Writes requests of the journal to the database, under the locks of their rows.
+
+use std::collections::HashSet;
+
+use super::entry::Accepted;
+use crate::domain::record::{RowWrite, StockRecord};
+use crate::domain::unit_of_work::UnitOfWork;
+use crate::store::{Store, StoreError, Transaction};
+
+/// How often a transaction waits for its rows. Instances that start together want the same ones.
+const ATTEMPTS: u32 = 10;
+
+/// The records after the requests that the database has now, and the other requests with the reason.
+pub(super) type Written<'a> = (Vec<StockRecord>, Vec<(&'a Accepted, String)>);
+
+/// Writes the requests in one transaction, in their order.
+pub(super) async fn write<'a>(
+    store: &Store,
+    accepted: &'a [Accepted],
+) -> Result<Written<'a>, StoreError> {
+    if accepted.is_empty() {
+        return Ok(Written::default());
+    }
+    for _ in 1..ATTEMPTS {
+        match attempt(store, accepted).await {
+            Err(StoreError::Conflict(_)) => {}
+            outcome => return outcome,
+        }
+    }
+    attempt(store, accepted).await
+}
+
+async fn attempt<'a>(store: &Store, accepted: &'a [Accepted]) -> Result<Written<'a>, StoreError> {
+    let mut transaction = store.begin().await?;
+    match apply(&mut transaction, accepted).await {
+        Ok(written) => transaction.commit().await.map(|()| written),
+        Err(error) => {
+            transaction.rollback().await;
+            Err(error)
+        }
+    }
+}
+
+async fn apply<'a>(
+    transaction: &mut Transaction,
+    accepted: &'a [Accepted],
+) -> Result<Written<'a>, StoreError> {
+    let requests = || accepted.iter().map(|accepted| &accepted.request);
+    let mut keys: Vec<_> = requests().flat_map(|request| request.keys()).collect();
+    keys.sort_unstable();
+    keys.dedup();
+    let rows = transaction.lock_rows(&keys).await?;
+    let ids: Vec<_> = requests().map(|it| it.request_id.clone()).collect();
+    let logged = transaction.find_requests(&ids).await?;
+    let known: HashSet<_> = logged.iter().map(|it| it.request_id.clone()).collect();
+
+    let mut work = UnitOfWork::default();
+    work.put_known(logged);
+    for row in &rows {
+        work.put_row(*row, None);
+    }
+    let needed = work.needed_holds(requests());
+    if !needed.is_empty() {
+        for hold in transaction.find_holds(&needed).await? {
+            work.put_hold(hold);
+        }
+    }
+
+    let epochs: HashSet<_> = rows
+        .iter()
+        .filter_map(|row| Some((row.record.key, row.resident_epoch?)))
+        .collect();
+    let (mut records, mut refused) = Written::default();
+    for one in accepted {
+        let is_current = one.epochs.iter().all(|epoch| epochs.contains(epoch));
+        if !is_current && !known.contains(&one.request.request_id) {
+            let reason = "its record was loaded again or released before the request was written";
+            refused.push((one, reason.to_owned()));
+            continue;
+        }
+        match work.apply(&one.request) {
+            Ok(answer) => records.extend(answer.records),
+            Err(rejection) => refused.push((one, rejection.to_string())),
+        }
+    }
+    let mut writes = work.into_writes();
+    if writes.rows.is_empty() {
+        // Another instance's commit is visible a moment before it is on disk. This one follows it.
+        let unchanged = rows.first().map(|row| RowWrite::new(row, *row));
+        writes.rows.extend(unchanged);
+    }
+    transaction.put(&writes).await?;
+    Ok((records, refused))
+}

@@ -63,6 +63,8 @@ fn check_crates() -> anyhow::Result<()> {
         "-D",
         "warnings",
     ]))?;
+    announce("the tests of plain `cargo test`");
+    run(&mut cargo(&["clippy", "--tests", "--", "-D", "warnings"]))?;
     announce("documentation");
     // `stock` enables every feature of `redlock` that has public items. The next check reuses this build.
     let mut doc = cargo(&["doc", "-p", "redlock", "-p", "stock", "--no-deps"]);

@@ -16,7 +16,10 @@ const COMBINATIONS: [&[&str]; 6] = [
 ];
 
 /// The scripts that `luacheck` checks, by the rules in `.luacheckrc`.
-const LUA: [&str; 1] = ["redlock/src/node/redis/lock.lua"];
+const LUA: [&str; 2] = [
+    "redlock/src/node/redis/lock.lua",
+    "stock/src/repository/resident/journal/remove.lua",
+];
 
 /// Runs every check. Stops at the first failure.
 ///

@@ -333,7 +333,7 @@ impl<const C: usize> Protocol<C> {
             let link = &mut node.links[client];
             match link.heard {
                 Some(Answer::Granted(granted)) if granted == token => {
-                    link.heard = Some(Answer::Done)
+                    link.heard = Some(Answer::Done);
                 }
                 None if !self.has(Flaw::RaisesUnheard) => link.heard = Some(Answer::Failed),
                 Some(Answer::Granted(_)) | None => {

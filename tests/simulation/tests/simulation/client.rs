@@ -55,11 +55,11 @@ impl Client<'_> {
             0..4 => self.hold(keys, self.lock(keys, wait), hold).await,
             4..6 => {
                 self.hold(keys, self.lock(keys, wait).renew(false), hold)
-                    .await
+                    .await;
             }
             6 => {
                 self.hold(keys, self.lock(keys, wait).max_hold(hold / 2), hold)
-                    .await
+                    .await;
             }
             7 => self.lose_interest(keys, wait, hold).await,
             8 => self.run(keys, wait, hold).await,

@@ -158,6 +158,10 @@ pub struct Peers {
     servers: Arc<Mutex<BTreeMap<String, Server>>>,
 }
 
+// Each update of `servers` is complete, so a panic leaves no broken state behind.
+impl std::panic::UnwindSafe for Peers {}
+impl std::panic::RefUnwindSafe for Peers {}
+
 /// What a server has reported last.
 #[derive(Debug)]
 struct Server {

@@ -8,13 +8,13 @@ mod inbox;
 use std::collections::VecDeque;
 use std::process::{Command, Stdio};
 
-use nix::sys::signal::{SigSet, Signal, kill, raise};
-use nix::unistd::{Pid, getpgrp, getsid};
+use nix::sys::signal::{SigSet, Signal, raise};
+use nix::unistd::{getpgrp, getsid};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use self::inbox::Inbox;
 use crate::output::Failure;
-use crate::terminal::Terminal;
+use crate::terminal::{Terminal, send_to_own_group};
 
 /// Any other signal that ends a process acts like SIGKILL.
 const HANDLED: [Signal; 11] = [
@@ -157,11 +157,6 @@ pub(crate) fn die_of(signal: Signal) {
     #[cfg(target_os = "linux")]
     let _ = nix::sys::prctl::set_dumpable(false);
     act_by_default(signal);
-}
-
-/// Sends `signal` to this process and the rest of its group, as the terminal would.
-pub(crate) fn send_to_own_group(signal: Signal) {
-    let _ = kill(Pid::from_raw(0), signal);
 }
 
 fn act_by_default(signal: Signal) {

@@ -39,9 +39,9 @@ use tokio::time::{sleep, timeout};
 pub(crate) use self::timing::Timing;
 use crate::family::{KILLED, Reach};
 use crate::output::{Failure, Output};
-use crate::signals::{self, Arrival, Meaning, Signals};
+use crate::signals::{Arrival, Meaning, Signals};
 use crate::status::Exit;
-use crate::terminal::Terminal;
+use crate::terminal::{self, Terminal};
 use crate::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 
 /// How a job has ended.
@@ -304,7 +304,7 @@ impl<'a> Supervisor<'a> {
             && exit == Exit::Signal(Signal::SIGINT as i32)
         {
             // Ctrl-C went to the command alone, but must end a calling script too.
-            signals::send_to_own_group(Signal::SIGINT);
+            terminal::send_to_own_group(Signal::SIGINT);
         }
         if let Exit::Signal(signal) = own_exit(exit, &self.passed)
             && let Ok(signal) = Signal::try_from(signal)

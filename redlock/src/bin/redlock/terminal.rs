@@ -6,11 +6,9 @@
 
 use std::fs::File;
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getpgid, getpgrp};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
-
-use crate::signals;
 
 /// The controlling terminal, if this process has one.
 pub(crate) struct Terminal {
@@ -52,7 +50,7 @@ impl Terminal {
         let is_in_background = wants_it && self.foreground() != Some(command);
         if is_in_background || (signal == Signal::SIGTSTP && self.take_back(command)) {
             // The shell watches this group, and must see it stop.
-            signals::send_to_own_group(signal);
+            send_to_own_group(signal);
         }
         false
     }
@@ -75,4 +73,9 @@ impl Terminal {
         let target = self.device.as_ref().zip(group);
         target.is_some_and(|(device, group)| tcsetpgrp(device, group).is_ok())
     }
+}
+
+/// Sends `signal` to this process and the rest of its group, as the terminal would.
+pub(crate) fn send_to_own_group(signal: Signal) {
+    let _ = kill(Pid::from_raw(0), signal);
 }

@@ -15,8 +15,9 @@ async fn redis_node() {
 
 #[tokio::test]
 async fn redis_node_that_refuses_resp3() {
-    let server = RedisServer::start().await.unwrap();
-    command(&server, &["ACL", "SETUSER", "default", "-hello"]).await;
+    // No ACL can forbid HELLO.
+    let builder = RedisServer::builder().arg("--rename-command");
+    let server = builder.arg("HELLO").arg("HI").start().await.unwrap();
     conformance(RedisNode::open(&server.url()).unwrap()).await;
 }
 

@@ -72,8 +72,10 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
 #[tokio::test]
 async fn a_service_that_refuses_info_client_and_hello_can_be_locked_with_one_warning() {
     logs::keep();
-    let server = RedisServer::start().await.unwrap();
-    for refused in ["-info", "-client", "-hello"] {
+    // No ACL can forbid HELLO.
+    let builder = RedisServer::builder().arg("--rename-command");
+    let server = builder.arg("HELLO").arg("HI").start().await.unwrap();
+    for refused in ["-info", "-client"] {
         command(&server, &["ACL", "SETUSER", "default", refused]).await;
     }
     let redlock = over(std::slice::from_ref(&server))

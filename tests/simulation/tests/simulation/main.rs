@@ -10,17 +10,11 @@
     reason = "in a test a failed unwrap is a failed test"
 )]
 
-#[path = "simulation/client.rs"]
 mod client;
-#[path = "simulation/faults.rs"]
 mod faults;
-#[path = "simulation/mixed.rs"]
 mod mixed;
-#[path = "simulation/plan.rs"]
 mod plan;
-#[path = "simulation/record.rs"]
 mod record;
-#[path = "simulation/world.rs"]
 mod world;
 
 use std::ops::Range;

@@ -7,9 +7,7 @@
 //! rule each, and expect a counterexample.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 
-#[path = "model/state.rs"]
 mod state;
-#[path = "model/steps.rs"]
 mod steps;
 
 use stateright::{Checker, Expectation, HasDiscoveries, Model};

@@ -123,8 +123,9 @@ impl Nodes {
         extra: Duration,
     ) -> Verdict {
         let began = tokio::time::Instant::now();
+        // A silent node that is down has just given up connecting. Its error follows, with the cause.
         let needed_handshake = |status: NodeStatus| {
-            status.connection == ConnectionState::Connecting
+            status.connection != ConnectionState::Up
                 || status.handshake_at.is_some_and(|at| at > began)
         };
         if !round.reaches(until, limit).await && !extra.is_zero() {

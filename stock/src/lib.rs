@@ -13,21 +13,17 @@
 //! Reading order: [`domain`] (plain data and arithmetic), [`store`] (the database), [`repository`] (requests on the
 //! database), [`settings`], [`instance`] (all parts together), [`service`] (HTTP).
 
-extern crate self as stock; // The program names the library as other crates do.
-
 pub mod cache;
+// In a separate crate, the program would contain most of the library again, and take a minute to build.
+#[doc(hidden)]
+pub mod cli;
 pub mod domain;
 pub mod expiry;
 mod failpoint;
 pub mod instance;
 pub mod metrics;
-// In a separate crate, the program would contain most of the library again, and take a minute to build.
-#[doc(hidden)]
-#[path = "bin/stock/program.rs"]
-pub mod program;
+mod redis;
 pub mod redis_address;
-mod redis_connection;
-mod redis_record;
 pub mod repository;
 pub mod service;
 pub mod settings;

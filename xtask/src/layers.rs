@@ -34,6 +34,7 @@ const REDLOCK: House = House {
 const STOCK: House = House {
     source: "stock/src",
     layers: &[
+        &["cli"],
         &["service"],
         &["instance"],
         &["expiry"],
@@ -41,12 +42,7 @@ const STOCK: House = House {
         &["repository"],
         &["settings"],
         &["store"],
-        &[
-            "metrics",
-            "redis_address",
-            "redis_connection",
-            "redis_record",
-        ],
+        &["metrics", "redis_address", "redis"],
         &["domain"],
         &["failpoint"],
     ],
@@ -100,6 +96,7 @@ impl House {
                     folders.push(path);
                 } else if path.extension().is_some_and(|extension| extension == "rs")
                     && module != "lib"
+                    && module != "main"
                 {
                     files.push((path, module));
                 }

@@ -18,7 +18,7 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::redis_record::Hint;
+use crate::redis::record::Hint;
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository};
 use crate::store::{Creation, MAX_PAGE, Store};

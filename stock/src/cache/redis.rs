@@ -10,9 +10,9 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
+use crate::redis::connection::{Connection, DATABASE};
+use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::redis_address::RedisAddress;
-use crate::redis_connection::{Connection, DATABASE};
-use crate::redis_record::{self, FIELDS, Hint, channel};
 
 /// The key of the number of cache clearings. It does not expire.
 const GENERATION: &str = "product_stock:generation";
@@ -109,7 +109,7 @@ impl RedisLevel {
             .ok()?
             .unwrap_or_default();
         let record = |(&key, values): (&StockKey, &Value)| match values {
-            Value::Array(values) if stored == generation => redis_record::record(key, values),
+            Value::Array(values) if stored == generation => record::record(key, values),
             _ => None,
         };
         Some((stored, keys.iter().zip(records).map(record).collect()))
@@ -153,12 +153,7 @@ impl RedisLevel {
                 .arg(hint.to_string())
                 .arg(ttl)
                 .arg(version);
-            pipeline.arg(
-                record
-                    .iter()
-                    .flat_map(redis_record::fields)
-                    .collect::<Vec<_>>(),
-            );
+            pipeline.arg(record.iter().flat_map(record::fields).collect::<Vec<_>>());
         }
         pipeline.query_async(link).await
     }

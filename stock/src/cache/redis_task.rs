@@ -16,8 +16,8 @@ use super::cached::Shared;
 use super::redis::{NEWER_RECORD, OTHER_GENERATION, Write};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
+use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
-use crate::redis_connection::{Connection, Failures};
 
 /// Time limit for connecting, and for answers that no reader waits for.
 const ANSWER: Duration = Duration::from_secs(1);

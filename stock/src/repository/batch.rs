@@ -17,9 +17,9 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRow};
 use crate::domain::request::{Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection, UnitOfWork};
-use crate::error::RepositoryError;
 use crate::failpoint;
 use crate::metrics::Meters;
+use crate::repository::error::RepositoryError;
 use crate::store::{Store, StoreError, Transaction};
 
 /// How often a single request is tried after conflicts with other writers.

@@ -23,9 +23,9 @@ use self::commit_loop::{AnswerOrError, Command, CommitLoop, QueuedRequest};
 use super::{BoxFuture, StockRepository};
 use crate::domain::request::{Request, RequestId};
 use crate::domain::unit_of_work::Answer;
-use crate::error::RepositoryError;
 use crate::failpoint;
 use crate::metrics::Meters;
+use crate::repository::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
 /// How long a request waits unless [`Redlocked::wait`] says otherwise.

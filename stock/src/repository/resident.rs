@@ -44,7 +44,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::error::RepositoryError;
+use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
 pub use self::reconcile::Reconciliation;

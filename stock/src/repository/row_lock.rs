@@ -9,8 +9,8 @@ use super::batch::{Batch, BatchRequest, LockWait, Outcome};
 use super::{BoxFuture, StockRepository};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::error::RepositoryError;
 use crate::metrics::Meters;
+use crate::repository::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
 /// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of the row's.

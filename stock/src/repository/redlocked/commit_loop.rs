@@ -21,10 +21,10 @@ use super::leases::LeaseTable;
 use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::error::RepositoryError;
 use crate::failpoint;
 use crate::metrics::Meters;
 use crate::repository::batch::{Batch, BatchRequest, LockWait, Outcome};
+use crate::repository::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
 /// How many changes go into one transaction. More make it longer, but not faster.

@@ -7,7 +7,7 @@ use redlock::{Guard, LockError, Redlock};
 use super::leases::WantedLease;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
-use crate::error::RepositoryError;
+use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
 /// How long one attempt takes at most. If the lock nodes have no quorum in two attempts, the requests for the record fail.

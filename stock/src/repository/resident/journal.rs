@@ -16,7 +16,7 @@ use redis::{Script, cmd};
 use self::entry::{Accepted, Refused};
 use super::order::Place;
 use super::redis::{Entry, REFUSED, REQUESTS, ResidentRedis};
-use crate::error::RepositoryError;
+use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
 /// The most entries that are read at once.

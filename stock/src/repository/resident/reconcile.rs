@@ -5,8 +5,8 @@ use super::redis::RefusedOrder;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::error::RepositoryError;
 use crate::repository::StockRepository as _;
+use crate::repository::error::RepositoryError;
 use crate::store::{MAX_PAGE, PageSize};
 
 /// The state of a resident record in Redis and in the database.

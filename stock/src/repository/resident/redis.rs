@@ -15,8 +15,8 @@ use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId};
-use crate::error::RepositoryError;
-use crate::redis_record::{self, FIELDS, Hint, channel};
+use crate::redis::record::{self, FIELDS, Hint, channel};
+use crate::repository::error::RepositoryError;
 
 /// The stream of orders that the database does not have yet.
 const ORDERS: &str = "product_stock:resident:orders";
@@ -74,7 +74,7 @@ impl CachedRow {
             epoch: number(epoch),
             is_open: holder.as_deref() == Some(run_id) && counts_pending,
             is_leaving: holder.as_deref() == Some(LEAVING),
-            record: redis_record::record(key, record),
+            record: record::record(key, record),
             pending: number(pending).unwrap_or_default(),
         }
     }
@@ -341,13 +341,7 @@ impl ResidentRedis {
         let mut rows = rows.to_vec();
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
         rows.dedup_by_key(|record| record.key);
-        let row = |record: &StockRecord| {
-            (
-                hash(record.key),
-                record.version,
-                redis_record::fields(record),
-            )
-        };
+        let row = |record: &StockRecord| (hash(record.key), record.version, record::fields(record));
         let order =
             |(place, refused): &Settled| (place.to_string(), refused.clone().unwrap_or_default());
         let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();
@@ -374,7 +368,7 @@ impl ResidentRedis {
             .arg(epoch)
             .arg("pending")
             .arg(0)
-            .arg(&redis_record::fields(record)[..]);
+            .arg(&record::fields(record)[..]);
         self.run(async |commands, run_id| {
             call.arg("run_id").arg(run_id).invoke_async(commands).await
         })

@@ -9,8 +9,8 @@ use crate::domain::operation::{Operation, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
-use crate::error::RepositoryError;
 use crate::repository::StockRepository as _;
+use crate::repository::error::RepositoryError;
 use crate::store::StoreError;
 
 /// The pause before another attempt.

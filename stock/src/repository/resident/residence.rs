@@ -15,9 +15,9 @@ use super::redis::CachedRow;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::unit_of_work::Rejection;
-use crate::error::RepositoryError;
 use crate::failpoint::planted;
 use crate::repository::StockRepository as _;
+use crate::repository::error::RepositoryError;
 use crate::store::{PageSize, StoreError, Transaction};
 
 /// How long the database may take to get the orders of a record.

@@ -19,9 +19,9 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, ResidentAccess};
 use crate::domain::unit_of_work::Rejection;
-use crate::error::RepositoryError;
 use crate::failpoint::planted;
 use crate::metrics::Meters;
+use crate::repository::error::RepositoryError;
 use crate::repository::{Redlocked, StockRepository as _};
 use crate::store::StoreError;
 

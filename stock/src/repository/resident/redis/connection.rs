@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use redis::{ConnectionInfo, ErrorKind, RedisError, RedisResult};
 use tokio::sync::Mutex;
 
-use crate::redis_connection::{self, Failures};
+use crate::redis::connection::{self, Failures};
 
 // These tests need a server, and private items.
 #[cfg(all(test, feature = "server-tests"))]
@@ -40,7 +40,7 @@ struct State {
 /// A connection and the server behind it.
 #[derive(Debug, Clone)]
 pub(super) struct Connection {
-    pub(super) link: redis_connection::Connection,
+    pub(super) link: connection::Connection,
     pub(super) run_id: Arc<str>,
     /// The server's number for this connection.
     number: i64,
@@ -96,7 +96,7 @@ impl Connector {
 
     /// Connects, and has the server end the broken connection before.
     async fn connect(&self, broken: Option<&Connection>) -> RedisResult<Connection> {
-        let mut link = redis_connection::Connection::open(&self.redis, ANSWER, |_| ()).await?;
+        let mut link = connection::Connection::open(&self.redis, ANSWER, |_| ()).await?;
         let mut hello = redis::pipe();
         hello.cmd("INFO").cmd("CLIENT").arg("ID");
         let (info, number): (String, i64) = hello.query_async(&mut link.commands).await?;

@@ -6,13 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use crate::settings::{Settings, TlsFiles};
 use anyhow::{Context, ensure};
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, header};
 use clap::Args;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
-use stock::settings::{Settings, TlsFiles};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 

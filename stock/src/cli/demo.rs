@@ -16,13 +16,13 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::instance::{Instance, Mode};
+use crate::metrics;
+use crate::service::{BoundListener, Service};
+use crate::settings::{RepositoryKind, Secret, Settings};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::json;
-use stock::instance::{Instance, Mode};
-use stock::metrics;
-use stock::service::{BoundListener, Service};
-use stock::settings::{RepositoryKind, Secret, Settings};
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::operation::{Id, Quantity, StockKey};
-use stock::repository::StockRepository;
-use stock::service::Requests;
+use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::repository::StockRepository;
+use crate::service::Requests;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 

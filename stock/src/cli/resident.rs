@@ -3,15 +3,15 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use crate::domain::levels::StockLevels;
+use crate::domain::operation::StockKey;
+use crate::instance::{Instance, Mode};
+use crate::repository::Resident;
+use crate::repository::resident::Reconciliation;
+use crate::settings::{RepositoryKind, Settings};
+use crate::store::PageSize;
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use stock::instance::{Instance, Mode};
-use stock::levels::StockLevels;
-use stock::operation::StockKey;
-use stock::repository::Resident;
-use stock::repository::resident::Reconciliation;
-use stock::settings::{RepositoryKind, Settings};
-use stock::store::PageSize;
 
 use super::help;
 

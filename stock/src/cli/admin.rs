@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use crate::cache::{self, Cached, Warmed};
+use crate::domain::operation::StockKey;
+use crate::instance::lock_nodes;
+use crate::redis_address::RedisAddress;
+use crate::repository::RowLock;
+use crate::settings::{Settings, SettingsError};
+use crate::store::{self, DatabaseUrl, Store};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use redlock::Redlock;
-use stock::cache::{self, Cached, Warmed};
-use stock::instance::lock_nodes;
-use stock::operation::StockKey;
-use stock::redis_address::RedisAddress;
-use stock::repository::RowLock;
-use stock::settings::{Settings, SettingsError};
-use stock::store::{self, DatabaseUrl, Store};
 
 use super::help;
 

@@ -12,8 +12,8 @@ mod signals;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
+use crate::settings::{LogFormat, Settings, SettingsError, without_unusable_variables};
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use stock::settings::{LogFormat, Settings, SettingsError, without_unusable_variables};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 

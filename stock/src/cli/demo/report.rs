@@ -2,11 +2,11 @@
 
 use std::fmt;
 
+use crate::domain::log::Audit;
+use crate::instance::Instance;
+use crate::store::{self, StoreError};
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{CellAlignment, Table};
-use stock::instance::Instance;
-use stock::log::Audit;
-use stock::store::{self, StoreError};
 
 use super::sale::{GRACE, Sale};
 use super::tally::{Figures, Told};

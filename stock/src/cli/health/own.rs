@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use crate::settings::TlsFiles;
 use anyhow::Context;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
-use stock::settings::TlsFiles;
 use tokio_rustls::TlsConnector;
 
 /// A connector that trusts the certificate in these files.

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use stock::error::RepositoryError;
-use stock::record::{RowWrite, StockRecord, StockRow};
-use stock::repository::{BoxFuture, StockRepository};
-use stock::request::{Change, Request};
-use stock::store::Store;
-use stock::unit_of_work::{Answer, Rejection};
+use crate::domain::record::{RowWrite, StockRecord, StockRow};
+use crate::domain::request::{Change, Request};
+use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::repository::error::RepositoryError;
+use crate::repository::{BoxFuture, StockRepository};
+use crate::store::Store;
 
 /// How long a simulated shop works between reading the stock and writing it.
 const WORK: Duration = Duration::from_millis(20);

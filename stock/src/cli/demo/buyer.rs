@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use stock::operation::{Operation, Quantity, StockKey};
-use stock::repository::StockRepository;
-use stock::request::{Change, Request};
-use stock::service::Requests;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::request::{Change, Request};
+use crate::repository::StockRepository;
+use crate::service::Requests;
 use tokio::sync::{Notify, watch};
 
 use super::tally::{Outcome, Tally};

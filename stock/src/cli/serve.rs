@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::instance::{Instance, Mode};
+use crate::metrics;
+use crate::service::BoundListener;
+use crate::settings::Settings;
 use clap::Args;
-use stock::instance::{Instance, Mode};
-use stock::metrics;
-use stock::service::BoundListener;
-use stock::settings::Settings;
 
 use super::signals::Signals;
 

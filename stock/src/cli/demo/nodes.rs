@@ -4,10 +4,10 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::instance::Locks;
+use crate::service::Service;
 use rand::seq::IndexedRandom;
 use redlock::{Cause, Preflight};
-use stock::instance::Locks;
-use stock::service::Service;
 
 use super::screen::Screen;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::domain::operation::Operation;
+use crate::domain::unit_of_work::Rejection;
+use crate::repository::error::RepositoryError;
 use serde::Serialize;
-use stock::error::RepositoryError;
-use stock::operation::Operation;
-use stock::unit_of_work::Rejection;
 
 /// The outcome of an operation, as its buyer was told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

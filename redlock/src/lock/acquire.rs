@@ -123,6 +123,7 @@ impl Waiting<'_> {
                 tokens: TokenRange::size(has_followers && options.access == Access::Exclusive),
                 left: self.ticket.left(),
                 is_contended,
+                is_only: false,
             };
             let Failure {
                 error,

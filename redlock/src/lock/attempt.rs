@@ -36,6 +36,8 @@ pub(super) struct Plan {
     pub(super) left: Option<Duration>,
     /// Whether other processes want the lock.
     pub(super) is_contended: bool,
+    /// Whether the caller gets the error of this attempt in any case.
+    pub(super) is_only: bool,
 }
 
 impl Plan {
@@ -44,6 +46,7 @@ impl Plan {
         tokens: 1,
         left: None,
         is_contended: false,
+        is_only: true,
     };
 }
 
@@ -135,7 +138,9 @@ impl Attempt<'_> {
         let extra = plan.left.unwrap_or(CONNECTING).min(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
         let may_last = verdict.lasting() > 0 || verdict.has_some_data();
-        if verdict.tally.outcome() == Outcome::Lost && may_last {
+        // Lost by refusals and failures together: the error must not depend on which node is faster.
+        let is_unclear = plan.is_only && !verdict.tally.refuted() && !verdict.tally.crippled();
+        if verdict.tally.outcome() == Outcome::Lost && (may_last || is_unclear) {
             // Only all answers tell whether a retry can succeed.
             verdict = nodes
                 .wait(&self.round, Until::Complete, limit, Duration::ZERO)

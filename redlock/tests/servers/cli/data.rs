@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use serde_json::Value;
-use testkit::{RedisServer, Reply, eventually};
+use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -120,6 +120,21 @@ async fn data_on_one_node_and_a_dead_node_are_both_named() {
         }
         command(&servers[1], &["SET", "report", "theirs", "EX", "600"]).await;
     }
+}
+
+#[tokio::test]
+async fn data_on_the_slowest_node_is_named_beside_a_dead_node_and_another_attempt() {
+    let servers = with_data(1).await;
+    command(&servers[1], &["SET", "report", "theirs", "EX", "600"]).await;
+    let slow = Proxy::start(servers[0].addr()).await;
+    slow.set(Mode::Delay(SECOND / 20));
+    let (dead, _reserved) = closed_port();
+    let taken = servers[1].url();
+    let nodes = format!("redis://{},{taken},redis://{dead}", slow.addr());
+    let run = ["run", "report", "--nodes", &nodes, "--wait", "0"];
+    let refused = output(redlock(&servers, &[&run[..], &["--", "true"]].concat())).await;
+    assert_status(&refused, 69);
+    assert!(stderr(&refused).contains("never expires"), "{refused:?}");
 }
 
 /// Returns an address that refuses connections, and the socket that reserves it.

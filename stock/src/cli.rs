@@ -12,10 +12,11 @@ mod signals;
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
-use crate::settings::{LogFormat, Settings, SettingsError, without_unusable_variables};
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
+
+use crate::settings::{LogFormat, Settings, SettingsError, without_unusable_variables};
 
 /// The default log filter. sqlx would warn of every wait for a busy row, and the demo itself reports problems of lock
 /// nodes.

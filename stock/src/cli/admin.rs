@@ -3,6 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use anyhow::Context;
+use clap::{Args, Subcommand};
+use redlock::Redlock;
+
+use super::help;
 use crate::cache::{self, Cached, Warmed};
 use crate::domain::operation::StockKey;
 use crate::instance::lock_nodes;
@@ -10,11 +15,6 @@ use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
 use crate::settings::{Settings, SettingsError};
 use crate::store::{self, DatabaseUrl, Store};
-use anyhow::Context;
-use clap::{Args, Subcommand};
-use redlock::Redlock;
-
-use super::help;
 
 /// How long to wait for the Redis of the cache.
 const PATIENCE: Duration = Duration::from_secs(10);

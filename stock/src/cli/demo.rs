@@ -16,10 +16,6 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::instance::{Instance, Mode};
-use crate::metrics;
-use crate::service::{BoundListener, Service};
-use crate::settings::{RepositoryKind, Secret, Settings};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::json;
@@ -33,6 +29,10 @@ use self::screen::Screen;
 use self::unguarded::Unguarded;
 use super::serve::LAST_STEPS;
 use super::signals::Signals;
+use crate::instance::{Instance, Mode};
+use crate::metrics;
+use crate::service::{BoundListener, Service};
+use crate::settings::{RepositoryKind, Secret, Settings};
 
 /// How many seconds visitors have to open the control room.
 const OPENING: u64 = 5;

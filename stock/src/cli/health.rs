@@ -6,7 +6,6 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::settings::{Settings, TlsFiles};
 use anyhow::{Context, ensure};
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, header};
@@ -15,6 +14,8 @@ use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+
+use crate::settings::{Settings, TlsFiles};
 
 /// The longest answer that is read.
 const MOST_BYTES: usize = 64 * 1024;

@@ -3,6 +3,10 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::Context;
+use clap::{Args, Subcommand};
+
+use super::help;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::instance::{Instance, Mode};
@@ -10,10 +14,6 @@ use crate::repository::Resident;
 use crate::repository::resident::Reconciliation;
 use crate::settings::{RepositoryKind, Settings};
 use crate::store::PageSize;
-use anyhow::Context;
-use clap::{Args, Subcommand};
-
-use super::help;
 
 /// The prefixes of the settings that these commands use.
 pub(super) const FLAG_PREFIXES: &[&str] =

@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::Args;
+
+use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::BoundListener;
 use crate::settings::Settings;
-use clap::Args;
-
-use super::signals::Signals;
 
 /// Time limit for closing leases and connections, after the service has stopped.
 pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);

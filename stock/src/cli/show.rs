@@ -1,10 +1,11 @@
 //! `stock config`: prints every setting, its value and its source.
 
-use crate::settings::{Shown, shown};
 use clap::ArgMatches;
 use comfy_table::Table;
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use serde_json::json;
+
+use crate::settings::{Shown, shown};
 
 /// Prints the settings. Secrets are masked.
 pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::{Notify, watch};
+
+use super::tally::{Outcome, Tally};
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Request};
 use crate::repository::StockRepository;
 use crate::service::Requests;
-use tokio::sync::{Notify, watch};
-
-use super::tally::{Outcome, Tally};
 
 /// How many milliseconds a buyer thinks before each step.
 const THINKING: std::ops::Range<u64> = 200..1_200;

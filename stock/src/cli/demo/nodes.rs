@@ -4,12 +4,12 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::instance::Locks;
-use crate::service::Service;
 use rand::seq::IndexedRandom;
 use redlock::{Cause, Preflight};
 
 use super::screen::Screen;
+use crate::instance::Locks;
+use crate::service::Service;
 
 /// How often the state of the nodes is checked.
 const TICK: Duration = Duration::from_millis(100);

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
-use crate::domain::log::Audit;
-use crate::instance::Instance;
-use crate::store::{self, StoreError};
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{CellAlignment, Table};
 
 use super::sale::{GRACE, Sale};
 use super::tally::{Figures, Told};
+use crate::domain::log::Audit;
+use crate::instance::Instance;
+use crate::store::{self, StoreError};
 
 /// The outcome of a sale.
 #[derive(Debug, Clone)]

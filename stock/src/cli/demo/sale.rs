@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::domain::operation::{Id, Quantity, StockKey};
-use crate::repository::StockRepository;
-use crate::service::Requests;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 
 use super::buyer::Buyer;
 use super::tally::{Figures, Tally};
+use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::repository::StockRepository;
+use crate::service::Requests;
 
 /// How long to wait for requests in flight at the end. After that their outcome counts as unknown.
 pub(super) const GRACE: Duration = Duration::from_secs(10);

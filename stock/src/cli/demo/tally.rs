@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use serde::Serialize;
+
 use crate::domain::operation::Operation;
 use crate::domain::unit_of_work::Rejection;
 use crate::repository::error::RepositoryError;
-use serde::Serialize;
 
 /// The outcome of an operation, as its buyer was told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

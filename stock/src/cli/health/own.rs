@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::settings::TlsFiles;
 use anyhow::Context;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
@@ -10,6 +9,8 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use tokio_rustls::TlsConnector;
+
+use crate::settings::TlsFiles;
 
 /// A connector that trusts the certificate in these files.
 pub(super) fn connector(files: &TlsFiles) -> anyhow::Result<TlsConnector> {

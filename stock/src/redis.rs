@@ -1,0 +1,4 @@
+//! The Redis that instances share, for the cache and for resident records.
+
+pub(crate) mod connection;
+pub(crate) mod record;

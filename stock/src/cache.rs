@@ -20,8 +20,10 @@
 
 mod cached;
 mod local;
+mod pending;
 mod redis;
 mod redis_task;
+mod shared;
 mod single_flight;
 
 use std::time::Duration;

@@ -25,6 +25,7 @@ pub mod metrics;
 mod redis;
 pub mod redis_address;
 pub mod repository;
+mod retention;
 pub mod service;
 pub mod settings;
 pub mod store;

@@ -37,7 +37,7 @@ const STOCK: House = House {
         &["cli"],
         &["service"],
         &["instance"],
-        &["expiry"],
+        &["expiry", "retention"],
         &["cache"],
         &["repository"],
         &["settings"],

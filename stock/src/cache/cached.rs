@@ -4,21 +4,18 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use metrics::{Counter, counter, gauge};
 use redis::RedisResult;
-use redis::aio::MultiplexedConnection;
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Settings;
-use super::local::{Local, ReadStamp};
-use super::redis::RedisLevel;
-use super::redis_task::{self, PendingWrites};
-use super::single_flight::SingleFlight;
+use super::local::ReadStamp;
+use super::redis_task;
+use super::shared::Shared;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::redis::record::Hint;
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository};
 use crate::store::{Creation, MAX_PAGE, Store};
@@ -85,7 +82,7 @@ impl Cached {
     ///
     /// Cancel-safe.
     pub async fn flush(&self, within: Duration) -> bool {
-        holds(within, || self.shared.pending.is_empty()).await
+        timeout(within, self.shared.pending.emptied()).await.is_ok()
     }
 
     /// Waits until Redis answers and messages from other instances arrive. False if that takes longer than `within`.
@@ -94,7 +91,7 @@ impl Cached {
     ///
     /// Cancel-safe.
     pub async fn connected(&self, within: Duration) -> bool {
-        self.shared.has_redis && holds(within, || self.shared.local.hears()).await
+        self.shared.has_redis && timeout(within, self.shared.connected()).await.is_ok()
     }
 
     /// Loads records into both levels.
@@ -232,18 +229,6 @@ impl Cached {
     }
 }
 
-/// Waits until a condition holds. False if that takes longer than `within`.
-async fn holds(within: Duration, condition: impl Fn() -> bool) -> bool {
-    let until = Instant::now() + within;
-    while !condition() {
-        if Instant::now() >= until {
-            return false;
-        }
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-    true
-}
-
 impl StockRepository for Cached {
     fn store(&self) -> &Arc<Store> {
         self.inner.store()
@@ -286,81 +271,5 @@ impl StockRepository for Cached {
             self.shared.reads[found.level as usize].increment(1);
             Ok(found)
         })
-    }
-}
-
-/// What the cache and its Redis task share.
-pub(super) struct Shared {
-    pub(super) local: Local,
-    pub(super) redis: RedisLevel,
-    /// False if no Redis is configured.
-    pub(super) has_redis: bool,
-    pub(super) pending: PendingWrites,
-    pub(super) single_flight: SingleFlight,
-    /// Reads by the level that has answered.
-    reads: [Counter; 3],
-}
-
-impl Shared {
-    pub(super) fn new(settings: &Settings) -> Self {
-        Self {
-            local: Local::new(settings),
-            redis: RedisLevel::new(settings),
-            has_redis: settings.redis.is_some(),
-            pending: PendingWrites::new(settings.ttl),
-            single_flight: SingleFlight::default(),
-            reads: Level::ALL
-                .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
-        }
-    }
-
-    /// Has a record written to Redis, or removed from there if its version is unknown.
-    pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
-        if self.has_redis && !self.pending.add(key, record) {
-            counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
-        }
-    }
-
-    /// Sets or removes the connection for reads. Without a connection, no messages from other instances arrive.
-    pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
-        let is_connected = commands.is_some();
-        self.redis.set_link(commands);
-        self.local.set_hears(is_connected);
-        gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
-    }
-
-    /// Handles a message of another instance.
-    pub(super) fn hear(&self, message: &str) {
-        counter!("stock_cache_invalidations_total").increment(1);
-        match Hint::parse(message) {
-            Some(Hint::Changed(key, version)) => self.local.raise(key, version),
-            Some(Hint::Doubtful(key)) => self.local.forget(key),
-            // The next heartbeat returns the new generation.
-            Some(Hint::Cleared) => self.start_over(),
-            None => tracing::debug!(
-                message,
-                "an instance of another version sends unknown messages"
-            ),
-        }
-    }
-
-    /// Drops all records if Redis has a new generation.
-    pub(super) fn adopt(&self, generation: u64) {
-        if self.redis.adopt(generation) {
-            self.start_over();
-        }
-    }
-
-    fn start_over(&self) {
-        tracing::info!("the cache was cleared");
-        self.local.start_over();
-        // The records may be from before a restore. But other instances must learn that they have changed.
-        self.pending.expire();
-    }
-}
-
-impl std::fmt::Debug for Shared {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Shared").finish_non_exhaustive()
     }
 }

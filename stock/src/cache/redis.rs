@@ -1,9 +1,10 @@
 //! The cache level in Redis: records as hashes, read and written in pipelines, and removed after a database was restored.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{LazyLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::RwLock;
 use redis::aio::MultiplexedConnection;
 use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 
@@ -74,7 +75,7 @@ impl RedisLevel {
 
     /// Sets or removes the connection for reads.
     pub(super) fn set_link(&self, link: Option<MultiplexedConnection>) {
-        *self.link.write().unwrap_or_else(PoisonError::into_inner) = link;
+        *self.link.write() = link;
     }
 
     /// Remembers a generation. True if it is a new one.
@@ -85,11 +86,7 @@ impl RedisLevel {
     /// Reads the generation of Redis and these records. Returns `None` without an answer in time. Then reads skip Redis
     /// until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
-        let mut link = self
-            .link
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()?;
+        let mut link = self.link.read().clone()?;
         let generation = self.generation.load(Ordering::SeqCst);
         let mut pipeline = redis::pipe();
         pipeline.get(GENERATION);

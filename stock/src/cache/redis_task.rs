@@ -1,21 +1,17 @@
 //! The task of a cache: it connects to Redis, receives messages from other instances, and writes committed records.
 
-use std::collections::HashMap;
 use std::convert::Infallible;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use metrics::counter;
 use redis::aio::MultiplexedConnection;
 use redis::{ConnectionInfo, IntoConnectionInfo as _, RedisResult};
-use tokio::sync::Notify;
 
 use super::Settings;
-use super::cached::Shared;
-use super::redis::{NEWER_RECORD, OTHER_GENERATION, Write};
-use crate::domain::operation::StockKey;
-use crate::domain::record::StockRecord;
+use super::redis::{NEWER_RECORD, OTHER_GENERATION};
+use super::shared::Shared;
 use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
 
@@ -109,86 +105,5 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
         older.increment(refused);
         written.increment(answers.len() as u64 - refused);
         shared.pending.done(&writes);
-    }
-}
-
-/// How many writes may wait. Further records are not written to Redis.
-const BOUND: usize = 100_000;
-
-/// The writes that wait for Redis, one for each record.
-#[derive(Debug)]
-pub(super) struct PendingWrites {
-    writes: Mutex<HashMap<StockKey, Write>>,
-    arrived: Notify,
-    ttl: Duration,
-}
-
-impl PendingWrites {
-    pub(super) fn new(ttl: Duration) -> Self {
-        Self {
-            writes: Mutex::default(),
-            arrived: Notify::new(),
-            ttl,
-        }
-    }
-
-    /// Adds a write, unless a newer one waits. False if too many wait.
-    pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
-        let mut writes = self.writes();
-        match (writes.get(&key).map(|before| before.record), record) {
-            (None, _) if writes.len() >= BOUND => return false,
-            (Some(Some(before)), Some(now)) if before.version >= now.version => return true,
-            // The record may have been read before the change with the unknown outcome.
-            (Some(None), Some(_)) => return true,
-            _ => {}
-        }
-        writes.insert(
-            key,
-            Write {
-                key,
-                record,
-                expires: Instant::now() + self.ttl,
-            },
-        );
-        drop(writes);
-        self.arrived.notify_one();
-        true
-    }
-
-    /// Waits for writes. Returns `most` of them at most.
-    pub(super) async fn some(&self, most: usize) -> Vec<Write> {
-        loop {
-            let some: Vec<_> = self.writes().values().take(most).copied().collect();
-            if !some.is_empty() {
-                return some;
-            }
-            self.arrived.notified().await;
-        }
-    }
-
-    /// Removes writes that are done. One that was replaced since stays.
-    pub(super) fn done(&self, done: &[Write]) {
-        let mut writes = self.writes();
-        for write in done {
-            if writes.get(&write.key) == Some(write) {
-                writes.remove(&write.key);
-            }
-        }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.writes().is_empty()
-    }
-
-    /// Expires all waiting writes. Each then removes its record, unless Redis has a newer version.
-    pub(super) fn expire(&self) {
-        let now = Instant::now();
-        self.writes()
-            .values_mut()
-            .for_each(|write| write.expires = now);
-    }
-
-    fn writes(&self) -> MutexGuard<'_, HashMap<StockKey, Write>> {
-        self.writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

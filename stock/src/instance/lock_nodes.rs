@@ -1,12 +1,12 @@
-//! The lock manager of an instance, and its in-process nodes.
+//! The lock manager of an instance, and the list of its nodes.
 
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use redlock::{Redlock, SimLink, SimNetwork, SimNode};
+use redlock::Redlock;
 use url::Url;
 
-use super::Mode;
+use super::local_node::LocalNode;
+use super::mode::Mode;
 use crate::settings::{LEASE, Settings, SettingsError};
 use crate::store::LockNodes;
 
@@ -59,21 +59,6 @@ impl Locks {
         })
     }
 
-    /// Waits until all leases are released on the nodes. False if that takes longer than `within`.
-    pub(super) async fn release_all(&self, within: Duration) -> bool {
-        let until = Instant::now() + within;
-        // The holders are releasing their leases.
-        while !self.redlock.leases(1).is_empty() {
-            if Instant::now() >= until {
-                return false;
-            }
-            tokio::time::sleep(Duration::from_millis(2)).await;
-        }
-        self.redlock
-            .close(until.saturating_duration_since(Instant::now()))
-            .await
-    }
-
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
         let builder = || {
@@ -108,75 +93,6 @@ fn identity(url: &str) -> String {
     // This fails only for URLs without a host. They have no password.
     let _ = (parsed.set_password(None), parsed.set_username(""));
     parsed.into()
-}
-
-/// A lock node in this process.
-#[derive(Debug)]
-pub struct LocalNode {
-    node: SimNode,
-    /// The connections to it, which the demo can break. `None` in a service.
-    ways: Option<Mutex<Vec<SimLink>>>,
-}
-
-impl LocalNode {
-    fn new(number: usize, mode: Mode) -> Self {
-        let ways = (mode == Mode::Demo).then(Mutex::default);
-        Self {
-            node: SimNode::new(format!("node-{number}")),
-            ways,
-        }
-    }
-
-    /// Opens another connection to it.
-    fn handle(&self) -> SimNode {
-        let Some(ways) = &self.ways else {
-            return self.node.clone();
-        };
-        let mut ways = ways.lock().unwrap_or_else(PoisonError::into_inner);
-        let handle = self.node.over(SimNetwork::new(), ways.len() as u64);
-        ways.push(handle.link());
-        handle
-    }
-
-    /// Drops everything that is sent to or by the node. Does nothing in a service.
-    pub fn hang(&self) {
-        self.set_network(&SimNetwork::new().loss(1.0));
-    }
-
-    /// Lets it answer again.
-    pub fn resume(&self) {
-        self.set_network(&SimNetwork::new());
-        // Otherwise a client would notice the broken connection only seconds later.
-        self.ways().iter().for_each(SimLink::reset);
-    }
-
-    /// Stops the node.
-    pub fn kill(&self) {
-        self.node.stop();
-    }
-
-    /// Starts the node, with or without its old data. A hanging node still hangs afterwards.
-    pub fn restart(&self, keep_data: bool) {
-        self.node.stop();
-        self.node.start(keep_data);
-        self.ways().iter().for_each(SimLink::reset);
-    }
-
-    /// Whether it runs.
-    pub fn is_up(&self) -> bool {
-        self.node.is_up()
-    }
-
-    fn set_network(&self, network: &SimNetwork) {
-        self.ways().iter().for_each(|way| way.set(network.clone()));
-    }
-
-    fn ways(&self) -> Vec<SimLink> {
-        self.ways
-            .as_ref()
-            .map(|ways| ways.lock().unwrap_or_else(PoisonError::into_inner).clone())
-            .unwrap_or_default()
-    }
 }
 
 #[cfg(test)]

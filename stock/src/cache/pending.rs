@@ -1,0 +1,93 @@
+//! The records that wait to be written to Redis.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+
+use super::redis::Write;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
+
+/// How many writes may wait. Further records are not written to Redis.
+const BOUND: usize = 100_000;
+
+/// The writes that wait for Redis, one for each record.
+#[derive(Debug)]
+pub(super) struct PendingWrites {
+    /// Receivers are woken only by the first write that arrives, and by the last one that leaves.
+    writes: watch::Sender<HashMap<StockKey, Write>>,
+    ttl: Duration,
+}
+
+impl PendingWrites {
+    pub(super) fn new(ttl: Duration) -> Self {
+        Self {
+            writes: watch::Sender::default(),
+            ttl,
+        }
+    }
+
+    /// Adds a write, unless a newer one waits. False if too many wait.
+    pub(super) fn add(&self, key: StockKey, record: Option<StockRecord>) -> bool {
+        let mut has_room = true;
+        self.change(|writes| {
+            match (writes.get(&key).map(|before| before.record), record) {
+                (None, _) if writes.len() >= BOUND => has_room = false,
+                (Some(Some(before)), Some(now)) if before.version >= now.version => {}
+                // The record may have been read before the change with the unknown outcome.
+                (Some(None), Some(_)) => {}
+                _ => {
+                    let expires = Instant::now() + self.ttl;
+                    writes.insert(
+                        key,
+                        Write {
+                            key,
+                            record,
+                            expires,
+                        },
+                    );
+                }
+            }
+        });
+        has_room
+    }
+
+    /// Waits for writes. Returns `most` of them at most.
+    pub(super) async fn some(&self, most: usize) -> Vec<Write> {
+        let mut writes = self.writes.subscribe();
+        let writes = writes.wait_for(|writes| !writes.is_empty()).await;
+        let some = writes.map(|writes| writes.values().take(most).copied().collect());
+        some.unwrap_or_default()
+    }
+
+    /// Removes writes that are done. One that was replaced since stays.
+    pub(super) fn done(&self, done: &[Write]) {
+        self.change(|writes| {
+            for write in done {
+                if writes.get(&write.key) == Some(write) {
+                    writes.remove(&write.key);
+                }
+            }
+        });
+    }
+
+    /// Waits until no write is left.
+    pub(super) async fn emptied(&self) {
+        let _ = self.writes.subscribe().wait_for(HashMap::is_empty).await;
+    }
+
+    /// Expires all waiting writes. Each then removes its record, unless Redis has a newer version.
+    pub(super) fn expire(&self) {
+        let now = Instant::now();
+        self.change(|writes| writes.values_mut().for_each(|write| write.expires = now));
+    }
+
+    fn change(&self, change: impl FnOnce(&mut HashMap<StockKey, Write>)) {
+        self.writes.send_if_modified(|writes| {
+            let was_empty = writes.is_empty();
+            change(writes);
+            writes.is_empty() != was_empty
+        });
+    }
+}

@@ -1,0 +1,99 @@
+//! The state of a cache, which its callers and its Redis task change.
+
+use metrics::{Counter, counter, gauge};
+use redis::aio::MultiplexedConnection;
+use tokio::sync::watch;
+
+use super::Settings;
+use super::local::Local;
+use super::pending::PendingWrites;
+use super::redis::RedisLevel;
+use super::single_flight::SingleFlight;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
+use crate::redis::record::Hint;
+use crate::repository::Level;
+
+/// What the cache and its Redis task share.
+pub(super) struct Shared {
+    pub(super) local: Local,
+    pub(super) redis: RedisLevel,
+    /// False if no Redis is configured.
+    pub(super) has_redis: bool,
+    pub(super) pending: PendingWrites,
+    pub(super) single_flight: SingleFlight,
+    /// Reads by the level that has answered.
+    pub(super) reads: [Counter; 3],
+    is_connected: watch::Sender<bool>,
+}
+
+impl Shared {
+    pub(super) fn new(settings: &Settings) -> Self {
+        Self {
+            local: Local::new(settings),
+            redis: RedisLevel::new(settings),
+            has_redis: settings.redis.is_some(),
+            pending: PendingWrites::new(settings.ttl),
+            single_flight: SingleFlight::default(),
+            reads: Level::ALL
+                .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
+            is_connected: watch::Sender::default(),
+        }
+    }
+
+    /// Has a record written to Redis, or removed from there if its version is unknown.
+    pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
+        if self.has_redis && !self.pending.add(key, record) {
+            counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
+        }
+    }
+
+    /// Sets or removes the connection for reads. Without a connection, no messages from other instances arrive.
+    pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
+        let is_connected = commands.is_some();
+        self.redis.set_link(commands);
+        self.local.set_hears(is_connected);
+        self.is_connected.send_replace(is_connected);
+        gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
+    }
+
+    /// Waits until messages from other instances arrive.
+    pub(super) async fn connected(&self) {
+        let _ = self.is_connected.subscribe().wait_for(|is| *is).await;
+    }
+
+    /// Handles a message of another instance.
+    pub(super) fn hear(&self, message: &str) {
+        counter!("stock_cache_invalidations_total").increment(1);
+        match Hint::parse(message) {
+            Some(Hint::Changed(key, version)) => self.local.raise(key, version),
+            Some(Hint::Doubtful(key)) => self.local.forget(key),
+            // The next heartbeat returns the new generation.
+            Some(Hint::Cleared) => self.start_over(),
+            None => tracing::debug!(
+                message,
+                "an instance of another version sends unknown messages"
+            ),
+        }
+    }
+
+    /// Drops all records if Redis has a new generation.
+    pub(super) fn adopt(&self, generation: u64) {
+        if self.redis.adopt(generation) {
+            self.start_over();
+        }
+    }
+
+    fn start_over(&self) {
+        tracing::info!("the cache was cleared");
+        self.local.start_over();
+        // The records may be from before a restore. But other instances must learn that they have changed.
+        self.pending.expire();
+    }
+}
+
+impl std::fmt::Debug for Shared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Shared").finish_non_exhaustive()
+    }
+}

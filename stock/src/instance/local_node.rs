@@ -1,0 +1,75 @@
+//! Lock nodes in this process, for SQLite and for the demo.
+
+use parking_lot::Mutex;
+use redlock::{SimLink, SimNetwork, SimNode};
+
+use super::mode::Mode;
+
+/// A lock node in this process.
+#[derive(Debug)]
+pub struct LocalNode {
+    node: SimNode,
+    /// The connections to it, which the demo can break. `None` in a service.
+    ways: Option<Mutex<Vec<SimLink>>>,
+}
+
+impl LocalNode {
+    pub(super) fn new(number: usize, mode: Mode) -> Self {
+        let ways = (mode == Mode::Demo).then(Mutex::default);
+        Self {
+            node: SimNode::new(format!("node-{number}")),
+            ways,
+        }
+    }
+
+    /// Opens another connection to it.
+    pub(super) fn handle(&self) -> SimNode {
+        let Some(ways) = &self.ways else {
+            return self.node.clone();
+        };
+        let mut ways = ways.lock();
+        let handle = self.node.over(SimNetwork::new(), ways.len() as u64);
+        ways.push(handle.link());
+        handle
+    }
+
+    /// Drops everything that is sent to or by the node. Does nothing in a service.
+    pub fn hang(&self) {
+        self.set_network(&SimNetwork::new().loss(1.0));
+    }
+
+    /// Lets it answer again.
+    pub fn resume(&self) {
+        self.set_network(&SimNetwork::new());
+        // Otherwise a client would notice the broken connection only seconds later.
+        self.ways().iter().for_each(SimLink::reset);
+    }
+
+    /// Stops the node.
+    pub fn kill(&self) {
+        self.node.stop();
+    }
+
+    /// Starts the node, with or without its old data. A hanging node still hangs afterwards.
+    pub fn restart(&self, keep_data: bool) {
+        self.node.stop();
+        self.node.start(keep_data);
+        self.ways().iter().for_each(SimLink::reset);
+    }
+
+    /// Whether it runs.
+    pub fn is_up(&self) -> bool {
+        self.node.is_up()
+    }
+
+    fn set_network(&self, network: &SimNetwork) {
+        self.ways().iter().for_each(|way| way.set(network.clone()));
+    }
+
+    fn ways(&self) -> Vec<SimLink> {
+        self.ways
+            .as_ref()
+            .map(|ways| ways.lock().clone())
+            .unwrap_or_default()
+    }
+}

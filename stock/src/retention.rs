@@ -1,0 +1,37 @@
+//! Deletes log entries and closed holds once they are older than `STOCK_RETENTION`.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use crate::store::Store;
+
+/// The pause between two passes. It is random, so that instances rarely prune at the same time.
+const PAUSE: Range<Duration> = Duration::from_secs(1_800)..Duration::from_secs(5_400);
+
+/// Prunes at once, and then about once an hour. Returns only if there is no `retention`.
+pub(crate) async fn run(store: Arc<Store>, retention: Option<Duration>) {
+    let Some(retention) = retention else {
+        return;
+    };
+    loop {
+        prune(&store, retention).await;
+        tokio::time::sleep(rand::random_range(PAUSE)).await;
+    }
+}
+
+async fn prune(store: &Store, retention: Duration) {
+    let before = SystemTime::now()
+        .checked_sub(retention)
+        .unwrap_or(SystemTime::UNIX_EPOCH);
+    match store.prune(before).await {
+        Ok((0, 0)) => {}
+        Ok((logs, holds)) => {
+            tracing::info!(logs, holds, "old log entries and closed holds were removed");
+        }
+        Err(error) => tracing::warn!(
+            error = &error as &dyn std::error::Error,
+            "old log entries were not removed"
+        ),
+    }
+}

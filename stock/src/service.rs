@@ -17,6 +17,7 @@ mod listen;
 mod operations;
 mod page;
 mod problem;
+mod starting;
 mod stocks;
 
 use std::fmt;
@@ -40,6 +41,7 @@ pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
 use self::listen::Connections;
+pub(crate) use self::starting::Starting;
 use crate::instance::{Instance, Mode};
 use crate::settings::Settings;
 

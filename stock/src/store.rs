@@ -153,17 +153,20 @@ impl Store {
         &self.url
     }
 
-    /// Creates or updates the tables. Several processes may do so at once.
+    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes may do so at once: the
+    /// others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {
-        match self.check_migrations().await {
-            // A newer version has migrated. The migrator would refuse to run if one of its migrations is unfinished.
+        let first = match self.check_migrations().await {
+            // A newer version has migrated, and may still be at it.
             Ok(true) => return Ok(()),
             Err(error @ StoreError::NewerSchema { .. }) => return Err(error),
-            _ => {}
-        }
+            Err(StoreError::OlderSchema { missing }) => Some(missing),
+            Err(_) => Some(1),
+            Ok(false) => None,
+        };
         match &self.writers {
             Pool::MySql(pool, _) => mysql::migrate(pool).await,
-            Pool::Sqlite(pool) => sqlite::migrate(pool).await,
+            Pool::Sqlite(pool) => sqlite::migrate(pool, first).await,
         }
     }
 
@@ -347,7 +350,9 @@ impl Store {
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.url {
             DatabaseUrl::MySql(url) => {
-                mysql::expiry_lock(url, [&self.writers, &self.readers]).await
+                // Every instance comes here once a second, so the pools soon leave a silent address.
+                let connection = mysql::choose_address(url, [&self.writers, &self.readers]).await?;
+                mysql::expiry_lock(connection).await
             }
             DatabaseUrl::Sqlite(_) => Ok(Some(DatabaseLock(None))),
         }

@@ -2,5 +2,6 @@
 
 mod compose;
 mod every_database;
+mod migrations;
 mod scenarios;
 mod suite;

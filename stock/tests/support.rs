@@ -18,6 +18,7 @@ pub(crate) mod figures;
 pub(crate) mod http;
 #[cfg(feature = "server-tests")]
 pub(crate) mod load;
+pub(crate) mod migrations;
 pub(crate) mod own_process;
 pub(crate) mod program;
 pub(crate) mod records;

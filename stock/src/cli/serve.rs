@@ -10,7 +10,7 @@ use clap::Args;
 use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
-use crate::service::BoundListener;
+use crate::service::{BoundListener, Starting};
 use crate::settings::Settings;
 
 /// Time limit for closing leases and connections, after the service has stopped.
@@ -35,11 +35,15 @@ pub(crate) async fn serve(settings: &Settings) -> anyhow::Result<ExitCode> {
     // Must come before anything that reports metrics.
     metrics::install();
     let listener = BoundListener::take(settings).await?;
+    let starting = Starting::default();
     let instance = tokio::select! {
         instance = Instance::open(settings, Mode::Service) => Arc::new(instance?),
+        never = starting.accept(&listener) => match never {},
+        // The next start finishes a migration that is cut off.
         _ = signals.next() => return Ok(ExitCode::SUCCESS),
     };
     let service = listener.open(instance.clone(), Mode::Service);
+    starting.hand_over(&service);
     let (url, database) = (service.url(), instance.store().url());
     // One write, because a script may close the pipe after the first line.
     let lines = format!(

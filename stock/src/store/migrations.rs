@@ -7,69 +7,66 @@ use std::sync::LazyLock;
 use sqlx::SqlStr;
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 
-/// Both folders have files of the same names. A file for MySQL must have only one statement, because MySQL cannot roll
-/// back half of a file.
+use crate::failpoint;
+
+/// The files of this name in `migrations/mysql` and `migrations/sqlite`.
 macro_rules! files {
-    ($folder:literal) => {
-        [
-            (
-                "product stocks",
-                include_str!(concat!(
-                    "../../migrations/",
-                    $folder,
-                    "/0001_product_stocks.sql"
-                )),
-            ),
-            (
-                "product stock logs",
-                include_str!(concat!(
-                    "../../migrations/",
-                    $folder,
-                    "/0002_product_stock_logs.sql"
-                )),
-            ),
-            (
-                "stock holds",
-                include_str!(concat!(
-                    "../../migrations/",
-                    $folder,
-                    "/0003_stock_holds.sql"
-                )),
-            ),
-            (
-                "stock lock nodes",
-                include_str!(concat!(
-                    "../../migrations/",
-                    $folder,
-                    "/0004_stock_lock_nodes.sql"
-                )),
-            ),
-            (
-                "stock holds lapsed",
-                include_str!(concat!(
-                    "../../migrations/",
-                    $folder,
-                    "/0005_stock_holds_lapsed.sql"
-                )),
-            ),
-        ]
+    ($name:literal) => {
+        Files {
+            name: $name,
+            mysql: include_str!(concat!("../../migrations/mysql/", $name, ".sql")),
+            sqlite: include_str!(concat!("../../migrations/sqlite/", $name, ".sql")),
+        }
     };
 }
 
-pub(super) static MYSQL: LazyLock<Migrator> = LazyLock::new(|| migrator(files!("mysql")));
-pub(super) static SQLITE: LazyLock<Migrator> = LazyLock::new(|| migrator(files!("sqlite")));
+/// Every migration, in order.
+///
+/// NOTE: a file for MySQL must have one statement, because MySQL cannot roll back half of a file. The statement adds
+/// something with a name (a table, columns, an index), or writes rows. Add an index with `ALTER TABLE … ADD INDEX name`:
+/// `CREATE INDEX` needs a right that the service's user does not have.
+const ALL: &[Files] = &[
+    files!("0001_product_stocks"),
+    files!("0002_product_stock_logs"),
+    files!("0003_stock_holds"),
+    files!("0004_stock_lock_nodes"),
+    files!("0005_stock_holds_lapsed"),
+];
+
+pub(super) static MYSQL: LazyLock<Migrator> = LazyLock::new(|| migrator(|files| files.mysql));
+pub(super) static SQLITE: LazyLock<Migrator> = LazyLock::new(|| migrator(|files| files.sqlite));
+
+/// One migration in both dialects.
+struct Files {
+    name: &'static str,
+    mysql: &'static str,
+    sqlite: &'static str,
+}
 
 /// Migrations that also run on the tables of newer versions.
-fn migrator<const N: usize>(files: [(&'static str, &'static str); N]) -> Migrator {
-    let files = (1..)
-        .zip(files)
-        .map(|(version, (name, sql))| (version, name.into(), SqlStr::from_static(sql)));
-    let migrations = files.map(|(version, name, sql)| {
-        Migration::new(version, name, MigrationType::Simple, sql, false)
+fn migrator(dialect: fn(&Files) -> &'static str) -> Migrator {
+    let migrations = (1..).zip(ALL).map(|(version, files)| {
+        let words: Vec<_> = files.name.split('_').skip(1).collect();
+        let description = words.join(" ").into();
+        let sql = SqlStr::from_static(dialect(files));
+        Migration::new(version, description, MigrationType::Simple, sql, false)
     });
     let mut migrator = Migrator::with_migrations(migrations.collect());
     migrator.set_ignore_missing(true);
     migrator
+}
+
+/// Whether a test wants to end the process at this moment: `before`, `during` or `after` the statement.
+pub(super) fn is_cut_off(moment: &str, migration: &Migration) -> bool {
+    failpoint::planted(&format!("{moment}-migration-{}", migration.version))
+}
+
+/// Waits for the end of the process, if a test wants to end it at this moment.
+pub(super) async fn reached(moment: &str, migration: &Migration) {
+    if is_cut_off(moment, migration) {
+        tracing::warn!("paused {moment} migration {}", migration.version);
+        std::future::pending::<()>().await;
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
-//! Connections to a MySQL or MariaDB server, and its migrations.
+//! Connections to a MySQL or MariaDB server.
 
 pub(super) mod literals;
+mod migrate;
 mod server;
 
 use std::io::ErrorKind::TimedOut;
@@ -10,20 +11,14 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use sqlx::migrate::MigrateError;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use sqlx::{AssertSqlSafe, Connection, Executor as _, Row as _};
 
 use super::connection::{ANSWER_TIMEOUT, Pool, within};
 use super::url::MySqlUrl;
-use super::{Access, DatabaseLock, StoreError, Writers, migrations};
+use super::{Access, DatabaseLock, StoreError, Writers};
 
 pub(super) use self::server::durability_warnings;
-
-/// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.
-const MIGRATION_LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), 60)";
-
-const FORGET_MIGRATION: &str = "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
 
 /// The turn to unlock expired holds. Instances do not wait for it.
 const EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224)), 0)";
@@ -58,44 +53,30 @@ pub(super) async fn open(url: &MySqlUrl, access: Access) -> Result<[Pool; 2], St
 pub(super) async fn migrate(pool: &MySqlPool) -> Result<(), StoreError> {
     // The lock ends with this connection.
     let mut connection = connect(&pool.connect_options()).await?;
-    let granted: Option<i64> = sqlx::query_scalar(MIGRATION_LOCK)
-        .fetch_one(&mut connection)
-        .await?;
-    let outcome = match granted {
-        // The future of `run` is not `Send`: its trait is too general for the compiler.
-        Some(1) => {
-            migrations::MYSQL
-                .run_direct(None, &mut connection, false)
-                .await
-        }
-        _ => return Err(StoreError::Conflict(None)),
-    };
-    // Each migration is one statement, so one that was refused has changed nothing. Its row would stop every later start.
-    if let Err(MigrateError::ExecuteMigration(sqlx::Error::Database(_), version)) = &outcome
-        && let Err(error) = sqlx::query(FORGET_MIGRATION)
-            .bind(version)
-            .execute(&mut connection)
-            .await
-    {
-        tracing::warn!(%error, version, "cannot remove the row of a refused migration from _sqlx_migrations");
-    }
+    let outcome = migrate::run(&mut connection).await;
     let closed = connection.close().await;
     outcome?;
     Ok(closed?)
 }
 
-/// Also tells the pools which address of the server answers. Every instance calls this once a second.
-pub(super) async fn expiry_lock(
+/// Connects to the address of the server that answers, and lets the pools use this address for new connections.
+pub(super) async fn choose_address(
     url: &MySqlUrl,
     pools: [&Pool; 2],
-) -> Result<Option<DatabaseLock>, StoreError> {
-    // Not from a pool, which may have a single connection.
-    let (mut connection, options) = reach(&url.options).await?;
+) -> Result<MySqlConnection, StoreError> {
+    let (connection, options) = reach(&url.options).await?;
     for pool in pools {
         if let Pool::MySql(pool, _) = pool {
             pool.set_connect_options(options.clone());
         }
     }
+    Ok(connection)
+}
+
+/// Takes the turn to unlock expired holds. The connection must not be from a pool, because the lock ends with it.
+pub(super) async fn expiry_lock(
+    mut connection: MySqlConnection,
+) -> Result<Option<DatabaseLock>, StoreError> {
     let granted: Option<i64> = within(
         ANSWER_TIMEOUT,
         sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection),

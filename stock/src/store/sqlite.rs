@@ -1,15 +1,18 @@
 //! A SQLite file: the embedded default, with the same guarantees on one machine.
 
+mod migrate;
+
 use std::time::{Duration, Instant};
 
-use sqlx::Connection as _;
 use sqlx::sqlite::{
     SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
 };
 
-use super::connection::{BEGIN_SQLITE, Pool};
+use super::StoreError;
+use super::connection::Pool;
 use super::url::SqliteUrl;
-use super::{StoreError, migrations};
+
+pub(super) use self::migrate::migrate;
 
 /// How long a writer of another process is awaited.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,25 +43,6 @@ pub(super) async fn open(url: &SqliteUrl) -> Result<[Pool; 2], StoreError> {
         .acquire_timeout(ACQUIRE_TIMEOUT)
         .max_connections(READERS);
     Ok([writer, readers.connect_lazy_with(options)].map(Pool::Sqlite))
-}
-
-/// Brings the tables up to date, in one transaction. Another process waits, and then finds nothing to do.
-pub(super) async fn migrate(writer: &SqlitePool) -> Result<(), StoreError> {
-    let mut connection = writer.acquire().await?;
-    let migrated = async {
-        let mut transaction = connection.begin_with(BEGIN_SQLITE).await?;
-        // The future of `run` is not `Send`: its trait is too general for the compiler.
-        migrations::SQLITE
-            .run_direct(None, &mut *transaction, false)
-            .await?;
-        Ok(transaction.commit().await?)
-    };
-    let migrated = migrated.await;
-    if migrated.is_err() {
-        // A transaction may be open.
-        connection.close_on_drop();
-    }
-    migrated
 }
 
 /// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL on. So if several processes

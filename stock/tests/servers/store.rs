@@ -2,6 +2,7 @@
 
 mod backups;
 mod full_disk;
+mod migrations;
 mod read_only;
 pub(crate) mod row_locks;
 mod schema;

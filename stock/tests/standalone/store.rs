@@ -1,4 +1,5 @@
 //! The database, below the repositories.
 
 pub(crate) mod full_disk;
+mod migrations;
 pub(crate) mod sqlite;

@@ -56,7 +56,20 @@ async fn an_unfinished_migration_stops_only_the_versions_that_need_it() {
         matches!(error, StoreError::OlderSchema { missing: 5 }),
         "{error:?}"
     );
-    backend.store.migrate().await.unwrap_err();
+    backend.store.migrate().await.unwrap();
+    backend.store.check_schema().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_table_of_another_program_is_not_taken_for_a_migration_that_was_cut_off() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let foreign = "CREATE TABLE product_stocks (id INT PRIMARY KEY)";
+    database.query(foreign).await.unwrap();
+    let store = open(&database.url()).await.unwrap();
+    for _ in 0..2 {
+        let error = anyhow::Error::from(store.migrate().await.unwrap_err());
+        assert!(format!("{error:#}").contains("already exists"), "{error:#}");
+    }
 }
 
 #[tokio::test]

@@ -10,11 +10,13 @@ mod lost_commit;
 pub mod redlocked;
 pub mod resident;
 pub mod row_lock;
+mod whole_order;
 
 use std::fmt;
 use std::sync::Arc;
 
 use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::{Answer, Rejection};
@@ -42,6 +44,16 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown. Repeat the request
     /// with the same id to learn it.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>>;
+
+    /// Carries out a request for a whole order, like [`apply`](Self::apply). The answer to a lock has a record for each
+    /// line. Other answers have a record for each hold that was moved, sorted by key.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`apply`](Self::apply).
+    fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+        Box::pin(whole_order::apply(self, order))
+    }
 
     /// Makes one change under a new id. Returns the record after it.
     fn change(&self, change: Change) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {

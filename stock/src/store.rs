@@ -15,6 +15,8 @@ mod lists;
 pub mod lock_nodes;
 mod migrations;
 mod mysql;
+mod notes;
+mod orders;
 pub mod page;
 mod pruning;
 mod rows;

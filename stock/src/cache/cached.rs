@@ -192,7 +192,7 @@ impl Cached {
     /// Carries out a request, and caches the records of the answer.
     async fn carry_out(self, request: Request) -> Result<Answer, RepositoryError> {
         let stamp = self.shared.local.stamp();
-        let keys: Vec<_> = request.changes.iter().map(|change| change.key).collect();
+        let keys = request.keys();
         let outcome = self.inner.apply(request).await;
         match &outcome {
             // The records of a repeated answer may be old.

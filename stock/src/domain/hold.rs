@@ -10,77 +10,14 @@
 
 use std::time::SystemTime;
 
-use crate::domain::code::Code;
 use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{MAX_INTEGER, Operation, Quantity, StockKey};
 use crate::domain::record::StockRow;
 use crate::domain::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use crate::failpoint::planted;
 
-/// Units that orders hold, of one hold or of all holds of a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct Held {
-    /// Ordered, but not paid yet.
-    pub locked: u64,
-    /// Paid, but not shipped yet.
-    pub reserved: u64,
-}
-
-impl Held {
-    /// The held units after an order's `operation`. `None` if the order holds fewer units than requested.
-    fn apply(self, operation: Operation, units: u64) -> Option<Self> {
-        let Self { locked, reserved } = self;
-        Some(match operation {
-            Operation::Lock => Self {
-                locked: locked.checked_add(units)?,
-                reserved,
-            },
-            Operation::Unlock => Self {
-                locked: locked.checked_sub(units)?,
-                reserved,
-            },
-            Operation::Reserve => Self {
-                locked: locked.checked_sub(units)?,
-                reserved: reserved.checked_add(units)?,
-            },
-            Operation::Release | Operation::Deduct => Self {
-                locked,
-                reserved: reserved.checked_sub(units)?,
-            },
-            Operation::Add | Operation::Reset => self,
-        })
-    }
-
-    fn is_part_of(self, levels: StockLevels) -> bool {
-        self.locked <= levels.locked() && self.reserved <= levels.reserved()
-    }
-
-    /// The units from which `operation` takes, and their name.
-    fn source(self, operation: Operation) -> (u64, &'static str) {
-        match operation {
-            Operation::Release | Operation::Deduct => (self.reserved, "reserved"),
-            _ => (self.locked, "locked"),
-        }
-    }
-
-    /// Says how many units an order has for `operation`, and what to do if its units are in another state.
-    fn shortage(self, operation: Operation) -> String {
-        let Self { locked, reserved } = self;
-        match operation {
-            Operation::Release if locked > 0 => {
-                format!("{reserved} reserved units ({locked} locked): unlock the locked ones")
-            }
-            Operation::Deduct if locked > 0 => {
-                format!("{reserved} reserved units ({locked} locked): reserve them first")
-            }
-            Operation::Release | Operation::Deduct => format!("{reserved} reserved units"),
-            Operation::Unlock if reserved > 0 => {
-                format!("{locked} locked units ({reserved} reserved): release the reserved ones")
-            }
-            _ => format!("{locked} locked units ({reserved} reserved)"),
-        }
-    }
-}
+pub use crate::domain::held::Held;
+pub use crate::domain::refusal::Refusal;
 
 /// Whether anything is left of a hold, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -136,8 +73,8 @@ pub struct Hold {
     pub state: HoldState,
     /// When the locked units expire.
     pub expiry: Expiry,
-    /// Whether its locked units have expired, and the order has locked nothing since. Units that were paid by then are
-    /// still held.
+    /// Whether its locked units have expired, and since then neither this record nor the whole order was locked again.
+    /// Units that were paid by then are still held.
     pub lapsed: bool,
 }
 
@@ -291,6 +228,9 @@ pub(crate) fn apply(
     // The hold is checked first, because its errors are more precise: if it has expired, the levels may lack the units
     // too.
     let hold = Hold::after(hold, row.record.id, order_id, change)?;
+    if change.is_extension() {
+        return Ok((before, row.held, Some(hold)));
+    }
     let levels = before.apply(operation, quantity)?;
     let held = row
         .held
@@ -312,60 +252,5 @@ impl Change {
         self.order_id
             .as_ref()
             .filter(|_| !matches!(self.operation, Operation::Add | Operation::Reset))
-    }
-}
-
-/// Why a change is refused. Nothing has changed, and the same change may be possible later.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
-pub enum Refusal {
-    #[error(transparent)]
-    Levels(#[from] LevelsError),
-    #[error(
-        "{quantity} units asked for, {units} {level}, of which orders hold {held}: name the order in `order_id`"
-    )]
-    IsHeld {
-        units: u64,
-        level: &'static str,
-        held: u64,
-        quantity: u64,
-    },
-    #[error("order {order_id} has no units of this article: lock some with this `order_id` first")]
-    HoldNotFound { order_id: OrderId },
-    #[error("{quantity} units asked for, order {order_id} has {}", held.shortage(*operation))]
-    HoldExceeded {
-        order_id: OrderId,
-        held: Held,
-        operation: Operation,
-        quantity: u64,
-    },
-    #[error("the hold of order {order_id} has expired: lock the units again")]
-    HoldExpired { order_id: OrderId },
-    #[error("the record has version {version}, not {expected}: read it again")]
-    VersionConflict { version: u64, expected: u64 },
-    #[error("{stock} units were on hand, not {expected}: count them again")]
-    StockConflict { stock: u64, expected: u64 },
-    /// The hold was paid, prolonged or ended before it could expire.
-    #[error("the hold of order {order_id} has changed")]
-    HoldChanged { order_id: OrderId },
-}
-
-impl Refusal {
-    /// The code of this error.
-    #[must_use]
-    pub fn code(&self) -> Code {
-        match self {
-            Self::Levels(error) => error.code(),
-            Self::IsHeld {
-                level: "reserved", ..
-            } => Code::InsufficientReserved,
-            Self::IsHeld { .. } => Code::InsufficientLocked,
-            Self::HoldNotFound { .. } => Code::HoldNotFound,
-            Self::HoldExceeded { .. } => Code::HoldExceeded,
-            Self::HoldExpired { .. } => Code::HoldExpired,
-            Self::HoldChanged { .. } => Code::HoldChanged,
-            Self::VersionConflict { .. } | Self::StockConflict { .. } => Code::VersionConflict,
-        }
     }
 }

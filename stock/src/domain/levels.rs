@@ -70,6 +70,18 @@ impl StockLevels {
         self.reserved
     }
 
+    /// The stock that is left if `quantity` available units are gone.
+    pub(crate) fn stock_without(self, quantity: Quantity) -> Result<Quantity, LevelsError> {
+        let quantity = quantity.get();
+        if quantity > self.available {
+            return Err(LevelsError::InsufficientStock {
+                available: self.available,
+                quantity,
+            });
+        }
+        Ok(Quantity::new(self.stock() - quantity)?)
+    }
+
     /// The levels after `operation` with `quantity` units.
     ///
     /// # Errors
@@ -161,7 +173,8 @@ pub enum LevelsError {
     #[error("{quantity} units on top of {stock} are more than {MAX_INTEGER}")]
     Overflow { stock: u64, quantity: u64 },
     #[error(
-        "{quantity} units counted, but {locked} are locked and {reserved} reserved: count those too"
+        "{quantity} units counted, but {locked} are locked and {reserved} reserved: count those too. \
+         If units are missing, `remove` the available ones, then `unlock` or `release` orders and count again"
     )]
     BelowCommitted {
         locked: u64,

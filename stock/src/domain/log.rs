@@ -1,12 +1,14 @@
 //! The change log: one entry for every change, and the check that the entries explain the levels.
 
+use std::collections::HashMap;
 use std::time::SystemTime;
 
 use crate::domain::hold::Held;
 use crate::domain::levels::StockLevels;
+use crate::domain::note::Note;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, ExpiresIn, OrderId, RequestId};
+use crate::domain::request::{Change, ExpiresIn, Intent, OrderId, RequestId};
 
 /// One change of one record. Written in the transaction that makes the change, never altered.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,9 +43,13 @@ impl LogEntry {
     /// Whether this entry belongs to this change.
     #[must_use]
     pub fn is_of(&self, change: &Change) -> bool {
-        self.key == change.key
+        let quantity = match change.intent {
+            Intent::Remove => self.before.stock().checked_sub(self.after.stock()),
+            _ => Some(self.quantity.get()),
+        };
+        change.candidates().any(|key| key == self.key)
             && self.action == change.operation
-            && self.quantity == change.quantity
+            && quantity == Some(change.quantity.get())
             && self.order_id == change.order_id
             && self.expires_in == change.expires_in
     }
@@ -57,6 +63,29 @@ impl LogEntry {
             key: self.key,
             levels: self.after,
             version: self.version,
+        }
+    }
+}
+
+/// The notes of log entries. Most entries have none.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Notes(HashMap<(RequestId, u32), Note>);
+
+impl Notes {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The note of an entry, if it has one.
+    pub(crate) fn of(&self, entry: &LogEntry) -> Option<&Note> {
+        self.0.get(&(entry.request_id.clone(), entry.position))
+    }
+
+    /// Keeps the note of an entry, if it has one.
+    pub(crate) fn add(&mut self, entry: &LogEntry, note: Option<Note>) {
+        if let Some(note) = note {
+            self.0
+                .insert((entry.request_id.clone(), entry.position), note);
         }
     }
 }

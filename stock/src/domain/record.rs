@@ -1,6 +1,6 @@
 //! A stock record as callers see it, and its row in the database.
 
-use crate::domain::hold::Held;
+use crate::domain::held::Held;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::{Id, StockKey};
 

@@ -1,217 +1,19 @@
 //! A request: one change or several, all or nothing, with an id that makes retries safe.
 
-use std::fmt;
-use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+mod change;
+mod ids;
+mod invalid;
+mod whole_order;
 
-use crate::domain::code::Code;
-use crate::domain::operation::{InvalidOperation, InvalidQuantity, Operation, Quantity, StockKey};
+use crate::domain::operation::StockKey;
 
-/// Most changes in one request.
-pub const MAX_CHANGES: usize = 1_000;
-
-/// The longest request id and order id, in characters.
-pub const MAX_ID: usize = 64;
-
-/// The longest time until a hold expires: ten years, in seconds.
-pub const MAX_EXPIRES_IN: u64 = 10 * 365 * 24 * 60 * 60;
-
-/// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot block these
-/// requests.
-const EXPIRY: &str = "expire:";
-
-/// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no spaces).
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct RequestId(Arc<str>);
-
-impl RequestId {
-    /// Checks an id that a client has chosen.
-    ///
-    /// # Errors
-    ///
-    /// [`InvalidRequest::Id`], also for ids that begin with `expire:`.
-    pub fn new(text: &str) -> Result<Self, InvalidRequest> {
-        let id = checked("request id", text)?;
-        if text.starts_with(EXPIRY) {
-            return Err(InvalidRequest::Id {
-                which: "request id",
-                reason: "begins with `expire:`",
-            });
-        }
-        Ok(Self(id))
-    }
-
-    /// Makes a new id. Consecutive ids are similar, which is good for database indexes.
-    #[must_use]
-    pub fn make() -> Self {
-        let since = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        let id = format!(
-            "{:014x}{:018x}",
-            since.as_micros(),
-            rand::random_range(0..1_u128 << 72)
-        );
-        Self(id.into())
-    }
-
-    /// An id from the database.
-    pub(crate) fn stored(text: String) -> Self {
-        Self(text.into())
-    }
-
-    /// The id of the request that unlocks this expired hold. All instances make the same id, and a different one after
-    /// the hold has changed.
-    pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, units: u64) -> Self {
-        let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self(format!("{EXPIRY}{hold}:{}:{units}", expires_at.as_micros()).into())
-    }
-
-    /// The characters.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl fmt::Display for RequestId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-/// The id of an order: 1 to 64 visible ASCII characters (no spaces).
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct OrderId(Arc<str>);
-
-impl OrderId {
-    /// Checks the id of an order.
-    ///
-    /// # Errors
-    ///
-    /// [`InvalidRequest::Id`].
-    pub fn new(text: &str) -> Result<Self, InvalidRequest> {
-        Ok(Self(checked("order id", text)?))
-    }
-
-    /// An id from the database.
-    pub(crate) fn stored(text: String) -> Self {
-        Self(text.into())
-    }
-
-    /// The characters.
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
-impl fmt::Display for OrderId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-/// Allows only graphic ASCII. Then all databases compare ids alike, with any collation.
-fn checked(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> {
-    let reason = match text.len() {
-        0 => "is empty",
-        1..=MAX_ID if text.bytes().all(|byte| byte.is_ascii_graphic()) => return Ok(text.into()),
-        1..=MAX_ID => "has an invalid character",
-        _ => "has more than 64 characters",
-    };
-    Err(InvalidRequest::Id { which, reason })
-}
-
-/// The number of seconds until a hold expires: 1 to [`MAX_EXPIRES_IN`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct ExpiresIn(u64);
-
-impl ExpiresIn {
-    /// Counts from the moment of the change, by the database's clock.
-    ///
-    /// # Errors
-    ///
-    /// [`InvalidRequest::ExpiresIn`] for zero, and above ten years.
-    pub fn seconds(seconds: u64) -> Result<Self, InvalidRequest> {
-        if (1..=MAX_EXPIRES_IN).contains(&seconds) {
-            return Ok(Self(seconds));
-        }
-        Err(InvalidRequest::ExpiresIn { seconds })
-    }
-
-    /// The number of seconds.
-    #[must_use]
-    pub fn get(self) -> u64 {
-        self.0
-    }
-}
-
-/// One operation on one record.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
-    /// The record.
-    pub key: StockKey,
-    /// The operation.
-    pub operation: Operation,
-    /// The number of units.
-    pub quantity: Quantity,
-    /// The order. A lock for an order opens a hold, or adds to one. Other operations then move only units of this hold.
-    pub order_id: Option<OrderId>,
-    /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces the earlier time of an
-    /// open hold.
-    pub expires_in: Option<ExpiresIn>,
-    /// The change is refused if the record has another version.
-    pub version: Option<u64>,
-    /// The change is refused if the record has another stock. Only with a reset.
-    pub expected_stock: Option<u64>,
-    /// Unlocks a hold only if it still expires at this moment.
-    pub(crate) ended_at: Option<SystemTime>,
-}
-
-impl Change {
-    /// Makes a change without an order.
-    #[must_use]
-    pub fn new(key: StockKey, operation: Operation, quantity: Quantity) -> Self {
-        Self {
-            key,
-            operation,
-            quantity,
-            order_id: None,
-            expires_in: None,
-            version: None,
-            expected_stock: None,
-            ended_at: None,
-        }
-    }
-
-    /// Sets the order.
-    #[must_use]
-    pub fn order(mut self, order_id: OrderId) -> Self {
-        self.order_id = Some(order_id);
-        self
-    }
-
-    /// Sets the time until the hold expires. Without it, the hold does not expire.
-    #[must_use]
-    pub fn expires_in(mut self, expires_in: ExpiresIn) -> Self {
-        self.expires_in = Some(expires_in);
-        self
-    }
-
-    fn check(&self) -> Result<(), InvalidRequest> {
-        self.quantity.for_operation(self.operation)?;
-        if self.expires_in.is_some()
-            && (self.operation != Operation::Lock || self.order_id.is_none())
-        {
-            return Err(InvalidRequest::NothingExpires);
-        }
-        if self.expected_stock.is_some() && self.operation != Operation::Reset {
-            return Err(InvalidRequest::NothingCounted);
-        }
-        Ok(())
-    }
-}
+pub use self::change::Change;
+pub(crate) use self::change::Intent;
+pub use self::ids::{ExpiresIn, OrderId, RequestId};
+pub use self::invalid::{
+    InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS, MAX_WAREHOUSES,
+};
+pub(crate) use self::whole_order::{Step, WholeOrder};
 
 /// One change or several, all or nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -222,6 +24,8 @@ pub struct Request {
     /// 1 to [`MAX_CHANGES`] changes, in this order. Several may concern the same record.
     pub changes: Vec<Change>,
     pub(crate) resident_access: ResidentAccess,
+    /// Set if the request concerns a whole order.
+    pub(crate) order: Option<Box<WholeOrder>>,
 }
 
 /// Which resident records a request may change in the database. Only the resident repository may change them, because
@@ -259,6 +63,7 @@ impl Request {
             request_id: RequestId::make(),
             changes,
             resident_access: ResidentAccess::Denied,
+            order: None,
         }
     }
 
@@ -275,7 +80,7 @@ impl Request {
     ///
     /// [`InvalidRequest`].
     pub fn check(&self) -> Result<(), InvalidRequest> {
-        if !(1..=MAX_CHANGES).contains(&self.changes.len()) {
+        if self.step().is_none() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
             return Err(InvalidRequest::Changes {
                 count: self.changes.len(),
             });
@@ -286,52 +91,33 @@ impl Request {
     /// The records of the request, sorted and without duplicates. All transactions lock rows in this order.
     #[must_use]
     pub fn keys(&self) -> Vec<StockKey> {
-        let mut keys: Vec<_> = self.changes.iter().map(|change| change.key).collect();
+        let mut keys = Vec::with_capacity(self.changes.len());
+        keys.extend(self.changes.iter().flat_map(Change::candidates));
+        if let Some(order) = &self.order {
+            keys.extend(&order.keys);
+        }
         keys.sort_unstable();
         keys.dedup();
         keys
     }
-}
 
-/// Why a request is invalid. Messages quote at most a few characters of it.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the messages say it")]
-pub enum InvalidRequest {
-    #[error("the {which} {reason}; expected 1 to {MAX_ID} visible ASCII characters")]
-    Id {
-        which: &'static str,
-        reason: &'static str,
-    },
-    #[error("{count} changes in one request; expected 1 to {MAX_CHANGES}")]
-    Changes { count: usize },
-    #[error("a hold cannot expire in {seconds} seconds; expected 1 to {MAX_EXPIRES_IN}")]
-    ExpiresIn { seconds: u64 },
-    #[error("`expires_in` is only for `lock` with an `order_id`")]
-    NothingExpires,
-    #[error("`expected_stock` is for `reset` only; `version` is for all operations")]
-    NothingCounted,
-    #[error(transparent)]
-    Quantity(#[from] InvalidQuantity),
-    #[error(transparent)]
-    Operation(#[from] InvalidOperation),
-}
-
-impl InvalidRequest {
-    /// The code of this error.
-    #[must_use]
-    pub fn code(&self) -> Code {
-        match self {
-            Self::Quantity(_) => Code::InvalidQuantity,
-            Self::Operation(_) => Code::InvalidOperation,
-            _ => Code::InvalidRequest,
+    /// Adds records that a request for a whole order must lock.
+    pub(crate) fn lock_also(&mut self, keys: Vec<StockKey>) {
+        if let Some(order) = &mut self.order {
+            order.keys.extend(keys);
         }
+    }
+
+    /// What the request does with each hold of a whole order. Such a request has no changes of its own.
+    pub(crate) fn step(&self) -> Option<&Step> {
+        self.order.as_ref()?.step.as_ref()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::operation::{Operation, Quantity};
 
     #[test]
     fn ids_are_checked_and_not_repeated() {
@@ -366,6 +152,7 @@ mod tests {
     fn invalid_requests_are_refused_without_reading_records() {
         let key = StockKey::new(1, 0).unwrap();
         let change = |operation, units| Change::new(key, operation, Quantity::new(units).unwrap());
+        let none = Quantity::new(0).unwrap();
         let soon = ExpiresIn::seconds(1).unwrap();
         let order = OrderId::new("o").unwrap();
         for (changes, code) in [
@@ -375,6 +162,11 @@ mod tests {
                 "invalid_request",
             ),
             (vec![change(Operation::Lock, 0)], "invalid_quantity"),
+            (vec![Change::remove(key, none)], "invalid_quantity"),
+            (
+                vec![change(Operation::Add, 1).keep(none)],
+                "invalid_request",
+            ),
             (
                 vec![change(Operation::Lock, 1).expires_in(soon)],
                 "invalid_request",

@@ -4,6 +4,7 @@
 //! applies the requests in memory, one after another, writes each row once, and adds each change to the log. If a
 //! request is refused, the others still succeed.
 
+mod holds;
 mod planted;
 
 use std::collections::{HashMap, HashSet};
@@ -206,12 +207,13 @@ impl Batch<'_> {
     ) -> Result<(Answers, Option<Vec<LogEntry>>), StoreError> {
         let rows = self.lock_rows(transaction, group).await?;
         self.reached("claimed");
-        let (work, answers) = self.apply(transaction, &rows, group).await?;
+        let (mut work, answers) = self.apply(transaction, &rows, group).await?;
         let is_repeated = answers.iter().flatten().any(|answer| answer.replayed);
         let answers = answers
             .into_iter()
             .map(|answer| answer.map_err(RepositoryError::from))
             .collect();
+        let notes = work.take_notes();
         let mut writes = work.into_writes();
         if writes.entries.is_empty() {
             if !is_repeated {
@@ -224,7 +226,7 @@ impl Batch<'_> {
                 .extend(rows.first().map(|row| RowWrite::new(row, *row)));
         }
         planted::spoil(transaction, &mut writes).await?;
-        transaction.put(&writes).await?;
+        transaction.put_with_notes(&writes, &notes).await?;
         self.reached("written");
         let has_lost_leases = group.leave(|request| {
             let error = RepositoryError::LeaseLost {
@@ -344,14 +346,7 @@ impl Batch<'_> {
             // A smaller token than the stored one is that of a stale lease.
             work.put_row(*row, fence.filter(|fence| *fence >= row.fence));
         }
-        let places = work.needed_holds(requests());
-        if !places.is_empty() {
-            transaction
-                .find_holds(&places)
-                .await?
-                .into_iter()
-                .for_each(|hold| work.put_hold(hold));
-        }
+        holds::load(transaction, &mut work, &requests().collect::<Vec<_>>()).await?;
         if !group.check_log_first {
             let mut work = work.clone();
             let answers: Vec<_> = requests().map(|request| work.apply(request)).collect();
@@ -367,7 +362,8 @@ impl Batch<'_> {
             .collect();
         ids.sort_unstable();
         ids.dedup();
-        work.put_known(transaction.find_requests(&ids).await?);
+        let (entries, notes) = transaction.find_noted_requests(&ids).await?;
+        work.put_known_with_notes(entries, notes);
         let answers = requests().map(|request| work.apply(request)).collect();
         Ok((work, answers))
     }

@@ -6,8 +6,9 @@
 //! takes the units and adds the order to a stream, and the caller gets its answer. The sync task writes these orders to
 //! the database through the normal repository.
 //!
-//! All other operations run in the database, after the orders of their records were written. Counting stock, and requests
-//! that mix locks with other operations, first end the residence of their records. Other repositories refuse every change
+//! All other operations run in the database, after the orders of their records were written. Counting stock, requests
+//! that mix locks with other operations, and those that the stream cannot carry (see `route`) first end the residence of
+//! their records. Other repositories refuse every change
 //! of a resident record until it is [released](Resident::release).
 //!
 //! # What may be lost
@@ -27,6 +28,7 @@ mod reconcile;
 mod redis;
 mod request;
 mod residence;
+mod route;
 mod sync;
 
 use std::sync::Arc;

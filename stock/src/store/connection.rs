@@ -15,9 +15,9 @@ use sqlx::{AssertSqlSafe, Database, Encode, Executor as _, Row as _, Type};
 
 use super::StoreError;
 use super::mysql::Refusals;
-use super::mysql::literals::{append, filled};
+use super::mysql::literals::{append, filled, insert};
 use super::rows;
-use super::statement::{Statement, Value};
+use super::statement::{Sql, Statement, Value};
 use super::statements::{APPEND_ENTRIES, APPEND_GROUP, GROUP};
 use crate::domain::log::LogEntry;
 
@@ -176,6 +176,20 @@ impl Session {
                 .map_err(|error| self.failed(error))?;
         }
         Ok(added)
+    }
+
+    /// Inserts rows, and returns their number. MySQL's text ends with `VALUES`, and SQLite's takes the rows as JSON.
+    pub(super) async fn insert(
+        &mut self,
+        sql: &'static Sql,
+        rows: &[Vec<Value<'_>>],
+    ) -> Result<u64, StoreError> {
+        let Driver::MySql(connection, _) = &mut self.driver else {
+            return self.execute(Statement::new(sql, []).rows(rows)).await;
+        };
+        let begins = std::mem::take(&mut self.begins);
+        let (_, added) = texts(connection, begins, &[insert(sql.mysql, rows.iter())]).await;
+        added.map_err(|error| self.failed(error))
     }
 
     /// Executes a statement and adds entries to the log, if possible in one round trip. Returns how many rows the statement

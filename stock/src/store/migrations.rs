@@ -31,6 +31,7 @@ const ALL: &[Files] = &[
     files!("0003_stock_holds"),
     files!("0004_stock_lock_nodes"),
     files!("0005_stock_holds_lapsed"),
+    files!("0006_product_stock_logs_notes"),
 ];
 
 pub(super) static MYSQL: LazyLock<Migrator> = LazyLock::new(|| migrator(|files| files.mysql));

@@ -7,7 +7,8 @@ use super::statement::Value;
 use super::{LockNodes, StoreError};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
 use crate::domain::levels::StockLevels;
-use crate::domain::log::{LogEntry, LoggedEntry};
+use crate::domain::log::{LogEntry, LoggedEntry, Notes};
+use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
@@ -191,6 +192,32 @@ pub(super) fn of_entry(entry: &LogEntry) -> [Value<'_>; 19] {
         entry.fence.into(),
         entry.version.into(),
     ]
+}
+
+/// The note in a row of `product_stock_logs`, if it has one.
+pub(super) fn note(row: &Row) -> Result<Option<Note>, StoreError> {
+    let note = Note {
+        reason: row.text("reason")?.map(Reason::stored),
+        reference: row.text("reference")?.map(Reference::stored),
+        asked: row.text("asked")?,
+    };
+    Ok(note.unless_empty())
+}
+
+/// The values of a log entry, followed by `reason`, `reference` and `asked`.
+pub(super) fn of_noted_entry<'a>(entry: &'a LogEntry, notes: &'a Notes) -> Vec<Value<'a>> {
+    let note = notes.of(entry);
+    let texts = [
+        note.and_then(|note| note.reason.as_ref())
+            .map(Reason::as_str),
+        note.and_then(|note| note.reference.as_ref())
+            .map(Reference::as_str),
+        note.and_then(|note| note.asked.as_deref()),
+    ];
+    of_entry(entry)
+        .into_iter()
+        .chain(texts.map(Value::from))
+        .collect()
 }
 
 /// A row of `stock_holds`.

@@ -250,7 +250,7 @@ impl Transaction {
 }
 
 /// If fewer rows were written, one of them was not as it was read.
-fn all_written(written: u64, rows: usize) -> Result<(), StoreError> {
+pub(super) fn all_written(written: u64, rows: usize) -> Result<(), StoreError> {
     if usize::try_from(written) == Ok(rows) {
         Ok(())
     } else {

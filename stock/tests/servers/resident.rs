@@ -11,3 +11,4 @@ mod restarts;
 mod rules;
 pub(crate) mod suite;
 mod sync;
+mod whole_orders;

@@ -2,5 +2,6 @@
 
 mod cancellation;
 mod failures;
+mod large_orders;
 mod leases;
 mod suite;

@@ -2,9 +2,11 @@
 
 use stock::log::Audit;
 use stock::operation::{Id, Operation, Quantity, StockKey};
+use stock::order::{OrderLine, Verb};
 use stock::repository::StockRepository;
 use stock::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use stock::store::{self, Store};
+use stock::unit_of_work::Answer;
 
 /// Reads a record and its log, which must agree.
 pub(crate) async fn explained(store: &Store, key: StockKey) -> Audit {
@@ -73,4 +75,41 @@ pub(crate) async fn make_many(
         keys.push(make(repository, units).await);
     }
     keys
+}
+
+/// Creates records of one variant in the warehouses 0, 1, 2 …, with these numbers of units.
+pub(crate) async fn make_in_warehouses<const N: usize>(
+    repository: &dyn StockRepository,
+    stocks: [u64; N],
+) -> [StockKey; N] {
+    let variant = fresh_key().variant_id;
+    let keys = std::array::from_fn(|warehouse| {
+        StockKey::new(variant.get(), warehouse as u64).expect("small")
+    });
+    for (key, stock) in keys.into_iter().zip(stocks) {
+        repository
+            .create(variant, key, quantity(stock))
+            .await
+            .expect("created");
+    }
+    keys
+}
+
+/// The lock of a whole order with these units of these records, for an hour.
+pub(crate) fn lock_lines(lines: &[(StockKey, u64)]) -> Verb {
+    let lines = lines
+        .iter()
+        .map(|&(key, units)| OrderLine::new(key, quantity(units)));
+    Verb::Lock {
+        lines: lines.collect(),
+        expires_in: Some(seconds(3_600)),
+    }
+}
+
+/// The available, locked and reserved units of each record of an answer.
+pub(crate) fn levels_of(answer: &Answer) -> Vec<(u64, u64, u64)> {
+    let levels = answer.records.iter().map(|record| record.levels);
+    levels
+        .map(|levels| (levels.available(), levels.locked(), levels.reserved()))
+        .collect()
 }

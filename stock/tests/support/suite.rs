@@ -7,7 +7,9 @@
 pub(crate) mod batches;
 pub(crate) mod holds;
 pub(crate) mod operations;
+pub(crate) mod orders;
 pub(crate) mod requests;
+pub(crate) mod write_offs;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,6 +66,15 @@ macro_rules! tests {
                 holds::the_holds_of_an_order_are_listed,
                 batches::a_batch_is_done_whole_or_not_at_all,
                 batches::a_request_has_a_bounded_number_of_changes,
+                orders::a_whole_order_is_paid_shipped_cancelled_and_refunded,
+                orders::an_order_with_an_expired_hold_is_not_paid_in_part,
+                orders::an_order_is_extended_without_moving_units,
+                orders::a_line_goes_to_the_first_warehouse_that_has_it,
+                orders::a_repeated_verb_gets_its_first_answer,
+                orders::an_order_that_grows_meanwhile_is_moved_whole,
+                write_offs::missing_units_are_removed_but_never_those_of_orders,
+                write_offs::a_transfer_is_carried_out_once,
+                write_offs::a_lock_leaves_the_units_that_must_stay,
             }
             $crate::support::suite::tests! { @concurrent $setup }
         }
@@ -78,6 +89,7 @@ macro_rules! tests {
             operations::a_rush_sells_what_there_is,
             requests::a_request_sent_at_once_is_carried_out_once,
             batches::opposite_batches_do_not_lock_each_other_out,
+            orders::a_verb_sent_at_once_is_carried_out_once,
         }
     };
     (@each $setup:ident: $($file:ident::$check:ident,)+) => {$(

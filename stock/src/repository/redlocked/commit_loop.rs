@@ -292,7 +292,12 @@ impl CommitLoop {
             {
                 continue;
             }
-            let more = request.batch.request.changes.len();
+            let more = request
+                .batch
+                .request
+                .changes
+                .len()
+                .max(request.batch.keys.len());
             let is_full = changes > 0 && changes + more > MAX_CHANGES;
             let is_locked = request
                 .batch

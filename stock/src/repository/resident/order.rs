@@ -95,6 +95,7 @@ impl PlacedOrder {
                 request_id: RequestId::stored(request_id),
                 changes,
                 resident_access,
+                order: None,
             })
         };
         Self {

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use super::Resident;
 use super::redis::{CachedRow, Share, Taken};
-use crate::domain::operation::{Operation, StockKey};
+use super::route::Route;
+use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, Request, ResidentAccess};
+use crate::domain::request::{Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
@@ -58,21 +59,11 @@ impl Resident {
     }
 
     async fn attempt(&self, request: &Request) -> Result<Answer, RepositoryError> {
-        let with = |wanted: &[Operation]| {
-            request
-                .changes
-                .iter()
-                .any(|change| wanted.contains(&change.operation))
-        };
-        // Redis does not know the version of a record that has pending orders.
-        let is_order =
-            |change: &Change| change.operation == Operation::Lock && change.version.is_none();
-        if request.changes.iter().all(is_order) {
-            self.order(request).await
-        } else if with(&[Operation::Lock, Operation::Reset]) {
-            self.change_released(request).await
-        } else {
-            self.change(request).await
+        match Route::of(request, self.store()).await? {
+            Route::Redis => self.order(request).await,
+            Route::Database => self.change(request).await,
+            Route::Released => self.change_released(request).await,
+            Route::Logged => self.writer.apply(request.clone()).await,
         }
     }
 
@@ -191,8 +182,11 @@ impl Resident {
         let mut released = Vec::new();
         let outcome = async {
             for key in request.keys() {
-                if self.close_record(key).await? {
-                    released.push(key);
+                match self.close_record(key).await {
+                    Ok(true) => released.push(key),
+                    // The database decides about a missing record: a line may have other warehouses.
+                    Ok(false) | Err(RepositoryError::Rejected(Rejection::NotFound { .. })) => {}
+                    Err(error) => return Err(error),
                 }
             }
             self.writer.apply(request.clone()).await

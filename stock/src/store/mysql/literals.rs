@@ -27,11 +27,19 @@ pub(in crate::store) fn filled(statement: &Statement<'_>) -> String {
 
 /// A statement that adds entries to the log.
 pub(in crate::store) fn append(entries: &[LogEntry]) -> String {
-    let mut text = String::with_capacity(APPEND_ENTRIES.mysql.len() + entries.len() * ROW);
-    text.push_str(APPEND_ENTRIES.mysql);
-    for (number, entry) in entries.iter().enumerate() {
+    insert(APPEND_ENTRIES.mysql, entries.iter().map(rows::of_entry))
+}
+
+/// An `INSERT` that ends with `VALUES`, followed by these rows.
+pub(in crate::store) fn insert<'a, R: AsRef<[Value<'a>]>>(
+    beginning: &str,
+    rows: impl ExactSizeIterator<Item = R>,
+) -> String {
+    let mut text = String::with_capacity(beginning.len() + rows.len() * ROW);
+    text.push_str(beginning);
+    for (number, row) in rows.enumerate() {
         text.push_str(if number == 0 { "(" } else { "),(" });
-        for (column, value) in rows::of_entry(entry).iter().enumerate() {
+        for (column, value) in row.as_ref().iter().enumerate() {
             if column > 0 {
                 text.push(',');
             }

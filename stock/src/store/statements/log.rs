@@ -37,7 +37,7 @@ pub(in crate::store) static APPEND_GROUP: LazyLock<Sql> = LazyLock::new(|| {
 pub(in crate::store) const FIND_REQUEST: Sql = Sql::same(
     "SELECT stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
         before_stock, before_available, before_locked, before_reserved,
-        after_stock, after_available, after_locked, after_reserved, fence, version
+        after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked
     FROM product_stock_logs WHERE request_id = ?",
 );
 
@@ -45,12 +45,12 @@ pub(in crate::store) const FIND_REQUEST: Sql = Sql::same(
 pub(in crate::store) const FIND_REQUESTS: Sql = Sql {
     mysql: "SELECT stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
-            after_stock, after_available, after_locked, after_reserved, fence, version
+            after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked
         FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]')) AS k
         STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request) ON request_id = k.i",
     sqlite: "SELECT stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
-            after_stock, after_available, after_locked, after_reserved, fence, version
+            after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked
         FROM (SELECT value ->> 0 AS i FROM json_each(?)) AS k CROSS JOIN product_stock_logs ON request_id = i",
 };
 

@@ -92,6 +92,7 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             request_id: RequestId::stored(id),
             changes,
             resident_access: ResidentAccess::AnyEpoch,
+            order: None,
         };
         Some(Accepted {
             place: place.to_owned(),

@@ -1,0 +1,187 @@
+//! One operation on one record.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use super::ids::{ExpiresIn, OrderId};
+use super::invalid::InvalidRequest;
+use crate::domain::note::{Note, Reason, Reference};
+use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+
+/// One operation on one record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    /// The record.
+    pub key: StockKey,
+    /// The operation.
+    pub operation: Operation,
+    /// The number of units.
+    pub quantity: Quantity,
+    /// The order. A lock for an order opens a hold, or adds to one. Other operations then move only units of this hold.
+    pub order_id: Option<OrderId>,
+    /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces the earlier time of an
+    /// open hold.
+    pub expires_in: Option<ExpiresIn>,
+    /// The change is refused if the record has another version.
+    pub version: Option<u64>,
+    /// The change is refused if the record has another stock. Only with a reset.
+    pub expected_stock: Option<u64>,
+    /// The change is refused if fewer units would stay available. Only with a lock.
+    pub keep: Option<Quantity>,
+    /// Why the change is made. The log keeps it.
+    pub reason: Option<Reason>,
+    /// The document that belongs to the change. The log keeps it.
+    pub reference: Option<Reference>,
+    /// Unlocks a hold only if it still expires at this moment.
+    pub(crate) ended_at: Option<SystemTime>,
+    pub(crate) intent: Intent,
+}
+
+/// How a change becomes one of the seven operations, once its rows are locked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Intent {
+    /// It is one already.
+    Plain,
+    /// Available units are gone. It becomes a reset to the lower stock.
+    Remove,
+    /// A lock in the first of these warehouses that has the units.
+    FirstOf(Arc<[Id]>),
+    /// It moves a hold of a whole order. A lock of no units only sets the time of the hold.
+    WholeOrder,
+}
+
+impl Change {
+    /// Makes a change without an order.
+    #[must_use]
+    pub fn new(key: StockKey, operation: Operation, quantity: Quantity) -> Self {
+        Self {
+            key,
+            operation,
+            quantity,
+            order_id: None,
+            expires_in: None,
+            version: None,
+            expected_stock: None,
+            keep: None,
+            reason: None,
+            reference: None,
+            ended_at: None,
+            intent: Intent::Plain,
+        }
+    }
+
+    /// Makes a change that writes off `quantity` available units. It never takes units of orders.
+    ///
+    /// Its operation is [`Operation::Reset`], because the log has it as a reset to the lower stock. The reason is
+    /// `removed`, unless another one is set.
+    #[must_use]
+    pub fn remove(key: StockKey, quantity: Quantity) -> Self {
+        Self {
+            intent: Intent::Remove,
+            ..Self::new(key, Operation::Reset, quantity)
+        }
+    }
+
+    /// Sets the order.
+    #[must_use]
+    pub fn order(mut self, order_id: OrderId) -> Self {
+        self.order_id = Some(order_id);
+        self
+    }
+
+    /// Sets the time until the hold expires. Without it, the hold does not expire.
+    #[must_use]
+    pub fn expires_in(mut self, expires_in: ExpiresIn) -> Self {
+        self.expires_in = Some(expires_in);
+        self
+    }
+
+    /// Sets how many units must stay available after a lock.
+    #[must_use]
+    pub fn keep(mut self, keep: Quantity) -> Self {
+        self.keep = Some(keep);
+        self
+    }
+
+    /// Sets the reason.
+    #[must_use]
+    pub fn reason(mut self, reason: Reason) -> Self {
+        self.reason = Some(reason);
+        self
+    }
+
+    /// Sets the reference.
+    #[must_use]
+    pub fn reference(mut self, reference: Reference) -> Self {
+        self.reference = Some(reference);
+        self
+    }
+
+    /// The records that the change may concern, in the order in which they are tried.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = StockKey> {
+        let warehouses = match &self.intent {
+            Intent::FirstOf(warehouses) => warehouses,
+            _ => std::slice::from_ref(&self.key.warehouse_id),
+        };
+        warehouses.iter().map(|&warehouse_id| StockKey {
+            warehouse_id,
+            ..self.key
+        })
+    }
+
+    /// How many units must stay available.
+    pub(crate) fn kept(&self) -> u64 {
+        self.keep.map_or(0, Quantity::get)
+    }
+
+    /// Whether the change only sets the time of a hold.
+    pub(crate) fn is_extension(&self) -> bool {
+        self.intent == Intent::WholeOrder && self.operation == Operation::Lock
+    }
+
+    /// What the log keeps of the change beside its entry. `None` if the entry says everything.
+    pub(crate) fn note(&self) -> Option<Note> {
+        let default_reason = || (self.intent == Intent::Remove).then(Reason::removed);
+        let note = Note {
+            reason: self.reason.clone().or_else(default_reason),
+            reference: self.reference.clone(),
+            asked: self.asked(),
+        };
+        note.unless_empty()
+    }
+
+    /// NOTE: these texts must never change, because repeated requests are compared with the stored ones.
+    fn asked(&self) -> Option<String> {
+        match (&self.intent, self.kept()) {
+            (Intent::Plain, 0) => None,
+            (Intent::Plain, keep) => Some(format!("keep {keep}")),
+            (Intent::Remove, _) => Some("remove".to_owned()),
+            (Intent::WholeOrder, _) => Some("whole order".to_owned()),
+            (Intent::FirstOf(warehouses), keep) => {
+                let warehouses: Vec<_> = warehouses.iter().map(Id::to_string).collect();
+                Some(format!("keep {keep}, first of {}", warehouses.join(",")))
+            }
+        }
+    }
+
+    pub(crate) fn check(&self) -> Result<(), InvalidRequest> {
+        let is_removal = self.intent == Intent::Remove;
+        // A removal moves at least one unit, like the opposite operation.
+        let operation = if is_removal {
+            Operation::Add
+        } else {
+            self.operation
+        };
+        self.quantity.for_operation(operation)?;
+        if self.expires_in.is_some() && (operation != Operation::Lock || self.order_id.is_none()) {
+            return Err(InvalidRequest::NothingExpires);
+        }
+        if self.expected_stock.is_some() && operation != Operation::Reset {
+            return Err(InvalidRequest::NothingCounted);
+        }
+        if self.keep.is_some() && operation != Operation::Lock {
+            return Err(InvalidRequest::NothingKept);
+        }
+        Ok(())
+    }
+}

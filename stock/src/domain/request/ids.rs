@@ -1,0 +1,138 @@
+//! The ids of requests and orders, and the time until a hold expires.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
+
+/// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot block these
+/// requests.
+const EXPIRY: &str = "expire:";
+
+/// The id of a request, unique over all records and instances: 1 to 64 visible ASCII characters (no spaces).
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct RequestId(Arc<str>);
+
+impl RequestId {
+    /// Checks an id that a client has chosen.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidRequest::Id`], also for ids that begin with `expire:`.
+    pub fn new(text: &str) -> Result<Self, InvalidRequest> {
+        let id = checked("request id", text)?;
+        if text.starts_with(EXPIRY) {
+            return Err(InvalidRequest::Id {
+                which: "request id",
+                reason: "begins with `expire:`",
+            });
+        }
+        Ok(Self(id))
+    }
+
+    /// Makes a new id. Consecutive ids are similar, which is good for database indexes.
+    #[must_use]
+    pub fn make() -> Self {
+        let since = SystemTime::now()
+            .duration_since(UNIX_EPOCH)
+            .unwrap_or_default();
+        let id = format!(
+            "{:014x}{:018x}",
+            since.as_micros(),
+            rand::random_range(0..1_u128 << 72)
+        );
+        Self(id.into())
+    }
+
+    /// An id from the database.
+    pub(crate) fn stored(text: String) -> Self {
+        Self(text.into())
+    }
+
+    /// The id of the request that unlocks this expired hold. All instances make the same id, and a different one after
+    /// the hold has changed.
+    pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, units: u64) -> Self {
+        let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
+        Self(format!("{EXPIRY}{hold}:{}:{units}", expires_at.as_micros()).into())
+    }
+
+    /// The characters.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for RequestId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// The id of an order: 1 to 64 visible ASCII characters (no spaces).
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct OrderId(Arc<str>);
+
+impl OrderId {
+    /// Checks the id of an order.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidRequest::Id`].
+    pub fn new(text: &str) -> Result<Self, InvalidRequest> {
+        Ok(Self(checked("order id", text)?))
+    }
+
+    /// An id from the database.
+    pub(crate) fn stored(text: String) -> Self {
+        Self(text.into())
+    }
+
+    /// The characters.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for OrderId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// Allows only graphic ASCII. Then all databases compare ids alike, with any collation.
+fn checked(which: &'static str, text: &str) -> Result<Arc<str>, InvalidRequest> {
+    let reason = match text.len() {
+        0 => "is empty",
+        1..=MAX_ID if text.bytes().all(|byte| byte.is_ascii_graphic()) => return Ok(text.into()),
+        1..=MAX_ID => "has an invalid character",
+        _ => "has more than 64 characters",
+    };
+    Err(InvalidRequest::Id { which, reason })
+}
+
+/// The number of seconds until a hold expires: 1 to [`MAX_EXPIRES_IN`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct ExpiresIn(u64);
+
+impl ExpiresIn {
+    /// Counts from the moment of the change, by the database's clock.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidRequest::ExpiresIn`] for zero, and above ten years.
+    pub fn seconds(seconds: u64) -> Result<Self, InvalidRequest> {
+        if (1..=MAX_EXPIRES_IN).contains(&seconds) {
+            return Ok(Self(seconds));
+        }
+        Err(InvalidRequest::ExpiresIn { seconds })
+    }
+
+    /// The number of seconds.
+    #[must_use]
+    pub fn get(self) -> u64 {
+        self.0
+    }
+}

@@ -1,0 +1,83 @@
+//! One change of one row, and its log entry.
+
+use std::borrow::Cow;
+
+use crate::domain::hold::{self, Hold, Refusal};
+use crate::domain::log::LogEntry;
+use crate::domain::record::{StockRecord, StockRow};
+use crate::domain::request::{Change, Intent, RequestId};
+
+impl StockRow {
+    /// Applies a change to this row and to the order's hold. With a `fence`, the row gets this token. Without one, it
+    /// keeps its own.
+    ///
+    /// # Errors
+    ///
+    /// [`Refusal`] if levels or holds do not allow it.
+    pub fn change(
+        &self,
+        change: &Change,
+        hold: Option<&Hold>,
+        fence: Option<u64>,
+        name: (&RequestId, u32),
+    ) -> Result<Changed, Refusal> {
+        let change = &*self.operation_for(change)?;
+        let (after, held, hold) = hold::apply(self, hold, change)?;
+        if after.available() < change.kept() {
+            return Err(Refusal::Kept {
+                available: self.record.levels.available(),
+                quantity: change.quantity.get(),
+                keep: change.kept(),
+            });
+        }
+        let record = StockRecord {
+            levels: after,
+            version: self.record.version + 1,
+            ..self.record
+        };
+        let entry = LogEntry {
+            stock_id: record.id,
+            key: record.key,
+            request_id: name.0.clone(),
+            position: name.1,
+            order_id: change.order_id.clone(),
+            expires_in: change.expires_in,
+            action: change.operation,
+            quantity: change.quantity,
+            before: self.record.levels,
+            after,
+            fence,
+            version: record.version,
+        };
+        let row = Self {
+            record,
+            fence: fence.unwrap_or(self.fence),
+            held,
+            ..*self
+        };
+        Ok(Changed { row, hold, entry })
+    }
+
+    /// Turns a removal into the reset that the log gets. Other changes stay as they are.
+    fn operation_for<'a>(&self, change: &'a Change) -> Result<Cow<'a, Change>, Refusal> {
+        if change.intent != Intent::Remove {
+            return Ok(Cow::Borrowed(change));
+        }
+        Ok(Cow::Owned(Change {
+            quantity: self.record.levels.stock_without(change.quantity)?,
+            intent: Intent::Plain,
+            ..change.clone()
+        }))
+    }
+}
+
+/// The result of a change.
+#[derive(Debug, Clone)]
+pub struct Changed {
+    /// The row after the change.
+    pub row: StockRow,
+    /// The order's hold after the change, if it names an order.
+    pub hold: Option<Hold>,
+    /// The log entry.
+    pub entry: LogEntry,
+}

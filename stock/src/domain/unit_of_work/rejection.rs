@@ -1,0 +1,72 @@
+//! Why a request was not carried out.
+
+use crate::domain::code::Code;
+use crate::domain::hold::Refusal;
+use crate::domain::operation::StockKey;
+use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, RequestId};
+
+/// Why a request was not carried out. Nothing has changed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum Rejection {
+    #[error("there is no record of {key}")]
+    NotFound { key: StockKey },
+    #[error(
+        "{key} is resident: its stock is kept in Redis, and only the resident repository changes it; \
+             `stock residents release` moves it back to the database"
+    )]
+    Resident { key: StockKey },
+    /// The levels or the holds of a record do not allow a change.
+    #[error("{key}: {reason}")]
+    Refused {
+        key: StockKey,
+        #[source]
+        reason: Refusal,
+    },
+    #[error(
+        "request id {request_id} has been used for another request: a new request needs a new id"
+    )]
+    Conflict { request_id: RequestId },
+    /// `level` is `locked` or `reserved`.
+    #[error("order {order_id} has no {level} units")]
+    NothingHeld {
+        order_id: OrderId,
+        level: &'static str,
+    },
+    #[error(
+        "{count} records in order {order_id}; expected at most {MAX_ORDER_RECORDS}. \
+         Baskets can move the units of larger orders"
+    )]
+    OrderTooLarge { order_id: OrderId, count: usize },
+    /// The request needs the rows of `keys`, which it has not locked. `apply_order` starts over with them.
+    #[error("the records of order {order_id} keep changing: repeat the request")]
+    OrderChanged {
+        order_id: OrderId,
+        keys: Vec<StockKey>,
+    },
+}
+
+impl Rejection {
+    /// A refusal of a change of this record.
+    pub fn refused(key: StockKey, reason: impl Into<Refusal>) -> Self {
+        Self::Refused {
+            key,
+            reason: reason.into(),
+        }
+    }
+
+    /// The code of this error.
+    #[must_use]
+    pub fn code(&self) -> Code {
+        match self {
+            Self::NotFound { .. } => Code::NotFound,
+            Self::Resident { .. } => Code::Resident,
+            Self::Refused { reason, .. } => reason.code(),
+            Self::Conflict { .. } => Code::RequestConflict,
+            Self::NothingHeld { .. } => Code::HoldNotFound,
+            Self::OrderTooLarge { .. } => Code::InvalidRequest,
+            Self::OrderChanged { .. } => Code::StoreConflict,
+        }
+    }
+}

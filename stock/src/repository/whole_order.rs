@@ -1,0 +1,59 @@
+//! Finds the records of a whole order, so that a repository can lock them.
+//!
+//! The holds are read without locks first. The transaction reads them again, and decides. If it needs other rows by
+//! then, the request starts over with those.
+
+use super::StockRepository;
+use super::error::RepositoryError;
+use crate::domain::operation::StockKey;
+use crate::domain::order::OrderRequest;
+use crate::domain::request::Step;
+use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::store::Store;
+
+/// How often a request is tried while other requests change the records of its order.
+const ATTEMPTS: u32 = 8;
+
+/// Carries out a request for a whole order.
+pub(super) async fn apply<R: StockRepository + ?Sized>(
+    repository: &R,
+    order: OrderRequest,
+) -> Result<Answer, RepositoryError> {
+    let mut request = order.request()?;
+    if let Some(step) = request.step() {
+        // Redis may have locks of the order, of any record.
+        repository.write_back(&[]).await?;
+        let keys = records_to_move(repository.store(), &order, step).await?;
+        request.lock_also(keys);
+    }
+    for _ in 1..ATTEMPTS {
+        match repository.apply(request.clone()).await {
+            Err(RepositoryError::Rejected(Rejection::OrderChanged { keys, .. })) => {
+                request.lock_also(keys);
+            }
+            decided => return decided,
+        }
+    }
+    repository.apply(request).await
+}
+
+/// The records whose holds the step would move now, or those of the first answer. Never empty.
+async fn records_to_move(
+    store: &Store,
+    order: &OrderRequest,
+    step: &Step,
+) -> Result<Vec<StockKey>, RepositoryError> {
+    let holds = store.all_holds(&order.order_id).await?;
+    let refusal = match step.changes(&order.order_id, &holds.iter().collect::<Vec<_>>()) {
+        Ok(changes) => return Ok(changes.iter().map(|change| change.key).collect()),
+        Err(refusal) => refusal,
+    };
+    // NOTE: the log must be read after the holds. The units may be gone because a twin of this request has moved them.
+    let logged = store
+        .find_requests(std::slice::from_ref(&order.request_id))
+        .await?;
+    if logged.is_empty() {
+        return Err(refusal.into());
+    }
+    Ok(logged.iter().map(|entry| entry.key).collect())
+}

@@ -1,0 +1,76 @@
+//! Which requests for orders Redis takes, which wait for it, and which end the residence.
+
+use stock::note::{Reason, Reference};
+use stock::operation::{Operation, StockKey};
+use stock::order::{OrderLine, OrderRequest, Verb};
+use stock::repository::StockRepository;
+use stock::request::Change;
+use testkit::RedisServer;
+
+use crate::support::backends::Backend;
+use crate::support::records::{
+    explained, fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses, quantity,
+    seconds,
+};
+use crate::support::resident::open_lagging;
+
+async fn is_resident(backend: &Backend, key: StockKey) -> bool {
+    let row = backend.store.read(key).await.unwrap().unwrap();
+    row.resident_epoch.is_some()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payment_waits_for_the_lock_that_only_redis_has() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let (key, order) = (make(&resident, 10).await, fresh_order());
+    let place = OrderRequest::new(order.clone(), lock_lines(&[(key, 2)]));
+    resident.apply_order(place).await.unwrap();
+    assert_eq!(explained(&backend.store, key).await.log.entries, 0);
+
+    let paid = resident
+        .apply_order(OrderRequest::new(order, Verb::Reserve))
+        .await;
+    assert_eq!(levels_of(&paid.unwrap()), [(8, 0, 2)]);
+    assert!(is_resident(&backend, key).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_that_the_stream_cannot_carry_end_the_residence() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let [key, other] = make_in_warehouses(&resident, [100, 100]).await;
+    let order = fresh_order();
+    let make_resident = async || {
+        resident
+            .change(lock(key, 1).order(order.clone()))
+            .await
+            .unwrap();
+        assert!(is_resident(&backend, key).await);
+    };
+    for change in [
+        Change::remove(key, quantity(1)),
+        lock(key, 1).keep(quantity(1)),
+        lock(key, 1).reason(Reason::new("sample").unwrap()),
+        Change::new(key, Operation::Add, quantity(1)).reference(Reference::new("7").unwrap()),
+    ] {
+        make_resident().await;
+        resident.change(change.clone()).await.unwrap();
+        assert!(!is_resident(&backend, key).await, "{change:?}");
+    }
+    let line = OrderLine::new(key, quantity(1)).warehouses([key.warehouse_id, other.warehouse_id]);
+    let anywhere = Verb::Lock {
+        lines: vec![line],
+        expires_in: None,
+    };
+    for verb in [anywhere, Verb::Extend(seconds(600))] {
+        make_resident().await;
+        resident
+            .apply_order(OrderRequest::new(order.clone(), verb.clone()))
+            .await
+            .unwrap();
+        assert!(!is_resident(&backend, key).await, "{verb:?}");
+    }
+    let levels = explained(&backend.store, key).await.record.levels;
+    assert_eq!((levels.stock(), levels.locked()), (100, 9));
+}

@@ -104,11 +104,7 @@ impl HoldExpiry {
     async fn all_pages(&self) -> Result<ExpiryReport, StoreError> {
         let (mut report, mut after) = (ExpiryReport::default(), None);
         loop {
-            let page = self
-                .repository
-                .store()
-                .expired_holds(after, self.page)
-                .await?;
+            let page = self.repository.store().due_holds(after, self.page).await?;
             let mut ended = stream::iter(page.items)
                 .map(|hold| self.end(hold))
                 .buffer_unordered(AT_ONCE);

@@ -10,6 +10,7 @@
 
 pub(crate) mod changes;
 mod connection;
+mod due_holds;
 pub mod error;
 mod lists;
 pub mod lock_nodes;

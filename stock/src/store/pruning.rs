@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::connection::Session;
+use super::connection::{Row, Session};
 use super::statement::Statement;
 use super::{MAX_PAGE, PageSize, Store, StoreError, rows, statements};
 use crate::domain::operation::StockKey;
@@ -49,6 +49,8 @@ impl Store {
     }
 
     /// Removes the holds that have been closed since before this time, page by page. Returns how many.
+    ///
+    /// Reads the holds in the order in which they were made, up to the first page without an old one.
     pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let before = before
             .duration_since(UNIX_EPOCH)
@@ -57,21 +59,43 @@ impl Store {
         let before = u64::try_from(before).unwrap_or(u64::MAX);
         let (mut removed, mut last) = (0, 0);
         loop {
-            let closed = [before, last, size.get().into()].map(Into::into);
-            let ids = self
-                .find(Statement::new(&statements::CLOSED_HOLDS, closed), rows::id)
-                .await?;
-            let Some(&newest) = ids.last() else {
-                return Ok(removed);
-            };
-            // The conditions are repeated, because an order may have opened its hold again.
-            let ids = ids.into_iter().map(|id| [id]);
-            let delete = Statement::new(&statements::DELETE_CLOSED_HOLDS, [])
-                .rows(ids)
-                .bind(before);
-            removed += self.execute(delete).await?;
-            last = newest;
+            let values = [before, before, last, size.get().into()].map(Into::into);
+            let ages = Statement::new(&statements::AGES_OF_HOLDS, values);
+            let ages = self.find(ages, HoldAge::of).await?;
+            let over: Vec<_> = ages.iter().filter(|age| age.is_over).collect();
+            if !over.is_empty() {
+                // The conditions are repeated, because an order may have opened its hold again.
+                let delete = Statement::new(&statements::DELETE_CLOSED_HOLDS, [])
+                    .rows(over.iter().map(|age| [age.id]))
+                    .bind(before);
+                removed += self.execute(delete).await?;
+            }
+            match ages.last() {
+                Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {
+                    last = newest.id
+                }
+                _ => return Ok(removed),
+            }
         }
+    }
+}
+
+/// How a hold stands to the time of the pruning.
+struct HoldAge {
+    id: u64,
+    /// It was made before that time.
+    is_old: bool,
+    /// It has been closed since before that time.
+    is_over: bool,
+}
+
+impl HoldAge {
+    fn of(row: &Row) -> Result<Self, StoreError> {
+        Ok(Self {
+            id: rows::id(row)?,
+            is_old: row.unsigned("is_old")? != 0,
+            is_over: row.unsigned("is_over")? != 0,
+        })
     }
 }
 

@@ -12,14 +12,16 @@ pub(in crate::store) const HOLDS: Sql = Sql {
         FROM stock_holds WHERE order_id = ? AND id < ? ORDER BY id DESC LIMIT ?",
 };
 
-/// The holds whose time is over, by number.
+/// The holds whose time is over, by number. Reads all that are due.
 pub(in crate::store) const EXPIRED_HOLDS: Sql = Sql {
     mysql: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
             TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) AS expires_at
-        FROM stock_holds WHERE expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
+        FROM stock_holds FORCE INDEX (stock_holds_expiry)
+        WHERE expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
     sqlite: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
             CAST(ROUND((julianday(expires_at) - 2440587.5) * 86400000) AS INTEGER) * 1000 AS expires_at
-        FROM stock_holds WHERE stock_holds.expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now') AND id > ?
+        FROM stock_holds INDEXED BY stock_holds_expiry
+        WHERE stock_holds.expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now') AND id > ?
         ORDER BY id LIMIT ?",
 };
 
@@ -79,17 +81,17 @@ pub(in crate::store) const SUM_HOLDS: Sql = Sql::same(
     FROM stock_holds WHERE stock_id = ?",
 );
 
-/// The numbers of holds that have been closed since before a time, above a number.
-pub(in crate::store) const CLOSED_HOLDS: Sql = Sql {
-    mysql: "SELECT id FROM stock_holds
-        WHERE state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND
-            AND id > ? ORDER BY id LIMIT ?",
-    sqlite: "SELECT id FROM stock_holds
-        WHERE state <> 'open' AND updated_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch')
-            AND id > ? ORDER BY id LIMIT ?",
+/// The holds above a number. For each: whether it was made before a time, and whether it has been closed since before.
+pub(in crate::store) const AGES_OF_HOLDS: Sql = Sql {
+    mysql: "SELECT id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
+            state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_over
+        FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
+    sqlite: "SELECT id, created_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch') AS is_old,
+            state <> 'open' AND updated_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch') AS is_over
+        FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
 };
 
-/// Removes such holds by number.
+/// Removes holds by number, if they have been closed since before a time.
 pub(in crate::store) const DELETE_CLOSED_HOLDS: Sql = Sql {
     mysql: "DELETE stock_holds
         FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed

@@ -1,0 +1,72 @@
+//! The holds whose time is over, in the order of their index. So a page reads a page, however many holds are due.
+
+use std::time::UNIX_EPOCH;
+
+use super::statement::{Sql, Statement};
+use super::{PageSize, Store, StoreError, rows};
+use crate::domain::hold::Hold;
+
+/// Takes the time of the cursor twice, its number, and the size. Times are microseconds since 1970.
+const DUE: Sql = Sql {
+    mysql: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
+            TIMESTAMPDIFF(MICROSECOND, '1970-01-01', h.expires_at) AS expires_at
+        FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
+        WHERE h.expires_at <= UTC_TIMESTAMP(6)
+            AND (h.expires_at > TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND
+                OR h.expires_at = TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND AND id > ?)
+        ORDER BY h.expires_at, id LIMIT ?",
+    // SQLite would sort all that an OR finds.
+    sqlite: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
+            CAST(ROUND((julianday(h.expires_at) - 2440587.5) * 86400000) AS INTEGER) * 1000 AS expires_at
+        FROM stock_holds AS h
+        WHERE id IN (
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at > strftime('%Y-%m-%d %H:%M:%f', ?1 / 1000000.0, 'unixepoch')
+                    AND expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now')
+                ORDER BY expires_at, id LIMIT ?4)
+            UNION ALL
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at = strftime('%Y-%m-%d %H:%M:%f', ?2 / 1000000.0, 'unixepoch') AND id > ?3
+                ORDER BY id LIMIT ?4))
+        ORDER BY h.expires_at, id LIMIT ?4",
+};
+
+/// The place of a hold in the order of expiry.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DueCursor {
+    micros: u64,
+    id: u64,
+}
+
+/// A page of due holds.
+#[derive(Debug)]
+pub(crate) struct DueHolds {
+    pub(crate) items: Vec<Hold>,
+    /// The cursor of the next page. `None` on the last page.
+    pub(crate) next: Option<DueCursor>,
+}
+
+impl Store {
+    /// A page of the holds whose time is over by the database's clock, the earliest first.
+    pub(crate) async fn due_holds(
+        &self,
+        after: Option<DueCursor>,
+        size: PageSize,
+    ) -> Result<DueHolds, StoreError> {
+        let DueCursor { micros, id } = after.unwrap_or_default();
+        let size = u64::from(size.get());
+        let statement = Statement::new(&DUE, [micros, micros, id, size].map(Into::into));
+        let items = self.find(statement, rows::hold).await?;
+        let is_full = items.len() as u64 == size;
+        let next = items.last().filter(|_| is_full).and_then(cursor);
+        Ok(DueHolds { items, next })
+    }
+}
+
+fn cursor(hold: &Hold) -> Option<DueCursor> {
+    let time = hold.ends_at()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(DueCursor {
+        micros: u64::try_from(time.as_micros()).ok()?,
+        id: hold.id?,
+    })
+}

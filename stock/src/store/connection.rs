@@ -30,6 +30,9 @@ pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a rollback is awaited. Then the connection is closed, which has the same effect.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How long a ping is awaited. Then the connection is replaced.
+pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The connections for one purpose. They are made when they are needed.
 #[derive(Debug)]
 pub(super) enum Pool {
@@ -241,6 +244,13 @@ impl Session {
     /// Gives the connection back to its pool. No transaction is open, and no statement under way.
     pub(super) fn back(mut self) {
         self.is_reusable = true;
+        if let Driver::MySql(connection, _) = &mut self.driver {
+            // The driver pings the connection first. Without a limit, a silent one would keep its place for good.
+            tokio::spawn(tokio::time::timeout(
+                PING_TIMEOUT,
+                connection.return_to_pool(),
+            ));
+        }
     }
 
     fn failed(&self, error: sqlx::Error) -> StoreError {

@@ -3,6 +3,7 @@
 pub(super) mod literals;
 mod migrate;
 mod server;
+mod topology;
 
 use std::io::ErrorKind::TimedOut;
 use std::pin::pin;
@@ -12,9 +13,10 @@ use std::time::{Duration, Instant};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
-use sqlx::{AssertSqlSafe, Connection, Executor as _, Row as _};
+use sqlx::{AssertSqlSafe, Connection, Executor as _};
 
-use super::connection::{ANSWER_TIMEOUT, Pool, within};
+use self::topology::Topology;
+use super::connection::{ANSWER_TIMEOUT, PING_TIMEOUT, Pool, within};
 use super::url::MySqlUrl;
 use super::{Access, DatabaseLock, StoreError, Writers};
 
@@ -34,10 +36,11 @@ const TRUSTED: Duration = Duration::from_millis(50);
 /// Connects once, to find a wrong address or password and a server that is too old.
 pub(super) async fn open(url: &MySqlUrl, access: Access) -> Result<[Pool; 2], StoreError> {
     let (mut connection, options) = reach(&url.options).await?;
-    let version: String = sqlx::query_scalar("SELECT VERSION()")
-        .fetch_one(&mut connection)
-        .await?;
-    server::check_version(&version)?;
+    let topology = within(ANSWER_TIMEOUT, Topology::of(&mut connection)).await?;
+    server::check_version(&topology.version)?;
+    for warning in topology.warnings() {
+        tracing::warn!("this database server is not supported: {warning}");
+    }
     connection.close().await?;
     let (refusals, half) = (Refusals::default(), access.connections / 2);
     Ok([half, access.connections - half].map(|connections| {
@@ -77,11 +80,12 @@ pub(super) async fn choose_address(
 pub(super) async fn expiry_lock(
     mut connection: MySqlConnection,
 ) -> Result<Option<DatabaseLock>, StoreError> {
-    let granted: Option<i64> = within(
-        ANSWER_TIMEOUT,
-        sqlx::query_scalar(EXPIRY_LOCK).fetch_one(&mut connection),
-    )
-    .await?;
+    let asked = sqlx::query_scalar::<_, Option<i64>>(EXPIRY_LOCK).fetch_one(&mut connection);
+    let granted = match within(ANSWER_TIMEOUT, asked).await {
+        // The turn only saves work, so every instance takes it.
+        Err(error) if topology::refuses_named_locks(&error) => Some(1),
+        granted => granted?,
+    };
     let lock = DatabaseLock(Some(connection));
     if granted == Some(1) {
         return Ok(Some(lock));
@@ -160,8 +164,7 @@ fn pool(
             Box::pin(async move {
                 Ok(!is_refused
                     && (is_trusted
-                        || connection
-                            .ping()
+                        || within(PING_TIMEOUT, connection.ping())
                             .await
                             .inspect_err(|_| last_failed_ping.set())
                             .is_ok()))
@@ -233,14 +236,16 @@ async fn prepare(connection: &mut MySqlConnection, access: Access) -> Result<(),
          unique_checks = 1, sql_safe_updates = 0, sql_big_selects = 1, sql_select_limit = 18446744073709551615, \
          wait_timeout = {}, lock_wait_timeout = 5, innodb_lock_wait_timeout = {lock_wait} \
          /*M! , check_constraint_checks = 1 */; \
-         SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format')",
+         SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'wsrep_on')",
         silence(access),
     );
-    let mut binlog = Vec::new();
-    for row in connection.fetch_all(AssertSqlSafe(settings)).await? {
-        binlog.push(row.try_get::<String, _>(1)?);
+    let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(settings)).await?)?;
+    let is = |name: &str, value: &str| variables.get(name).is_some_and(|found| found == value);
+    if is("wsrep_on", "ON") {
+        // Galera: each statement that reads or writes rows first waits for the commits of the other nodes.
+        connection.execute("SET wsrep_sync_wait = 7").await?;
     }
-    if binlog.iter().any(|value| value == "ON") && binlog.iter().any(|value| value == "STATEMENT") {
+    if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
         // InnoDB refuses to write under READ COMMITTED then.
         connection
             .execute("SET binlog_format = 'ROW'")

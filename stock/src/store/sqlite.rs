@@ -32,7 +32,9 @@ pub(super) async fn open(url: &SqliteUrl) -> Result<[Pool; 2], StoreError> {
         .busy_timeout(BUSY_TIMEOUT)
         .journal_mode(SqliteJournalMode::Wal)
         // Without it, commits since the last checkpoint are lost with the power.
-        .synchronous(SqliteSynchronous::Full);
+        .synchronous(SqliteSynchronous::Full)
+        // On macOS, a plain fsync leaves the data in the cache of the disk.
+        .pragma("fullfsync", "ON");
     let options = match url.max_pages {
         Some(pages) => options.pragma("max_page_count", pages.to_string()),
         None => options,
@@ -96,6 +98,7 @@ mod tests {
                 2,
                 "2 is FULL"
             );
+            assert_eq!(ask("PRAGMA fullfsync").await.get::<i64, _>(0), 1);
             assert_eq!(ask("PRAGMA busy_timeout").await.get::<i64, _>(0), 5_000);
             connection.close_on_drop();
         }

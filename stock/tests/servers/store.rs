@@ -7,3 +7,4 @@ mod read_only;
 pub(crate) mod row_locks;
 mod schema;
 pub(crate) mod server_settings;
+mod silent_connections;

@@ -10,6 +10,7 @@ use sqlx::migrate::{Migrate as _, MigrateError, Migration};
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
+use super::topology::refuses_named_locks;
 use crate::store::connection::{ANSWER_TIMEOUT, within};
 use crate::store::{StoreError, migrations};
 
@@ -54,7 +55,15 @@ async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
 
 async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
     let query = sqlx::query_scalar::<_, Option<i64>>(LOCK).bind(LOCK_WAIT);
-    Ok(within(ANSWER_TIMEOUT, query.fetch_one(connection)).await? == Some(1))
+    match within(ANSWER_TIMEOUT, query.fetch_one(connection)).await {
+        Err(error) if refuses_named_locks(&error) => {
+            tracing::warn!(
+                "the server has no named locks: let only one instance migrate at a time"
+            );
+            Ok(true)
+        }
+        granted => Ok(granted? == Some(1)),
+    }
 }
 
 async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError> {

@@ -1,9 +1,10 @@
 //! The requirements for a server, and warnings about its settings.
 
-use sqlx::Row as _;
 use sqlx::mysql::MySqlPool;
+use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
+use crate::store::connection::{ANSWER_TIMEOUT, within};
 
 /// Servers that can skip locked rows and unpack JSON.
 const NEEDED: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
@@ -16,8 +17,24 @@ const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED
 
 /// Refuses a server that is too old, by what `VERSION()` says.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
+    let needed = if found.contains("MariaDB") {
+        MARIADB
+    } else {
+        MYSQL
+    };
+    if numbers(found) >= needed {
+        return Ok(());
+    }
+    Err(StoreError::TooOld {
+        found: found.chars().take(60).collect(),
+        needed: NEEDED,
+    })
+}
+
+/// The major, minor and patch number of a version.
+pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
     // Some MariaDB servers put 5.5.5 in front, for old replicas.
-    let numbers = found.strip_prefix("5.5.5-").unwrap_or(found);
+    let numbers = version.strip_prefix("5.5.5-").unwrap_or(version);
     let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
     let mut next = || {
         numbers
@@ -25,18 +42,7 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
             .and_then(|number| number.parse().ok())
             .unwrap_or(0)
     };
-    let needed = if found.contains("MariaDB") {
-        MARIADB
-    } else {
-        MYSQL
-    };
-    if (next(), next(), next()) >= needed {
-        return Ok(());
-    }
-    Err(StoreError::TooOld {
-        found: found.chars().take(60).collect(),
-        needed: NEEDED,
-    })
+    (next(), next(), next())
 }
 
 /// Explains an error with which the server would refuse every write.
@@ -52,7 +58,14 @@ pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
 pub(in crate::store) async fn durability_warnings(
     pool: &MySqlPool,
 ) -> Result<Vec<String>, StoreError> {
-    let row = sqlx::query(DURABILITY).fetch_one(pool).await?;
+    // Detached, because the pool would test it without a time limit when it returns.
+    let mut connection = pool.acquire().await?.detach();
+    let row = within(
+        ANSWER_TIMEOUT,
+        sqlx::query(DURABILITY).fetch_one(&mut connection),
+    )
+    .await?;
+    connection.close().await?;
     Ok(judge(
         row.try_get(0)?,
         row.try_get::<i64, _>(1)? != 0,

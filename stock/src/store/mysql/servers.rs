@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use sqlx::Row as _;
 use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
@@ -86,5 +87,27 @@ async fn connections_that_all_broke_while_idle_are_replaced() {
         pool.execute("SELECT 1")
             .await
             .unwrap_or_else(|error| panic!("pool in use: {is_in_use}: {error}"));
+    }
+}
+
+/// The server raises the errors with which clusters answer `GET_LOCK`.
+#[tokio::test]
+async fn a_cluster_without_named_locks_is_told_from_other_errors() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let mut connection = MySqlConnection::connect(&database.url()).await.unwrap();
+    for (number, text, is_refusal) in [
+        (
+            1105,
+            "Percona-XtraDB-Cluster prohibits use of GET_LOCK",
+            true,
+        ),
+        (1235, "not yet supported: GET_LOCK in cluster", true),
+        (1105, "Unknown error", false),
+        (1064, "syntax error near GET_LOCK", false),
+    ] {
+        let raise =
+            format!("SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
+        let error = connection.execute(AssertSqlSafe(raise)).await.unwrap_err();
+        assert_eq!(topology::refuses_named_locks(&error), is_refusal, "{text}");
     }
 }

@@ -1,4 +1,4 @@
-//! Warnings at the start, about a database that can lose commits.
+//! Warnings at the start, about a database that can lose commits or is not supported.
 
 use std::time::Duration;
 
@@ -40,4 +40,14 @@ async fn a_binary_log_that_is_written_later_is_told() {
     let backend = Backend::on(builder.start().await.unwrap()).await;
     let settings = backend.store.durability_warnings().await.unwrap();
     assert_eq!(settings, ["sync_binlog is 0, but durable commits need 1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_is_not_supported_is_named_at_the_start() {
+    let builder = SqlServer::builder().arg("--version=8.0.15");
+    let server = builder.start().await.unwrap();
+    let url = server.url("test");
+    let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
+    let warning = "not supported: MySQL before 8.0.16";
+    eventually(SOON, async || service.said().contains(warning)).await;
 }

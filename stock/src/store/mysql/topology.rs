@@ -1,0 +1,107 @@
+//! Recognises servers, clusters and proxies that are not supported.
+
+use std::collections::HashMap;
+
+use sqlx::mysql::{MySqlConnection, MySqlDatabaseError, MySqlRow};
+use sqlx::{Executor as _, Row as _};
+
+use super::server::numbers;
+
+/// ProxySQL answers exactly this text itself, with its name.
+const COMMENT: &str = "select @@version_comment limit 1";
+
+const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
+    ('pxc_strict_mode', 'group_replication_single_primary_mode')";
+
+/// What a server says about itself.
+#[derive(Debug)]
+pub(super) struct Topology {
+    pub(super) version: String,
+    comment: String,
+    variables: HashMap<String, String>,
+}
+
+impl Topology {
+    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let version = connection.fetch_one("SELECT VERSION()").await?;
+        let comment = connection.fetch_one(COMMENT).await?;
+        Ok(Self {
+            version: version.try_get(0)?,
+            comment: comment.try_get_unchecked(0).unwrap_or_default(),
+            variables: variables(&connection.fetch_all(VARIABLES).await?)?,
+        })
+    }
+
+    /// Each reason why the server is not supported, and what to do.
+    pub(super) fn warnings(&self) -> Vec<&'static str> {
+        let says = |word| self.version.contains(word) || self.comment.contains(word);
+        let primary_mode = self.variables.get("group_replication_single_primary_mode");
+        let cases = [
+            (
+                numbers(&self.version) < (8, 0, 16),
+                "MySQL before 8.0.16 ignores CHECK constraints, so the tables accept impossible levels; update it",
+            ),
+            (
+                self.variables.contains_key("pxc_strict_mode"),
+                "Percona XtraDB Cluster may refuse named locks; run `stock migrate` before the instances start",
+            ),
+            (
+                primary_mode.is_some_and(|mode| mode == "OFF"),
+                "with several primaries in Group Replication, a request can miss an earlier one; use one primary",
+            ),
+            (
+                says("ProxySQL"),
+                "ProxySQL can send the statements of one session to several servers; connect to the primary",
+            ),
+            (
+                says("TiDB") || says("Vitess"),
+                "TiDB and Vitess do not lock and number rows as InnoDB does; use MySQL or MariaDB",
+            ),
+        ];
+        let found = cases.into_iter().filter(|(applies, _)| *applies);
+        found.map(|(_, warning)| warning).collect()
+    }
+}
+
+/// The rows of `SHOW VARIABLES`, by name.
+pub(super) fn variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sqlx::Error> {
+    let pair = |row: &MySqlRow| Ok((row.try_get_unchecked(0)?, row.try_get_unchecked(1)?));
+    rows.iter().map(pair).collect()
+}
+
+/// Whether this is the answer of a cluster that has no `GET_LOCK`: Percona's, or some versions of MariaDB's.
+pub(super) fn refuses_named_locks(error: &sqlx::Error) -> bool {
+    let answer = error
+        .as_database_error()
+        .and_then(|answer| answer.try_downcast_ref::<MySqlDatabaseError>());
+    answer.is_some_and(|it| matches!(it.number(), 1105 | 1235) && it.message().contains("GET_LOCK"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn warnings(version: &str, comment: &str, variables: &[(&str, &str)]) -> String {
+        let variables = variables
+            .iter()
+            .map(|&(name, value)| (name.into(), value.into()));
+        let topology = Topology {
+            version: version.into(),
+            comment: comment.into(),
+            variables: variables.collect(),
+        };
+        topology.warnings().join("\n")
+    }
+
+    #[test]
+    fn only_servers_that_are_not_supported_get_a_warning() {
+        let mode = "group_replication_single_primary_mode";
+        assert_eq!(warnings("8.0.16", "MySQL", &[(mode, "ON")]), "");
+        assert_eq!(warnings("5.5.5-10.6.0-MariaDB", "Debian", &[]), "");
+        assert!(warnings("8.0.15", "", &[]).contains("CHECK"));
+        assert!(warnings("8.4.0", "", &[(mode, "OFF")]).contains("one primary"));
+        assert!(warnings("8.4.0", "", &[("pxc_strict_mode", "ENFORCING")]).contains("Percona"));
+        assert!(warnings("8.4.0", "(ProxySQL)", &[]).contains("ProxySQL"));
+        assert!(warnings("8.0.30-Vitess", "", &[]).contains("Vitess"));
+    }
+}

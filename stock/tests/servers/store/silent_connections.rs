@@ -1,0 +1,33 @@
+//! Connections that go silent without being closed.
+
+use std::time::Duration;
+
+use stock::store::{self, Access, StoreError};
+use testkit::{Mode, Proxy, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::records;
+
+/// The runtime has one thread, so the connection goes silent after the commit and before the pool's ping.
+#[tokio::test]
+async fn writes_work_again_after_the_only_connection_went_silent_on_its_way_to_the_pool() {
+    let backend = Backend::mariadb().await;
+    let key = records::make(backend.row_lock().as_ref(), 1).await;
+    let (link, _) = backend.proxy().await;
+    let front = Proxy::start(link.addr()).await;
+    let url = backend.database().url_through(&front).parse().unwrap();
+    let access = Access {
+        connections: 2,
+        ..Access::default()
+    };
+    let store = store::open_with(&url, access).await.unwrap();
+    let write = async || -> Result<(), StoreError> {
+        let mut transaction = store.begin().await?;
+        transaction.lock_rows(&[key]).await?;
+        transaction.commit().await
+    };
+    write().await.unwrap();
+    link.set(Mode::BlackHole);
+    front.lead_to(backend.database().server().addr());
+    eventually(Duration::from_secs(30), async || write().await.is_ok()).await;
+}

@@ -1,9 +1,11 @@
 //! The command `stock`.
 
 mod admin;
+mod backup;
 mod demo;
 mod health;
 mod help;
+mod line_ends;
 mod resident;
 mod serve;
 mod show;
@@ -58,6 +60,10 @@ enum Command {
     Health(health::Health),
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Migrate(admin::Migrate),
+    #[command(mut_args = help::show_only_settings(&["database-url"]))]
+    Backup(backup::Backup),
+    #[command(mut_args = help::show_only_settings(&["database-url"]))]
+    Restore(backup::Restore),
     #[command(mut_args = help::show_only_settings(resident::FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
@@ -92,6 +98,8 @@ impl Command {
             Self::Config(show) => show.settings.clone(),
             Self::Health(health) => health.settings.clone(),
             Self::Migrate(migrate) => migrate.settings.clone(),
+            Self::Backup(backup) => backup.settings.clone(),
+            Self::Restore(restore) => restore.settings.clone(),
             Self::Reconcile(reconcile) => reconcile.settings.clone(),
             Self::Residents(residents) => residents.settings().clone(),
             Self::Cache(cache) => cache.settings().clone(),
@@ -108,6 +116,10 @@ impl Command {
 pub async fn main() -> ExitCode {
     if let Some(name) = configuration_file() {
         eprintln!("stock: {name} cannot be used: {NO_FILE}");
+        return ExitCode::from(USAGE);
+    }
+    if let Err(error) = line_ends::check(&Cli::command()) {
+        eprintln!("stock: {error}");
         return ExitCode::from(USAGE);
     }
     let matches = without_unusable_variables(Cli::command())
@@ -194,6 +206,8 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
             show.json,
         )?,
         Command::Migrate(_) => admin::migrate(&settings).await?,
+        Command::Backup(backup) => backup.run().await?,
+        Command::Restore(restore) => restore.run().await?,
         Command::Cache(cache) => cache.run(&settings).await?,
         Command::Locks(locks) => locks.run(&settings).await?,
         Command::Logs(logs) => logs.run(&settings).await?,

@@ -8,6 +8,7 @@
     reason = "`StoreError` says what each error means"
 )]
 
+pub(crate) mod backup;
 pub(crate) mod changes;
 mod connection;
 mod due_holds;

@@ -7,6 +7,8 @@ mod demo;
 mod deploy_files;
 mod deployment;
 mod documents;
+mod galera;
 pub(crate) mod outages;
+mod restore;
 mod schemathesis;
 mod slow_clients;

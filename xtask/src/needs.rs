@@ -64,6 +64,22 @@ const PS: Need = Need {
     needed_by: |test| test.is_in("without_proc"),
 };
 
+const SQL_CLIENTS: Need = Need {
+    what: "mysql and mysqldump",
+    packages: &["mariadb-client"],
+    present: || on_path("mysql") && on_path("mysqldump"),
+    replaceable: false,
+    needed_by: |test| test.is_in("system") && test.is_in("restore"),
+};
+
+const GALERA: Need = Need {
+    what: "MariaDB with Galera",
+    packages: &["mariadb-server", "galera-4"],
+    present: || on_path("mariadbd") && std::path::Path::new("/usr/lib/libgalera_smm.so").exists(),
+    replaceable: false,
+    needed_by: |test| test.is_in("galera"),
+};
+
 const PROMTOOL: Need = Need {
     what: "promtool",
     packages: &["prometheus"],
@@ -128,9 +144,11 @@ const LUACHECK: Need = Need {
 pub(crate) const LINT: [&Need; 2] = [&PYTHON, &LUACHECK];
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 10] = [
+const WITHOUT_CONTAINERS: [&Need; 12] = [
     &REDIS,
     &SQL,
+    &SQL_CLIENTS,
+    &GALERA,
     &FAKETIME,
     &NSS_WRAPPER,
     &PS,

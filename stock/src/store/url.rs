@@ -33,7 +33,7 @@ impl FromStr for DatabaseUrl {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let invalid = |reason: String| InvalidDatabaseUrl {
-            shown: mask(text),
+            shown: mask(text).replace(char::is_control, "\u{fffd}"),
             reason,
         };
         match text.split_once(':') {
@@ -198,6 +198,12 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
 }
 
 fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
+    // It would be a part of the file's name, so a second, empty database would be made.
+    match rest.chars().find(|character| character.is_control()) {
+        Some('\r') => return Err("it has a carriage return (\\r), as lines from Windows do".into()),
+        Some(other) => return Err(format!("it has the control character {other:?}")),
+        None => {}
+    }
     let rest = rest.strip_prefix("//").unwrap_or(rest);
     let (path, parameters) = rest.split_once('?').unwrap_or((rest, ""));
     if path == ":memory:" || parameters.contains("mode=memory") {

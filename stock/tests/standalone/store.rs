@@ -1,5 +1,6 @@
 //! The database, below the repositories.
 
+mod backup;
 pub(crate) mod full_disk;
 mod migrations;
 pub(crate) mod sqlite;

@@ -7,7 +7,7 @@ use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
 /// Blocks other than `console`: the file, the language, and the test that runs them.
-const ELSEWHERE: [(&str, &str, &str); 9] = [
+const ELSEWHERE: [(&str, &str, &str); 10] = [
     ("ARCHITECTURE.md", "", "none: drawings"),
     ("redlock/README.md", "rust", "doc tests"),
     ("redlock/README.md", "sql", "this file"),
@@ -16,6 +16,7 @@ const ELSEWHERE: [(&str, &str, &str); 9] = [
     ("redlock/docs/guide.md", "text", "redlock's tests"),
     ("redlock/docs/reference.md", "crontab", "redlock's tests"),
     ("stock/README.md", "rust", "doc tests"),
+    ("stock/docs/operating.md", "sh", "restore.rs"),
     ("stock/docs/operating.md", "sql", "this file"),
 ];
 

@@ -84,3 +84,24 @@ async fn no_command_shows_a_secret() {
         assert_eq!(output.status.code(), Some(status), "{args:?}: {text}");
     }
 }
+
+#[tokio::test]
+async fn a_carriage_return_in_a_setting_is_named_and_makes_no_second_database() {
+    for (name, value) in [
+        ("DATABASE_URL", "sqlite:stock.db\r"),
+        ("DATABASE_PASSWORD", "hush-hush\r"),
+        ("REDIS_PORT", "6379\r"),
+        ("RUST_LOG", "info\r"),
+    ] {
+        let folder = tempfile::TempDir::new().unwrap();
+        let output = crate::support::command::run(&folder, &["migrate"], &[(name, value)]).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{name}: {said}");
+        assert!(
+            said.contains(name) && said.contains("carriage return"),
+            "{said}"
+        );
+        assert!(!said.contains("hush") && !said.contains('\r'), "{said}");
+        assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
+    }
+}

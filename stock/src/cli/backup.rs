@@ -1,0 +1,77 @@
+//! `stock backup` and `stock restore`, for SQLite.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::Args;
+
+use crate::settings::{Settings, SettingsError};
+use crate::store::{DatabaseUrl, backup};
+
+/// Copies a SQLite database to a new file, also while the service runs.
+///
+/// The copy shows one moment, and has every change that was committed before the command began.
+#[derive(Debug, Args)]
+pub(crate) struct Backup {
+    /// The file to write. It must not exist.
+    file: PathBuf,
+    #[command(flatten)]
+    pub(crate) settings: Settings,
+}
+
+/// Replaces a SQLite database by a backup. Stop all instances first.
+///
+/// The backup is checked before anything changes. The replaced database is kept beside the restored one.
+#[derive(Debug, Args)]
+pub(crate) struct Restore {
+    /// The file that `stock backup` has written.
+    file: PathBuf,
+    #[command(flatten)]
+    pub(crate) settings: Settings,
+}
+
+impl Backup {
+    pub(crate) async fn run(&self) -> anyhow::Result<()> {
+        let path = sqlite_file(&self.settings)?;
+        let (database, file) = (path.display(), self.file.display());
+        let records = backup::write(&path, &self.file)
+            .await
+            .with_context(|| format!("cannot back up {database} to {file}"))?;
+        println!("{database} is backed up to {file}; records: {records}");
+        Ok(())
+    }
+}
+
+impl Restore {
+    pub(crate) async fn run(&self) -> anyhow::Result<()> {
+        let path = sqlite_file(&self.settings)?;
+        let (database, file) = (path.display(), self.file.display());
+        let restored = backup::restore(&self.file, &path)
+            .await
+            .with_context(|| format!("cannot restore {database} from {file}"))?;
+        println!(
+            "{database} is restored from {file}; records: {}",
+            restored.records
+        );
+        if let Some(replaced) = restored.replaced {
+            println!("the replaced database is kept as {}", replaced.display());
+        }
+        if self.settings.redis_host.is_some() {
+            println!(
+                "Redis still has newer records: run `stock cache clear`, or with resident, empty its database"
+            );
+        }
+        Ok(())
+    }
+}
+
+fn sqlite_file(settings: &Settings) -> Result<PathBuf, SettingsError> {
+    match settings.database()? {
+        DatabaseUrl::Sqlite(file) => Ok(file.path),
+        server @ DatabaseUrl::MySql(_) => {
+            let reason = "this command is for SQLite; back up a server with `mysqldump --single-transaction`, and \
+                          restore it with `mysql`";
+            Err(SettingsError::new("DATABASE_URL", server, reason))
+        }
+    }
+}

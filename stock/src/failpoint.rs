@@ -3,9 +3,6 @@
 //!
 //! Without the feature `failpoints`, the compiler removes all of it.
 
-use std::sync::LazyLock;
-use std::time::{Duration, Instant};
-
 /// Whether the bug called `name` is planted.
 #[cfg(feature = "failpoints")]
 pub(crate) fn planted(name: &str) -> bool {
@@ -53,7 +50,11 @@ pub(crate) fn leak() {
 }
 
 /// A planted bug: five seconds after the first transaction, all further ones fail.
+#[cfg(feature = "failpoints")]
 pub(crate) fn is_stalled() -> bool {
+    use std::sync::LazyLock;
+    use std::time::{Duration, Instant};
+
     static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
     planted("redlocked-stalls") && FIRST.elapsed() > Duration::from_secs(5)
 }

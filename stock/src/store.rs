@@ -10,6 +10,7 @@
 
 pub(crate) mod backup;
 pub(crate) mod changes;
+pub(crate) mod conflict;
 mod connection;
 mod due_holds;
 pub mod error;
@@ -339,7 +340,7 @@ impl Store {
             )
             .await?
             .pop();
-        agreed.ok_or(StoreError::Conflict(None))
+        agreed.ok_or_else(|| conflict::Cause::RowMissing.into())
     }
 
     /// Replaces the lock nodes that the instances on this database have agreed on.

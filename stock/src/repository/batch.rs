@@ -5,32 +5,33 @@
 //! request is refused, the others still succeed.
 
 mod holds;
+#[cfg(feature = "failpoints")]
 mod planted;
+mod retry;
+mod steps;
 
-use std::collections::{HashMap, HashSet};
-use std::time::{Duration, Instant};
+use std::collections::HashMap;
+use std::time::Instant;
 
 use redlock::Lease;
 
+// Tests plant their bugs in steps of the same names.
+#[cfg(feature = "failpoints")]
+use self::planted as steps_in_use;
+#[cfg(not(feature = "failpoints"))]
+use self::steps as steps_in_use;
 use super::lost_commit::find_commit;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRow};
 use crate::domain::request::{Request, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection, UnitOfWork};
-use crate::failpoint;
 use crate::metrics::Meters;
 use crate::repository::error::RepositoryError;
+use crate::store::conflict::Cause;
 use crate::store::{Store, StoreError, Transaction};
 
-/// How often a single request is tried after conflicts with other writers.
-const ATTEMPTS: u32 = 5;
-
-/// How often several requests are tried together. After that the halves run alone.
-const ATTEMPTS_TOGETHER: u32 = 2;
-
-/// The longest pause before the second attempt. It grows with each attempt.
-const PAUSE_MS: u64 = 10;
+pub(super) use self::retry::Repeats;
 
 /// A request, the records it changes, and the time of its arrival.
 #[derive(Debug)]
@@ -102,6 +103,7 @@ pub(super) enum Outcome {
 pub(super) struct Batch<'a> {
     pub(super) store: &'a Store,
     pub(super) meters: &'a Meters,
+    pub(super) repeats: &'a Repeats,
     pub(super) lock_wait: LockWait,
     /// The leases of records. A request that changes such a record alone needs the lease.
     pub(super) leases: HashMap<StockKey, Lease>,
@@ -117,6 +119,15 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
+    /// The records of all requests: sorted, without duplicates.
+    fn keys(&self) -> Vec<StockKey> {
+        let keys = self.requests.iter().flat_map(|request| &request.keys);
+        let mut keys: Vec<_> = keys.copied().collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
     /// Removes the requests that have an outcome. Returns whether there were any.
     fn leave(&mut self, outcome: impl Fn(&BatchRequest) -> Option<Outcome>) -> bool {
         let before = self.requests.len();
@@ -136,15 +147,15 @@ impl Batch<'_> {
     pub(super) async fn run(&self, requests: Vec<&mut BatchRequest>) {
         let mut groups = vec![Group {
             requests,
+            check_log_first: self.repeats.are_recent(),
             ..Group::default()
         }];
         while let Some(mut group) = groups.pop() {
             match self.attempt(&mut group).await {
                 Ok(answers) => {
-                    let finished = group.requests.into_iter().zip(answers);
-                    finished.for_each(|(request, answer)| {
+                    for (request, answer) in group.requests.into_iter().zip(answers) {
                         request.outcome = Some(Outcome::Finished(answer));
-                    });
+                    }
                 }
                 Err(_) if group.requests.is_empty() => {}
                 Err(error) => groups.extend(self.recover(group, &error).await),
@@ -154,10 +165,7 @@ impl Batch<'_> {
 
     /// One transaction.
     async fn attempt(&self, group: &mut Group<'_>) -> Result<Answers, StoreError> {
-        if failpoint::is_stalled() {
-            return Err(StoreError::Conflict(None));
-        }
-        let mut transaction = self.store.begin().await?;
+        let mut transaction = steps_in_use::begin(self).await?;
         let (answers, entries) = match self.write(&mut transaction, group).await {
             Ok((answers, Some(entries))) => (answers, entries),
             refused_or_failed => {
@@ -165,30 +173,19 @@ impl Batch<'_> {
                 return refused_or_failed.map(|(answers, _)| answers);
             }
         };
-        // This planted bug shows only if a commit comes after that of a newer log entry.
-        if failpoint::planted("changes-gaps-forgotten") && group.requests.len() <= 2 {
-            tokio::time::sleep(Duration::from_millis(rand::random_range(0..200))).await;
-        }
-        let sent = Instant::now();
-        let committed = transaction.commit().await;
-        self.meters.commits.record(sent.elapsed());
-        match committed {
+        match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
-            Err(StoreError::Unknown(_)) if failpoint::planted("redlocked-lost-commit-answered") => {
-            }
             // All requests were repeated ones, so this transaction changed nothing.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
                 let Some(was_committed) = find_commit(self.store, &entries).await else {
-                    return Ok(group
-                        .requests
-                        .iter()
-                        .map(|request| Err(request.unknown((*error).clone())))
-                        .collect());
+                    let requests = group.requests.iter();
+                    let unknown = requests.map(|request| Err(request.unknown((*error).clone())));
+                    return Ok(unknown.collect());
                 };
                 self.meters.settled.increment(1);
                 if !was_committed {
-                    return Err(StoreError::Conflict(None));
+                    return Err(Cause::CommitLost.into());
                 }
             }
             Err(error) => return Err(error),
@@ -205,10 +202,12 @@ impl Batch<'_> {
         transaction: &mut Transaction,
         group: &mut Group<'_>,
     ) -> Result<(Answers, Option<Vec<LogEntry>>), StoreError> {
-        let rows = self.lock_rows(transaction, group).await?;
-        self.reached("claimed");
+        let rows = steps_in_use::lock_rows(self, transaction, group).await?;
         let (mut work, answers) = self.apply(transaction, &rows, group).await?;
         let is_repeated = answers.iter().flatten().any(|answer| answer.replayed);
+        if is_repeated {
+            self.repeats.note();
+        }
         let answers = answers
             .into_iter()
             .map(|answer| answer.map_err(RepositoryError::from))
@@ -225,108 +224,9 @@ impl Batch<'_> {
                 .rows
                 .extend(rows.first().map(|row| RowWrite::new(row, *row)));
         }
-        planted::spoil(transaction, &mut writes).await?;
-        transaction.put_with_notes(&writes, &notes).await?;
-        self.reached("written");
-        let has_lost_leases = group.leave(|request| {
-            let error = RepositoryError::LeaseLost {
-                key: request.keys[0],
-            };
-            let is_lost =
-                !self.lease_of(request)?.is_valid() && !planted::compares_at_write_time_only();
-            is_lost.then_some(Outcome::NeedsLease {
-                fence_floor: 0,
-                error,
-            })
-        });
-        if has_lost_leases {
-            return Err(StoreError::Conflict(None));
-        }
-        self.reached("before-commit");
-        Ok((answers, Some(writes.entries)))
-    }
-
-    /// Locks the rows of all requests. Requests whose rows stay locked by other writers leave the group, and so do those
-    /// whose lease is older than one that has written the row.
-    async fn lock_rows(
-        &self,
-        transaction: &mut Transaction,
-        group: &mut Group<'_>,
-    ) -> Result<Vec<StockRow>, StoreError> {
-        let mut keys: Vec<_> = group
-            .requests
-            .iter()
-            .flat_map(|request| &request.keys)
-            .copied()
-            .collect();
-        keys.sort_unstable();
-        keys.dedup();
-        if planted::compares_at_write_time_only() {
-            return self.store.read_many(&keys).await;
-        }
-        let locked = match self.lock_wait {
-            LockWait::Long => Some(transaction.lock_rows(&keys).await?),
-            LockWait::Medium => transaction.lock_busy_rows(&keys).await?,
-            LockWait::Short => transaction.lock_rows_soon(&keys).await?,
-            LockWait::None => None,
-        };
-        let rows = match locked {
-            Some(rows) => rows,
-            None => self.lock_free_rows(transaction, &keys, group).await?,
-        };
-        let fences: HashMap<_, _> = rows.iter().map(|row| (row.record.key, row.fence)).collect();
-        group.leave(|request| {
-            let fence = self.lease_of(request)?.fence().get();
-            let (key, stored) = (request.keys[0], *fences.get(&request.keys[0])?);
-            let error = RepositoryError::StaleFence { key, fence, stored };
-            (stored > fence).then_some(Outcome::NeedsLease {
-                fence_floor: stored,
-                error,
-            })
-        });
-        group
-            .requests
-            .iter()
-            .for_each(|request| self.meters.waits.record(request.arrived.elapsed()));
-        Ok(rows)
-    }
-
-    /// Locks the rows that are free. Requests that need others leave the group.
-    async fn lock_free_rows(
-        &self,
-        transaction: &mut Transaction,
-        keys: &[StockKey],
-        group: &mut Group<'_>,
-    ) -> Result<Vec<StockRow>, StoreError> {
-        let rows = transaction.lock_free_rows(keys).await?;
-        let free: HashSet<_> = rows.iter().map(|row| row.record.key).collect();
-        // Some of the others may not exist.
-        let others: Vec<_> = keys
-            .iter()
-            .filter(|key| !free.contains(key))
-            .copied()
-            .collect();
-        let others = if others.is_empty() {
-            Vec::new()
-        } else {
-            transaction.read_rows(&others).await?
-        };
-        if !others.is_empty() {
-            self.meters.conflicts.increment(1);
-        }
-        let locked: HashMap<_, _> = others
-            .iter()
-            .map(|row| (row.record.key, row.record.version))
-            .collect();
-        group.leave(|request| {
-            let locked = request
-                .keys
-                .iter()
-                .filter_map(|key| Some((*key, *locked.get(key)?)));
-            let locked: Vec<_> = locked.collect();
-            (!locked.is_empty()).then_some(Outcome::RowsLocked(locked))
-        });
-        Ok(rows)
+        let entries = steps_in_use::put(self, transaction, writes, &notes).await?;
+        steps_in_use::check_leases(self, group)?;
+        Ok((answers, Some(entries)))
     }
 
     /// Applies the requests to the rows, in memory.
@@ -372,61 +272,4 @@ impl Batch<'_> {
     fn lease_of(&self, request: &BatchRequest) -> Option<&Lease> {
         self.leases.get(&request.leased_key()?)
     }
-
-    /// Decides what to do after the database refused a group: the same again, the halves alone, or nothing.
-    async fn recover<'r>(&self, mut group: Group<'r>, error: &StoreError) -> Vec<Group<'r>> {
-        tracing::debug!(%error, requests = group.requests.len(), "a transaction was rolled back");
-        let is_single = group.requests.len() == 1;
-        let is_conflict = matches!(
-            error,
-            StoreError::Conflict(_) | StoreError::DuplicateRequest(_)
-        );
-        if is_conflict {
-            self.meters.conflicts.increment(1);
-            group.conflicts += 1;
-            group.check_log_first |= matches!(error, StoreError::DuplicateRequest(_));
-            if group.conflicts
-                < if is_single {
-                    ATTEMPTS
-                } else {
-                    ATTEMPTS_TOGETHER
-                }
-            {
-                pause(group.conflicts).await;
-                return vec![group];
-            }
-        }
-        let may_concern_one =
-            is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
-        if is_single || !may_concern_one {
-            group.leave(|_| Some(Outcome::Finished(Err(error.clone().into()))));
-            return Vec::new();
-        }
-        let half = group.requests.split_off(group.requests.len() / 2);
-        let check_log_first = group.check_log_first;
-        [half, group.requests]
-            .map(|requests| Group {
-                requests,
-                check_log_first,
-                ..Group::default()
-            })
-            .into()
-    }
-
-    /// Marks a point at which tests can stop the process. Its name begins with that of the repository.
-    fn reached(&self, moment: &str) {
-        if cfg!(feature = "failpoints") {
-            let repository = if self.lock_wait == LockWait::Long {
-                "row-lock"
-            } else {
-                "redlocked"
-            };
-            failpoint::reached(&format!("{repository}-{moment}"));
-        }
-    }
-}
-
-pub(super) async fn pause(attempt: u32) {
-    let pause = rand::random_range(0..=PAUSE_MS * u64::from(attempt.min(10)));
-    tokio::time::sleep(Duration::from_millis(pause)).await;
 }

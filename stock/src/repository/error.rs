@@ -10,6 +10,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::unit_of_work::Rejection;
 use crate::store::StoreError;
+use crate::store::conflict::Cause;
 
 /// Why a request failed.
 ///
@@ -57,6 +58,12 @@ pub enum RepositoryError {
         request_id: RequestId,
         source: StoreError,
     },
+}
+
+impl From<Cause> for RepositoryError {
+    fn from(cause: Cause) -> Self {
+        Self::Store(cause.into())
+    }
 }
 
 impl RepositoryError {

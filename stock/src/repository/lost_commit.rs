@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::batch::pause;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
@@ -10,6 +9,9 @@ use crate::store::{Store, StoreError};
 
 /// Time limit for finding the outcome. After that it is unknown.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The pause before the second look at the log. It grows with each look.
+const PAUSE: Duration = Duration::from_millis(5);
 
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database does not answer in
 /// time.
@@ -26,7 +28,7 @@ pub(super) async fn find_commit(store: &Store, entries: &[LogEntry]) -> Option<b
                 Ok(are_logged) => return Some(are_logged),
                 Err(error) => tracing::debug!(%error, attempt, "the outcome is not known yet"),
             }
-            pause(attempt).await;
+            tokio::time::sleep(PAUSE * attempt.min(10)).await;
         }
         None
     };

@@ -5,19 +5,21 @@
 
 use std::sync::Arc;
 
-use super::batch::{Batch, BatchRequest, LockWait, Outcome};
+use super::batch::{Batch, BatchRequest, LockWait, Outcome, Repeats};
 use super::{BoxFuture, StockRepository};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
 use crate::metrics::Meters;
 use crate::repository::error::RepositoryError;
-use crate::store::{Store, StoreError};
+use crate::store::Store;
+use crate::store::conflict::Cause;
 
 /// `SELECT … FOR UPDATE`, apply, log, commit. On SQLite the file's write lock takes the place of the row's.
 #[derive(Debug, Clone)]
 pub struct RowLock {
     store: Arc<Store>,
     meters: Meters,
+    repeats: Repeats,
 }
 
 impl RowLock {
@@ -27,6 +29,7 @@ impl RowLock {
         Self {
             store,
             meters: Meters::new("row-lock"),
+            repeats: Repeats::default(),
         }
     }
 }
@@ -40,10 +43,10 @@ impl StockRepository for RowLock {
         Box::pin(async {
             request.check()?;
             let mut request = BatchRequest::new(request);
-            let (store, meters) = (self.store.as_ref(), &self.meters);
             let batch = Batch {
-                store,
-                meters,
+                store: &self.store,
+                meters: &self.meters,
+                repeats: &self.repeats,
                 lock_wait: LockWait::Long,
                 leases: Default::default(),
             };
@@ -51,7 +54,7 @@ impl StockRepository for RowLock {
             match request.outcome {
                 Some(Outcome::Finished(answer)) => answer,
                 // Only batches that hold leases, or wait for a short time only, have other outcomes.
-                _ => Err(StoreError::Conflict(None).into()),
+                _ => Err(Cause::RowsLocked.into()),
             }
         })
     }

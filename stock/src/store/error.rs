@@ -24,7 +24,8 @@ pub enum StoreError {
     /// The database accepts no writes: it is a replica, or a file without write permission.
     #[error("the database is read-only")]
     ReadOnly(#[source] Arc<Driver>),
-    /// A conflict with another transaction, or a statement took too long. Rolled back; try again.
+    /// A conflict with another transaction, or a statement took too long. Rolled back; try again. The source says
+    /// which conflict it was.
     #[error("a conflict with another transaction")]
     Conflict(#[source] Option<Arc<Driver>>),
     /// Another transaction has carried out a request with this id. Rolled back; search the log.

@@ -1,5 +1,6 @@
 //! One transaction.
 
+use super::conflict::Cause;
 use super::connection::{Row, Session};
 use super::statement::Statement;
 use super::{StoreError, of_keys, rows, statements};
@@ -113,7 +114,7 @@ impl Transaction {
             .read_rows(&[key])
             .await?
             .pop()
-            .ok_or(StoreError::Conflict(None))?;
+            .ok_or(Cause::RowMissing)?;
         let creation = LogEntry {
             stock_id: row.record.id,
             key,
@@ -211,7 +212,7 @@ impl Transaction {
             )
             .await?
             .pop();
-        sum.ok_or(StoreError::Conflict(None))
+        Ok(sum.ok_or(Cause::RowMissing)?)
     }
 
     /// Makes everything durable. After [`StoreError::Unknown`] everything may have been written, after other errors nothing.
@@ -254,7 +255,7 @@ pub(super) fn all_written(written: u64, rows: usize) -> Result<(), StoreError> {
     if usize::try_from(written) == Ok(rows) {
         Ok(())
     } else {
-        Err(StoreError::Conflict(None))
+        Err(Cause::RowChanged.into())
     }
 }
 

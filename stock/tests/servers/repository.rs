@@ -5,6 +5,7 @@ pub(crate) mod combining;
 mod connection_loss;
 mod lock_nodes;
 pub(crate) mod lost_commits;
+mod repeats;
 pub(crate) mod stale_writers;
 pub(crate) mod stuck_rows;
 pub(crate) mod suite;

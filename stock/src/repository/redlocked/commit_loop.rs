@@ -23,9 +23,10 @@ use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
 use crate::metrics::Meters;
-use crate::repository::batch::{Batch, BatchRequest, LockWait, Outcome};
+use crate::repository::batch::{Batch, BatchRequest, LockWait, Outcome, Repeats};
 use crate::repository::error::RepositoryError;
-use crate::store::{Store, StoreError};
+use crate::store::Store;
+use crate::store::conflict::Cause;
 
 /// How many changes go into one transaction. More make it longer, but not faster.
 const MAX_CHANGES: usize = 2_000;
@@ -102,6 +103,7 @@ pub(super) struct CommitLoop {
     store: Arc<Store>,
     redlock: Redlock,
     meters: Meters,
+    repeats: Repeats,
     commands: mpsc::UnboundedReceiver<Command>,
     queue: VecDeque<QueuedRequest>,
     leases: LeaseTable,
@@ -133,6 +135,7 @@ impl CommitLoop {
             redlock,
             leases: LeaseTable::new(meters.clone()),
             meters,
+            repeats: Repeats::default(),
             commands,
             queue: VecDeque::new(),
             lease_requests: JoinSet::new(),
@@ -200,7 +203,7 @@ impl CommitLoop {
                         MARGIN
                     };
             if is_late {
-                request.answer(Err(StoreError::Conflict(None).into()));
+                request.answer(Err(Cause::NotBegunInTime.into()));
             }
             !is_late
         });
@@ -257,11 +260,13 @@ impl CommitLoop {
             return;
         }
         let (store, meters, lock_wait) = (self.store.clone(), self.meters.clone(), self.lock_wait);
+        let repeats = self.repeats.clone();
         self.transaction.spawn(async move {
             failpoint::reached("redlocked-before-claim");
             let batch = Batch {
                 store: store.as_ref(),
                 meters: &meters,
+                repeats: &repeats,
                 lock_wait,
                 leases,
             };

@@ -13,6 +13,7 @@ use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::StoreError;
+use crate::store::conflict::Cause;
 
 /// The pause before another attempt.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -227,5 +228,5 @@ pub(super) fn is_decision(error: &RepositoryError) -> bool {
 
 /// A record is being loaded or released.
 fn again() -> RepositoryError {
-    StoreError::Conflict(None).into()
+    Cause::ResidenceChanged.into()
 }

@@ -18,6 +18,7 @@ use crate::domain::unit_of_work::Rejection;
 use crate::failpoint::planted;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
+use crate::store::conflict::Cause;
 use crate::store::{PageSize, StoreError, Transaction};
 
 /// How long the database may take to get the orders of a record.
@@ -228,7 +229,7 @@ impl Resident {
             .pop()
             .ok_or(Rejection::NotFound { key })?;
         if row.resident_epoch != before.resident_epoch {
-            return Err(StoreError::Conflict(None).into());
+            return Err(Cause::ResidenceChanged.into());
         }
         let after = StockRow {
             fence: row.fence + 1,
@@ -240,7 +241,7 @@ impl Resident {
             // takes no orders.
             let seen = self.redis.read(key).await?.epoch;
             if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
-                return Err(StoreError::Conflict(None).into());
+                return Err(Cause::ResidenceChanged.into());
             }
         }
         Ok(transaction.write(&[RowWrite::new(&row, after)]).await?)

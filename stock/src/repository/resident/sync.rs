@@ -23,7 +23,7 @@ use crate::failpoint::planted;
 use crate::metrics::Meters;
 use crate::repository::error::RepositoryError;
 use crate::repository::{Redlocked, StockRepository as _};
-use crate::store::StoreError;
+use crate::store::conflict::Cause;
 
 /// The lease of the instance that writes orders.
 const LEASE: &str = "lock:product_stock:resident:sync";
@@ -235,7 +235,7 @@ impl SyncTask {
             }
         }
         if planted("resident-before-removal") {
-            return Err(StoreError::Conflict(None).into());
+            return Err(Cause::RowChanged.into());
         }
         if !settled.is_empty() {
             self.redis.sync(&records, &settled).await?;

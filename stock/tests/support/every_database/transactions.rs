@@ -24,6 +24,8 @@ pub(crate) async fn a_stale_version_or_fence_is_never_written(backend: &Backend)
     let mut transaction = backend.store.begin().await.unwrap();
     let error = transaction.write(&[stale]).await.unwrap_err();
     assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    let cause = std::error::Error::source(&error).expect("a conflict names its cause");
+    assert!(cause.to_string().contains("has changed a row"), "{cause}");
     transaction.rollback().await;
 
     let fenced = locked(&backend.store.read(key).await.unwrap().unwrap(), 1, Some(7));

@@ -1,0 +1,32 @@
+//! Conflicts that this program finds itself, without an error of the database.
+
+use std::sync::Arc;
+
+use super::error::StoreError;
+
+/// The source of a [`StoreError::Conflict`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Cause {
+    #[error("another writer has changed a row since it was read")]
+    RowChanged,
+    #[error("a row is missing that was there a moment ago")]
+    RowMissing,
+    #[error("other writers keep the rows of the request locked")]
+    RowsLocked,
+    #[error("the request has waited too long for its lease or its rows")]
+    NotBegunInTime,
+    #[error("a lease has ended before the commit")]
+    LeaseLost,
+    #[error("the connection broke during the commit, and the transaction was rolled back")]
+    CommitLost,
+    #[error("a resident record is being loaded or released")]
+    ResidenceChanged,
+}
+
+impl From<Cause> for StoreError {
+    fn from(cause: Cause) -> Self {
+        // The source must be an error of the driver. This is the only one that shows its text unchanged.
+        let source = sqlx::Error::InvalidArgument(cause.to_string());
+        Self::Conflict(Some(Arc::new(source)))
+    }
+}

@@ -12,6 +12,8 @@
 mod commit_loop;
 mod lease_request;
 mod leases;
+mod queued_request;
+mod stuck_rows;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +21,8 @@ use std::time::Duration;
 use redlock::Redlock;
 use tokio::sync::{mpsc, oneshot};
 
-use self::commit_loop::{AnswerOrError, Command, CommitLoop, QueuedRequest};
+use self::commit_loop::{Command, CommitLoop};
+use self::queued_request::{AnswerOrError, QueuedRequest};
 use super::{BoxFuture, StockRepository};
 use crate::domain::request::{Request, RequestId};
 use crate::domain::unit_of_work::Answer;

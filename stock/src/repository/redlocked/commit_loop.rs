@@ -11,25 +11,25 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rand::seq::IteratorRandom as _;
+use rand::seq::IndexedRandom as _;
 use redlock::{Guard, Lease, Redlock};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::lease_request::{LeaseAnswer, request_lease};
 use super::leases::LeaseTable;
+use super::queued_request::QueuedRequest;
+use super::stuck_rows::{StuckRows, Versions};
 use crate::domain::operation::StockKey;
-use crate::domain::request::Request;
-use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
 use crate::metrics::Meters;
-use crate::repository::batch::{Batch, BatchRequest, LockWait, Outcome, Repeats};
+use crate::repository::batch::{Batch, LockWait, Outcome, Repeats};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 use crate::store::conflict::Cause;
 
 /// How many changes go into one transaction. More make it longer, but not faster.
-const MAX_CHANGES: usize = 2_000;
+const CHANGES_PER_TRANSACTION: usize = 2_000;
 
 /// How many requests may wait.
 const MAX_WAITING: usize = 32_768;
@@ -40,18 +40,8 @@ const GATHER: Duration = Duration::from_micros(200);
 /// How many leases a request may lose.
 const LEASES: u32 = 3;
 
-/// The pause before requests are tried again if other writers keep their rows locked.
-const RETRY_LOCKED: Duration = Duration::from_millis(10);
-
 /// How often unused leases and late requests are checked while nothing else happens.
 const TICK: Duration = Duration::from_millis(5);
-
-/// How long a late request is kept before it is refused. A refused lease, which may come meanwhile, gives a better
-/// reason. Requests that have met locked rows get no margin, because their next wait is longer.
-const MARGIN: Duration = Duration::from_millis(300);
-
-/// What a caller gets.
-pub(super) type AnswerOrError = Result<Answer, RepositoryError>;
 
 /// What callers send to the commit loop.
 pub(super) enum Command {
@@ -59,43 +49,19 @@ pub(super) enum Command {
     Close,
 }
 
-/// A request that waits, or is being carried out.
-pub(super) struct QueuedRequest {
-    batch: BatchRequest,
-    /// When the request is refused if it has not begun.
-    until: Instant,
-    /// How many leases it has lost.
-    lost_leases: u32,
-    /// Whether the request has left a transaction because other writers had its rows locked.
-    met_locked_rows: bool,
-    /// Closed if the caller was cancelled.
-    caller: Option<oneshot::Sender<AnswerOrError>>,
+/// The requests of one transaction.
+struct Selection {
+    requests: Vec<QueuedRequest>,
+    leases: HashMap<StockKey, Lease>,
+    /// [`LockWait::None`] for a retry of stuck rows.
+    lock_wait: LockWait,
 }
 
-impl QueuedRequest {
-    pub(super) fn new(
-        request: Request,
-        wait: Duration,
-    ) -> (Self, oneshot::Receiver<AnswerOrError>) {
-        let (batch, (caller, answer)) = (BatchRequest::new(request), oneshot::channel());
-        let until = batch.arrived + wait;
-        (
-            Self {
-                until,
-                batch,
-                lost_leases: 0,
-                met_locked_rows: false,
-                caller: Some(caller),
-            },
-            answer,
-        )
-    }
-
-    fn answer(&mut self, answer: AnswerOrError) {
-        if let Some(caller) = self.caller.take() {
-            let _ = caller.send(answer);
-        }
-    }
+/// Which waiting requests a transaction takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rows {
+    Stuck,
+    Others,
 }
 
 /// The state of the task.
@@ -109,15 +75,11 @@ pub(super) struct CommitLoop {
     leases: LeaseTable,
     lease_requests: JoinSet<LeaseAnswer>,
     /// The transaction under way.
-    transaction: JoinSet<Vec<QueuedRequest>>,
-    /// How the transaction under way waits for locked rows.
-    lock_wait: LockWait,
+    transaction: JoinSet<Selection>,
     /// How many requests the last transaction had.
-    last_batch: usize,
-    /// Rows that other writers keep locked, with their versions.
-    locked_rows: HashMap<StockKey, u64>,
-    retry_locked_at: Instant,
-    /// At most one [`probe`] of a locked row. With only one write connection, a probe would block other requests.
+    last_size: usize,
+    stuck_rows: StuckRows,
+    /// At most one [`probe`] of a stuck row.
     probe: JoinSet<Option<StockKey>>,
     /// Whether requests are no longer accepted.
     is_closing: bool,
@@ -140,10 +102,8 @@ impl CommitLoop {
             queue: VecDeque::new(),
             lease_requests: JoinSet::new(),
             transaction: JoinSet::new(),
-            lock_wait: LockWait::Short,
-            last_batch: 0,
-            locked_rows: HashMap::new(),
-            retry_locked_at: Instant::now(),
+            last_size: 0,
+            stuck_rows: StuckRows::default(),
             probe: JoinSet::new(),
             is_closing: false,
         }
@@ -157,7 +117,9 @@ impl CommitLoop {
             tokio::select! {
                 biased;
                 // The callers of a transaction that has panicked notice that its requests were dropped.
-                Some(finished) = self.transaction.join_next() => self.finish(finished.unwrap_or_default()),
+                Some(finished) = self.transaction.join_next() => if let Ok(finished) = finished {
+                    self.finish(finished);
+                },
                 Some(Ok(answer)) = self.lease_requests.join_next() => self.take_lease(answer),
                 command = self.commands.recv(), if !self.is_closing => self.receive(command.unwrap_or(Command::Close)),
                 _ = tick.tick(), if !self.queue.is_empty() || !self.leases.is_empty() => self.refuse_late(),
@@ -195,13 +157,7 @@ impl CommitLoop {
     fn refuse_late(&mut self) {
         let now = Instant::now();
         self.queue.retain_mut(|request| {
-            let is_late = now
-                >= request.until
-                    + if request.met_locked_rows {
-                        Duration::ZERO
-                    } else {
-                        MARGIN
-                    };
+            let is_late = request.is_late(now);
             if is_late {
                 request.answer(Err(Cause::NotBegunInTime.into()));
             }
@@ -221,7 +177,7 @@ impl CommitLoop {
             {
                 self.receive(command);
             }
-            if self.queue.len() >= self.last_batch || began.elapsed() >= GATHER {
+            if self.queue.len() >= self.last_size || began.elapsed() >= GATHER {
                 return;
             }
             tokio::task::yield_now().await;
@@ -230,96 +186,75 @@ impl CommitLoop {
 
     /// Starts the next transaction, if there is anything to do.
     fn start_transaction(&mut self) {
-        let (now, mut requests, mut leases): (_, Vec<QueuedRequest>, _) =
-            (Instant::now(), Vec::new(), HashMap::new());
-        if !self.locked_rows.is_empty() && now >= self.retry_locked_at {
-            self.retry_locked_at = now + RETRY_LOCKED;
-            self.lock_wait = LockWait::None;
-            (requests, leases) = self.next_batch(now, true);
-        }
-        if requests.is_empty() {
-            (requests, leases) = self.next_batch(now, false);
-            let is_retry = requests.iter().any(|request| request.met_locked_rows);
-            let has_time = requests.iter().all(|request| now < request.until);
-            self.lock_wait = if is_retry && has_time {
-                LockWait::Medium
-            } else {
-                LockWait::Short
-            };
-            self.last_batch = requests.len();
-            let is_wanted = |key| {
-                self.queue
-                    .iter()
-                    .any(|request| request.batch.leased_key() == Some(key))
-            };
-            drop(self.leases.take_unused(now, |key| {
-                self.locked_rows.contains_key(&key) && is_wanted(key)
-            }));
-        }
-        if requests.is_empty() {
+        let mut selection = self.select(Instant::now());
+        if selection.requests.is_empty() {
             return;
         }
-        let (store, meters, lock_wait) = (self.store.clone(), self.meters.clone(), self.lock_wait);
+        let (store, meters) = (self.store.clone(), self.meters.clone());
         let repeats = self.repeats.clone();
         self.transaction.spawn(async move {
             failpoint::reached("redlocked-before-claim");
             let batch = Batch {
                 store: store.as_ref(),
                 meters: &meters,
-                repeats: &repeats,
-                lock_wait,
-                leases,
+                lock_wait: selection.lock_wait,
+                leases: std::mem::take(&mut selection.leases),
             };
+            let requests = selection.requests.iter_mut();
             batch
-                .run(
-                    requests
-                        .iter_mut()
-                        .map(|request| &mut request.batch)
-                        .collect(),
-                )
+                .run(requests.map(|request| &mut request.batch).collect())
                 .await;
-            requests
+            selection
         });
     }
 
-    /// Takes the requests that can begin out of the queue, with their leases: those that need locked rows, or all others.
-    fn next_batch(
-        &mut self,
-        now: Instant,
-        needs_locked_rows: bool,
-    ) -> (Vec<QueuedRequest>, HashMap<StockKey, Lease>) {
-        let (mut batch, mut leases, mut changes) = (Vec::new(), HashMap::new(), 0);
+    /// Chooses the requests for stuck rows if it is their turn, and otherwise all others.
+    fn select(&mut self, now: Instant) -> Selection {
+        if self.stuck_rows.take_retry(now) {
+            let retry = self.take_requests(Rows::Stuck, now);
+            if !retry.requests.is_empty() {
+                return retry;
+            }
+        }
+        let selection = self.take_requests(Rows::Others, now);
+        self.last_size = selection.requests.len();
+        let is_needed = |key| {
+            let mut waiting = self.queue.iter();
+            self.stuck_rows.contains(key)
+                && waiting.any(|request| request.batch.leased_key() == Some(key))
+        };
+        drop(self.leases.take_unused(now, is_needed));
+        selection
+    }
+
+    /// Takes the requests for these rows that can begin out of the queue.
+    fn take_requests(&mut self, rows: Rows, now: Instant) -> Selection {
+        let mut requests = Vec::new();
+        let mut leases = HashMap::new();
+        let mut changes = 0;
         for request in std::mem::take(&mut self.queue) {
-            if request
-                .caller
-                .as_ref()
-                .is_none_or(oneshot::Sender::is_closed)
-            {
+            if !request.is_awaited() {
                 continue;
             }
-            let more = request
-                .batch
-                .request
-                .changes
-                .len()
-                .max(request.batch.keys.len());
-            let is_full = changes > 0 && changes + more > MAX_CHANGES;
-            let is_locked = request
-                .batch
-                .keys
-                .iter()
-                .any(|key| self.locked_rows.contains_key(key));
+            let more = request.size();
+            let is_full = changes > 0 && changes + more > CHANGES_PER_TRANSACTION;
+            let mut keys = request.batch.keys.iter();
+            let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
             if is_full
-                || is_locked != needs_locked_rows
+                || is_stuck != (rows == Rows::Stuck)
                 || !self.has_lease(&request, &mut leases, now)
             {
                 self.queue.push_back(request);
             } else {
                 changes += more;
-                batch.push(request);
+                requests.push(request);
             }
         }
-        (batch, leases)
+        Selection {
+            lock_wait: lock_wait(rows, &requests, now),
+            requests,
+            leases,
+        }
     }
 
     /// Whether the request has the lease that it needs.
@@ -343,24 +278,26 @@ impl CommitLoop {
     }
 
     /// Answers the requests of a transaction. Those that could not begin go back to the front of the queue.
-    fn finish(&mut self, finished: Vec<QueuedRequest>) {
-        let tried: HashSet<_> = finished
-            .iter()
-            .flat_map(|request| &request.batch.keys)
-            .copied()
-            .collect();
-        let (mut again, mut locked_rows) = (VecDeque::new(), HashMap::new());
-        for mut request in finished {
+    fn finish(&mut self, finished: Selection) {
+        let is_retry = finished.lock_wait == LockWait::None;
+        let mut tried = HashSet::new();
+        let mut locked = Versions::new();
+        let mut again = VecDeque::new();
+        for mut request in finished.requests {
+            if is_retry {
+                tried.extend(&request.batch.keys);
+            }
             match request.batch.outcome.take() {
                 Some(Outcome::Finished(answer)) => request.answer(answer),
                 Some(Outcome::NeedsLease { fence_floor, error }) => {
-                    match self.replace_lease(&mut request, fence_floor) {
-                        true => again.push_back(request),
-                        false => request.answer(Err(error)),
+                    if self.replace_lease(&mut request, fence_floor) {
+                        again.push_back(request);
+                    } else {
+                        request.answer(Err(error));
                     }
                 }
                 Some(Outcome::RowsLocked(rows)) => {
-                    locked_rows.extend(rows);
+                    locked.extend(rows);
                     request.met_locked_rows = true;
                     again.push_back(request);
                 }
@@ -371,25 +308,22 @@ impl CommitLoop {
         self.queue = again;
         self.refuse_late();
         if let Some(Ok(Some(key))) = self.probe.try_join_next() {
-            self.locked_rows.remove(&key);
+            self.stuck_rows.remove(key);
         }
-        if self.lock_wait != LockWait::None {
-            self.meters.alone.increment(locked_rows.len() as u64);
-            self.locked_rows.extend(locked_rows);
+        if is_retry {
+            let stuck = self.stuck_rows.retried(&tried, &locked, Instant::now());
+            self.probe_one_of(&stuck);
         } else {
-            // The pause begins now, so that slow attempts leave time for other requests.
-            self.retry_locked_at = Instant::now() + RETRY_LOCKED;
-            // If a row has changed since the last attempt, its writers are only busy.
-            self.locked_rows.retain(|key, version| {
-                !tried.contains(key) || locked_rows.get(key) == Some(version)
-            });
-            let unchanged = locked_rows
-                .into_keys()
-                .filter(|key| self.locked_rows.contains_key(key));
-            let can_probe = self.probe.is_empty() && self.store.has_several_write_connections();
-            if can_probe && let Some(key) = unchanged.choose(&mut rand::rng()) {
-                self.probe.spawn(probe(self.store.clone(), key));
-            }
+            self.meters.alone.increment(locked.len() as u64);
+            self.stuck_rows.add(locked);
+        }
+    }
+
+    /// Starts a [`probe`], unless one runs. With only one write connection, it would block other requests.
+    fn probe_one_of(&mut self, stuck: &[StockKey]) {
+        let can_probe = self.probe.is_empty() && self.store.has_several_write_connections();
+        if can_probe && let Some(key) = stuck.choose(&mut rand::rng()) {
+            self.probe.spawn(probe(self.store.clone(), *key));
         }
     }
 
@@ -439,6 +373,17 @@ impl CommitLoop {
                 request.answer(Err(RepositoryError::Overloaded));
             }
         }
+    }
+}
+
+/// How long a transaction with these requests waits for locked rows.
+fn lock_wait(rows: Rows, requests: &[QueuedRequest], now: Instant) -> LockWait {
+    let has_waited = requests.iter().any(|request| request.met_locked_rows);
+    let has_time = requests.iter().all(|request| now < request.until);
+    match rows {
+        Rows::Stuck => LockWait::None,
+        Rows::Others if has_waited && has_time => LockWait::Medium,
+        Rows::Others => LockWait::Short,
     }
 }
 

@@ -2,10 +2,12 @@
 
 use redlock::SimNode;
 use tempfile::TempDir;
+use tokio::sync::oneshot;
 
 use super::*;
 use crate::domain::operation::{Operation, Quantity};
-use crate::domain::request::Change;
+use crate::domain::request::{Change, Request};
+use crate::repository::redlocked::queued_request::AnswerOrError;
 use crate::store;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -41,12 +43,20 @@ fn basket(wait: Duration) -> (QueuedRequest, oneshot::Receiver<AnswerOrError>) {
     QueuedRequest::new(Request::batch(changes.into()), wait)
 }
 
+fn selection(requests: Vec<QueuedRequest>, lock_wait: LockWait) -> Selection {
+    Selection {
+        requests,
+        leases: HashMap::new(),
+        lock_wait,
+    }
+}
+
 #[tokio::test]
 async fn a_late_request_that_met_locked_rows_is_refused_before_the_next_transaction() {
     let (mut commit_loop, _folder) = commit_loop().await;
     let (mut late, mut answer) = basket(Duration::ZERO);
     late.batch.outcome = Some(Outcome::RowsLocked(vec![(key(1), 0)]));
-    commit_loop.finish(vec![late]);
+    commit_loop.finish(selection(vec![late], LockWait::Short));
     assert_eq!(
         answer.try_recv().unwrap().unwrap_err().code(),
         "store_conflict"
@@ -64,9 +74,9 @@ async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late()
         let ((mut retry, _first_answer), (other, _second_answer)) = (basket(MINUTE), basket(wait));
         retry.met_locked_rows = true;
         commit_loop.queue.extend([retry, other]);
-        commit_loop.start_transaction();
+        let selection = commit_loop.select(Instant::now());
         assert_eq!(
-            (commit_loop.last_batch, commit_loop.lock_wait),
+            (selection.requests.len(), selection.lock_wait),
             (2, expected)
         );
     }
@@ -76,13 +86,12 @@ async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late()
 async fn a_successful_row_probe_clears_the_locked_row_after_any_transaction() {
     for lock_wait in [LockWait::None, LockWait::Short, LockWait::Medium] {
         let (mut commit_loop, _folder) = commit_loop().await;
-        commit_loop.locked_rows.insert(key(1), 0);
+        commit_loop.stuck_rows.add([(key(1), 0)].into());
         let probe = commit_loop.probe.spawn(async { Some(key(1)) });
         while !probe.is_finished() {
             tokio::task::yield_now().await;
         }
-        commit_loop.lock_wait = lock_wait;
-        commit_loop.finish(Vec::new());
-        assert!(commit_loop.locked_rows.is_empty(), "{lock_wait:?}");
+        commit_loop.finish(selection(Vec::new(), lock_wait));
+        assert!(!commit_loop.stuck_rows.contains(key(1)), "{lock_wait:?}");
     }
 }

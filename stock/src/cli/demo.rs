@@ -12,6 +12,7 @@ mod unguarded;
 
 use std::convert::Infallible;
 use std::io::IsTerminal as _;
+use std::net::SocketAddr;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,8 +41,8 @@ const OPENING: u64 = 5;
 /// How long the sale with locks lasts if there is no terminal for Ctrl-C, in seconds.
 const UNATTENDED: u64 = 10;
 
-/// Units for each buyer in the sale without a lock. It takes some seconds to sell them.
-const FIRST_UNITS: u64 = 5;
+/// Units for each buyer. They are sold out after some seconds.
+const UNITS_PER_BUYER: u64 = 5;
 
 /// How long the sale without a lock lasts at most.
 const FIRST_AT_MOST: Duration = Duration::from_secs(15);
@@ -52,8 +53,7 @@ const TICK: Duration = Duration::from_millis(800);
 /// Simulates a flash sale and checks that nothing was oversold.
 ///
 /// First a few units are sold without a lock, to show what happens then. The second sale has locks, while lock nodes
-/// fail. Open the address that is printed to watch, and to freeze and kill lock nodes. The demo listens on
-/// 127.0.0.1:8080, or on a free port if 8080 is taken. It ignores STOCK_BIND.
+/// fail. Open the address that is printed to watch, and to freeze and kill lock nodes. The demo ignores STOCK_BIND.
 ///
 /// Nothing has to be installed. If DATABASE_URL and REDLOCK_NODES are set, the demo uses this database and these lock
 /// nodes. It leaves two records and their log in the database.
@@ -67,12 +67,15 @@ pub(crate) struct Demo {
     /// Number of buyers, 1 to 1000
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=1000))]
     buyers: u64,
-    /// Number of units in stock, 1 to 1000000000. When they are sold out, as many arrive again
-    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
-    stock: u64,
+    /// Number of units in stock, 1 to 1000000000. When they are sold out, as many arrive again [default: 5 for each buyer]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    stock: Option<u64>,
     /// Locking strategy: redlock, row-lock, or resident (needs REDIS_HOST) [default: STOCK_REPOSITORY, or redlock]
     #[arg(long)]
     repository: Option<RepositoryKind>,
+    /// Address and port of the control room. Tokens then count as for `stock serve`: addresses other than loopback need one [default: 127.0.0.1:8080, or a free port if that is taken]
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    bind: Option<SocketAddr>,
     /// Open the control room in a browser
     #[arg(long)]
     open: bool,
@@ -92,7 +95,7 @@ impl Demo {
             ..settings
         };
         let stage = tokio::select! {
-            stage = Stage::open(&settings) => stage?,
+            stage = Stage::open(&settings, self.bind) => stage?,
             () = stop.cancelled() => anyhow::bail!("stopped before the sale began"),
         };
         let report = stage.play(self, &stop).await;
@@ -136,24 +139,16 @@ struct Stage {
 }
 
 impl Stage {
-    async fn open(settings: &Settings) -> anyhow::Result<Self> {
+    async fn open(settings: &Settings, bind: Option<SocketAddr>) -> anyhow::Result<Self> {
         metrics::install();
         let (database_url, folder) = database(settings)?;
-        let mut settings = Settings {
+        let settings = Settings {
             database_url,
             migrate: true,
             no_migrate: false,
             ..settings.clone()
         };
-        // The page listens on this machine only, so it needs no token.
-        (settings.api_token, settings.bind) = (None, ([127, 0, 0, 1], 8080).into());
-        let listener = match BoundListener::take(&settings).await {
-            Ok(listener) => listener,
-            Err(_) => {
-                settings.bind.set_port(0);
-                BoundListener::take(&settings).await?
-            }
-        };
+        let listener = listen(settings.clone(), bind).await?;
         let instance = Arc::new(Instance::open(&settings, Mode::Demo).await?);
         let service = listener.open(instance.clone(), Mode::Demo);
         Ok(Self {
@@ -176,7 +171,7 @@ impl Stage {
             .ok_or_else(stopped)?;
 
         let unguarded = Arc::new(Unguarded::new(self.instance.store().clone()));
-        let first = Sale::open("Without a lock", unguarded, FIRST_UNITS * demo.buyers).await?;
+        let first = Sale::open("Without a lock", unguarded, UNITS_PER_BUYER * demo.buyers).await?;
         let (text, sales) = (
             "First without a lock: buyers overwrite each other's changes, so the database shows too many units.",
             [&first],
@@ -202,8 +197,8 @@ impl Stage {
                 .ok_or_else(stopped)??;
         }
         anyhow::ensure!(!stop.is_cancelled(), stopped());
-        let second =
-            Sale::open("With locks", self.instance.repository().clone(), demo.stock).await?;
+        let units = demo.stock.unwrap_or(UNITS_PER_BUYER * demo.buyers);
+        let second = Sale::open("With locks", self.instance.repository().clone(), units).await?;
         let seconds = demo
             .seconds
             .or((!std::io::stdin().is_terminal()).then_some(UNATTENDED));
@@ -224,7 +219,7 @@ impl Stage {
             }
         };
         second
-            .hold(demo.buyers, Some(demo.stock), self.service.requests(), end)
+            .hold(demo.buyers, Some(units), self.service.requests(), end)
             .await;
         let node_failures = nodes.map(|nodes| nodes.failures());
         Ok(Report {
@@ -298,6 +293,20 @@ impl Stage {
         self.service.close().await;
         self.instance.close(LAST_STEPS).await;
     }
+}
+
+/// Listens on the given address, or else on this machine only, where the page needs no token.
+async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
+    if let Some(bind) = bind {
+        return BoundListener::take(&Settings { bind, ..settings }).await;
+    }
+    settings.api_token = None;
+    settings.bind = ([127, 0, 0, 1], 8080).into();
+    if let Ok(listener) = BoundListener::take(&settings).await {
+        return Ok(listener);
+    }
+    settings.bind.set_port(0);
+    BoundListener::take(&settings).await
 }
 
 /// Makes lock nodes fail during the sale, if there are any.

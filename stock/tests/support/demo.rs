@@ -92,8 +92,14 @@ pub(crate) struct Playing {
 
 impl Playing {
     pub(crate) fn start() -> Self {
+        Self::with(&[], &[])
+    }
+
+    /// Starts with further arguments, and with only these variables.
+    pub(crate) fn with(args: &[&str], variables: &[(&str, &str)]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
-        command.args(["demo", "--seconds", "3600"]).env_clear();
+        command.args(["demo", "--seconds", "3600"]).args(args);
+        command.env_clear().envs(variables.iter().copied());
         command
             .stdout(std::process::Stdio::piped())
             .stderr(std::process::Stdio::piped());

@@ -74,6 +74,34 @@ async fn without_a_quorum_the_sale_stops_until_visitors_let_nodes_answer_again()
 }
 
 #[tokio::test]
+async fn the_sale_with_locks_has_as_few_units_as_the_first_and_sells_out() {
+    let mut playing = Playing::start();
+    playing.says("Sold out. More units have arrived.").await;
+    let output = playing.end().await;
+    assert_only_the_first_oversold(&output);
+    let [first, second] = figures(&output, "units").map(|units| units.parse::<u64>().unwrap());
+    assert_eq!(second % first, 0, "{}", everything(&output));
+    assert_ne!(figures(&output, "refused requests")[1], "0");
+}
+
+#[tokio::test]
+async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
+    let port = testkit::Port::draw().unwrap();
+    let address = format!("127.0.0.1:{}", port.number());
+    let token = "sixteen-characters";
+    let mut playing = Playing::with(&["--bind", &address], &[("STOCK_API_TOKEN", token)]);
+    let url = playing.says("Control room: ").await;
+    assert_eq!(url, format!("http://{address}"));
+    let room = || http_client().get(format!("{url}/v1/room"));
+    assert_eq!(room().send().await.unwrap().status(), 401);
+    assert_eq!(
+        room().bearer_auth(token).send().await.unwrap().status(),
+        200
+    );
+    playing.end().await;
+}
+
+#[tokio::test]
 async fn ctrl_c_ends_the_sale_with_a_table() {
     let mut playing = Playing::start();
     playing.says("The second sale").await;
@@ -110,6 +138,12 @@ async fn bad_values_are_refused_with_what_is_allowed() {
             &["--stock", "1..=1000000000"],
         ),
         (&["--stock", "-5"], &[], &["'-5'"]),
+        (
+            &["--bind", "8080"],
+            &[],
+            &["--bind", "'8080'", "ADDRESS:PORT"],
+        ),
+        (&["--bind", "0.0.0.0:0"], &[], &["STOCK_API_TOKEN"]),
         (
             &["--repository", "hope"],
             &[],

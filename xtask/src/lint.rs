@@ -21,6 +21,9 @@ const LUA: [&str; 2] = [
     "stock/src/repository/resident/journal/remove.lua",
 ];
 
+/// The modules of the page. Their folder has the rules of ESLint and TypeScript.
+const JAVASCRIPT: &str = "stock/src/service/page/js";
+
 /// Runs every check. Stops at the first failure.
 ///
 /// # Errors
@@ -34,6 +37,15 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
     setup::install(&setup::packages_to_install(&needs::LINT)?)?;
     announce("Lua");
     run(Command::new("luacheck").args(LUA).current_dir(root()))?;
+    announce("JavaScript");
+    // Only Debian's own Node.js finds the modules of Debian's ESLint by itself.
+    run(Command::new("eslint")
+        .env("NODE_PATH", "/usr/share/nodejs")
+        .args(["--format", "unix", JAVASCRIPT])
+        .current_dir(root()))?;
+    run(Command::new("tsc")
+        .args(["--project", JAVASCRIPT])
+        .current_dir(root()))?;
     let python = install_while_building(python::environment, check_crates)?;
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.

@@ -140,8 +140,16 @@ const LUACHECK: Need = Need {
     needed_by: |_| false,
 };
 
+const JAVASCRIPT: Need = Need {
+    what: "ESLint and TypeScript",
+    packages: &["eslint", "node-typescript"],
+    present: || on_path("eslint") && on_path("tsc"),
+    replaceable: false,
+    needed_by: |_| false,
+};
+
 /// What `cargo xtask lint` needs.
-pub(crate) const LINT: [&Need; 2] = [&PYTHON, &LUACHECK];
+pub(crate) const LINT: [&Need; 3] = [&PYTHON, &LUACHECK, &JAVASCRIPT];
 
 /// What all tests need on a machine without a container engine.
 const WITHOUT_CONTAINERS: [&Need; 12] = [

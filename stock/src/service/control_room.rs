@@ -144,6 +144,7 @@ impl Observer {
             repository: self.instance.kind().to_string(),
             database: self.instance.store().url().to_string(),
             nodes_can_be_hurt: self.is_open,
+            nodes_are_in_process: !self.instance.locks().local.is_empty(),
             nodes: self.nodes.seen(),
             leases,
             leases_held: held,

@@ -15,7 +15,7 @@ use tower_http::cors::CorsLayer;
 
 use super::App;
 use super::listen::Spare;
-use super::page::PATHS;
+use super::page::FILES;
 use super::problem::{Code, Problem};
 use crate::settings::{Secret, Settings};
 
@@ -77,7 +77,7 @@ fn check(settings: &Settings, request: &Request) -> Result<(), Problem> {
 
 /// Whether a path needs no token: pages that ask for it, and the description of the service.
 fn is_open(path: &str) -> bool {
-    PATHS.contains(&path)
+    FILES.iter().any(|(file, _)| *file == path)
         || path == "/openapi.json"
         || path == "/docs"
         || path.starts_with("/docs/")
@@ -262,7 +262,7 @@ mod tests {
             |path, value: &str| status(&settings, path, &[("host", "a"), ("authorization", value)]);
         for path in HEALTH
             .into_iter()
-            .chain(PATHS)
+            .chain(FILES.map(|(path, _)| path))
             .chain(["/docs", "/docs/x.css", "/openapi.json"])
         {
             assert_eq!(status(&settings, path, &[("host", "a")]), 200, "{path}");

@@ -23,6 +23,8 @@ pub(in crate::service) struct Snapshot {
     pub(super) database: String,
     /// Whether visitors can freeze and kill lock nodes, as in the demo.
     pub(super) nodes_can_be_hurt: bool,
+    /// Whether the lock nodes are simulated inside this process, so that no other process shares its locks.
+    pub(super) nodes_are_in_process: bool,
     pub(in crate::service) nodes: Vec<Node>,
     /// The leases that end first.
     pub(super) leases: Vec<Lease>,

@@ -1,9 +1,12 @@
 // The control room shows the events of /v1/room/stream. It reads the stream with fetch, because an EventSource cannot
 // send a token.
 
+import { TOKEN, authorization, parse } from "./js/api.js";
+import { el, set, svg } from "./js/dom.js";
+import { recordAddress } from "./js/parts.js";
+
 const SECONDS = 30; // the shortest time that the charts show
 const STALE = 3_500; // after this many milliseconds without an event, the figures count as old
-const TOKEN = "stock-token";
 const THEME = "stock-theme";
 const LEVELS = { local: "--green", redis: "--blue", database: "--gold" };
 const WORDS = { up: "votes", hung: "no answer", down: "no connection", not_voting: "does not vote" };
@@ -22,29 +25,6 @@ let follower = 0; // only the latest call of follow() continues
 let connection = new AbortController();
 
 // ---- small tools ------------------------------------------------------------------------------------------------
-
-/** Makes an element with attributes and children. Strings become text, never markup. */
-function el(name, attributes = {}, ...children) {
-  const made = document.createElement(name);
-  set(made, attributes);
-  made.append(...children);
-  return made;
-}
-
-function svg(name, attributes = {}, ...children) {
-  const made = document.createElementNS("http://www.w3.org/2000/svg", name);
-  set(made, attributes);
-  made.append(...children);
-  return made;
-}
-
-function set(element, attributes) {
-  for (const [key, value] of Object.entries(attributes)) {
-    if (key === "hue") element.style.setProperty("--hue", `var(${value})`);
-    else if (key === "width%") element.style.width = `${value}%`;
-    else element.setAttribute(key, value);
-  }
-}
 
 /** Replaces the children of an element, unless they are equal. So the focus stays where it is. */
 function show(element, ...children) {
@@ -103,6 +83,7 @@ function votes({ nodes }) {
 function nodes(room) {
   const [voting, all, needed] = votes(room);
   $("locks").hidden = room.repository === "row-lock";
+  show($("nodes-kind"), room.nodes_are_in_process ? "In-process lock nodes" : "Lock nodes");
   show($("quorum"), `${voting} of ${all} vote${voting < needed ? `, ${needed} are needed: nothing can be changed` : ""}`);
   $("quorum").className = voting < needed ? "bad" : "";
   room.nodes.forEach((node, index) => card(node, index, room.nodes_can_be_hurt));
@@ -249,7 +230,7 @@ function cache(levels) {
 }
 
 function records(seen) {
-  if (seen.length === 0) return show($("records"), empty(8, "Nothing has been changed yet."));
+  if (seen.length === 0) return show($("records"), empty(8, "This instance has had no request for a record since its start."));
   const row = (record) => {
     const whole = Math.max(1, record.stock);
     const part = (value, hue) => el("i", { hue, "width%": ((value / whole) * 100).toFixed(2) });
@@ -257,7 +238,7 @@ function records(seen) {
       part(record.available_stock, "--green"), part(record.locked_stock, "--gold"), part(record.reserved_stock, "--violet"));
     const figures = [record.available_stock, record.locked_stock, record.reserved_stock, record.stock, record.version];
     const names = ["available", "locked", "reserved", "in stock", "version"];
-    return el("tr", {}, el("td", { "data-name": "variant" }, String(record.variant_id)),
+    return el("tr", {}, el("td", { "data-name": "variant" }, el("a", { href: recordAddress(record) }, String(record.variant_id))),
       el("td", { "data-name": "warehouse" }, String(record.warehouse_id)), el("td", { class: "whole" }, stack),
       ...figures.map((figure, index) => el("td", { class: "number", "data-name": names[index] }, number(figure))));
   };
@@ -281,11 +262,6 @@ function empty(columns, text) {
 
 // ---- the stream -------------------------------------------------------------------------------------------------
 
-function authorization() {
-  const token = sessionStorage.getItem(TOKEN);
-  return token ? { authorization: `Bearer ${token}` } : {};
-}
-
 function say(text, kind) {
   $("link").textContent = text;
   $("link").className = `pill ${kind}`;
@@ -302,7 +278,7 @@ function isRoom(room) {
 function take(data) {
   let room = null;
   try {
-    room = JSON.parse(data);
+    room = parse(data);
   } catch {
     // Reported below.
   }
@@ -340,7 +316,8 @@ async function follow() {
     try {
       const signal = connection.signal;
       const answer = await fetch("/v1/room/stream", { headers: authorization(), cache: "no-store", signal });
-      if (answer.status === 401) return ask(sessionStorage.getItem(TOKEN) !== null);
+      if (answer.status === 401) return ask(sessionStorage.getItem(TOKEN) === null ? "" : "Wrong token");
+      if (answer.status === 403) return ask("This token has neither the scope monitor nor admin");
       why = answer.status === 503 ? "busy, retrying" : "disconnected, retrying";
       if (answer.ok) {
         pause = 250;
@@ -360,13 +337,13 @@ async function follow() {
   }
 }
 
-function ask(refused) {
+function ask(refusal) {
   heard = 0;
   sessionStorage.removeItem(TOKEN);
   say("token needed", "");
   $("login").hidden = false;
   $("metrics").hidden = true;
-  $("refused").textContent = refused ? "Wrong token" : "";
+  $("refused").textContent = refusal;
   $("token").focus();
 }
 
@@ -375,7 +352,7 @@ $("login").addEventListener("submit", (event) => {
   const token = $("token").value;
   $("token").value = "";
   // A header cannot contain other characters.
-  if (!/^[!-~]+$/.test(token)) return ask(true);
+  if (!/^[!-~]+$/.test(token)) return ask("Wrong token");
   sessionStorage.setItem(TOKEN, token);
   connection.abort();
   follow();

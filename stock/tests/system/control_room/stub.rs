@@ -7,36 +7,34 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::stream;
 use tokio::net::TcpListener;
 use tokio::sync::broadcast;
 
-const FILES: [(&str, &str, &str); 4] = [
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/service/page");
+
+/// Answers with a file of the page.
+async fn file(uri: Uri) -> impl IntoResponse {
+    let name = if uri.path() == "/" {
+        "/room.html"
+    } else {
+        uri.path()
+    };
+    let kind = match name.rsplit('.').next() {
+        Some("css") => "text/css",
+        Some("js") => "text/javascript",
+        Some("svg") => "image/svg+xml",
+        _ => "text/html",
+    };
     (
-        "/",
-        "text/html",
-        include_str!("../../../src/service/page/room.html"),
-    ),
-    (
-        "/room.css",
-        "text/css",
-        include_str!("../../../src/service/page/room.css"),
-    ),
-    (
-        "/room.js",
-        "text/javascript",
-        include_str!("../../../src/service/page/room.js"),
-    ),
-    (
-        "/room.svg",
-        "image/svg+xml",
-        include_str!("../../../src/service/page/room.svg"),
-    ),
-];
+        [(CONTENT_TYPE, kind)],
+        std::fs::read(format!("{PAGE}{name}")).unwrap(),
+    )
+}
 
 /// Ends with the test.
 pub(crate) struct Stub {
@@ -50,14 +48,7 @@ pub(crate) struct Stub {
 impl Stub {
     pub(crate) async fn start() -> Self {
         let (said, status) = (broadcast::channel(16).0, Arc::new(AtomicU16::new(200)));
-        let files = FILES
-            .into_iter()
-            .fold(Router::new(), |router, (path, kind, text)| {
-                router.route(
-                    path,
-                    get(move || async move { ([(CONTENT_TYPE, kind)], text) }),
-                )
-            });
+        let files = Router::new().fallback(file);
         let (teller, answer) = (said.clone(), status.clone());
         let router = files.route(
             "/v1/room/stream",

@@ -197,6 +197,7 @@ impl CommitLoop {
             let batch = Batch {
                 store: store.as_ref(),
                 meters: &meters,
+                repeats: &repeats,
                 lock_wait: selection.lock_wait,
                 leases: std::mem::take(&mut selection.leases),
             };

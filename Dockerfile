@@ -16,7 +16,7 @@ RUN useradd --system --uid 10001 --home-dir /var/lib/stock --create-home stock
 USER 10001
 WORKDIR /var/lib/stock
 EXPOSE 8080
-# Other machines can connect to this address, so the service does not start without STOCK_API_TOKEN.
+# Other machines can connect to this address, so the service does not start without STOCK_API_TOKEN or STOCK_TOKENS.
 ENV STOCK_BIND=0.0.0.0:8080
 HEALTHCHECK --interval=5s --timeout=4s --retries=12 CMD ["stock", "health"]
 STOPSIGNAL SIGTERM

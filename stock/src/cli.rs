@@ -6,19 +6,17 @@ mod demo;
 mod health;
 mod help;
 mod line_ends;
+mod logging;
 mod resident;
 mod serve;
 mod show;
 mod signals;
 
-use std::io::IsTerminal as _;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use tracing_subscriber::filter::Targets;
-use tracing_subscriber::prelude::*;
 
-use crate::settings::{LogFormat, Settings, SettingsError, without_unusable_variables};
+use crate::settings::{Settings, SettingsError, Tokens, without_unusable_variables};
 
 /// The default log filter. sqlx would warn of every wait for a busy row, and the demo itself reports problems of lock
 /// nodes.
@@ -88,6 +86,8 @@ struct Show {
     json: bool,
     #[command(flatten)]
     settings: Settings,
+    #[command(flatten)]
+    tokens: Tokens,
 }
 
 impl Command {
@@ -106,7 +106,17 @@ impl Command {
             Self::Locks(locks) => locks.settings().clone(),
             Self::Logs(logs) => logs.settings().clone(),
             // The flags of these commands are no settings.
-            Self::Demo(_) => Settings::from_env().unwrap_or_else(|error| error.exit()),
+            Self::Demo(_) => Settings::from_env().unwrap_or_else(|error| misused(&error)),
+        }
+    }
+
+    /// `STOCK_TOKENS`, if the command takes it.
+    fn tokens(&self) -> Tokens {
+        match self {
+            Self::Serve(serve) => serve.tokens.clone(),
+            Self::Config(show) => show.tokens.clone(),
+            Self::Health(health) => health.tokens.clone(),
+            _ => Tokens::default(),
         }
     }
 }
@@ -115,11 +125,11 @@ impl Command {
 #[tokio::main]
 pub async fn main() -> ExitCode {
     if let Some(name) = configuration_file() {
-        eprintln!("stock: {name} cannot be used: {NO_FILE}");
+        logging::report(&format!("{name} cannot be used: {NO_FILE}"));
         return ExitCode::from(USAGE);
     }
     if let Err(error) = line_ends::check(&Cli::command()) {
-        eprintln!("stock: {error}");
+        logging::report(&error.to_string());
         return ExitCode::from(USAGE);
     }
     let matches = without_unusable_variables(Cli::command())
@@ -129,7 +139,7 @@ pub async fn main() -> ExitCode {
     match run(cli.command, &matches).await {
         Ok(status) => status,
         Err(error) => {
-            eprintln!("stock: {}", format_error_chain(&error));
+            logging::report(&format_error_chain(&error));
             if error.is::<SettingsError>() {
                 return ExitCode::from(USAGE);
             }
@@ -161,15 +171,14 @@ fn format_error_chain(error: &anyhow::Error) -> String {
     })
 }
 
-/// Prints the error as clap does, and ends the process. Hides arguments with an `@`, because they may be URLs with a
-/// password.
+/// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs with a password.
 fn misused(error: &clap::Error) -> ! {
     let (plain, words) = (
         error.to_string(),
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()),
     );
     let hidden = words
-        .filter(|word| word.contains('@'))
+        .filter(|word| word.contains('@') || Tokens::may_be_in(word))
         .fold(plain.clone(), |text, word| {
             let value = word
                 .strip_prefix("--")
@@ -177,6 +186,10 @@ fn misused(error: &clap::Error) -> ! {
                 .map_or(&*word, |(_, value)| value);
             text.replace(value, "***")
         });
+    if error.use_stderr() && logging::is_json() {
+        logging::report(hidden.trim_end());
+        std::process::exit(error.exit_code());
+    }
     if hidden == plain {
         error.exit();
     }
@@ -186,8 +199,10 @@ fn misused(error: &clap::Error) -> ! {
 
 async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
     let settings = command.settings();
+    let tokens = command.tokens();
     settings.check()?;
-    log_to_stderr(
+    tokens.accepted(&settings)?;
+    logging::start(
         &settings,
         if matches!(command, Command::Serve(_)) {
             SERVICE_LOG
@@ -196,7 +211,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         },
     )?;
     match command {
-        Command::Serve(_) => return serve::serve(&settings).await,
+        Command::Serve(_) => return serve::serve(&settings, &tokens).await,
         Command::Demo(demo) => return demo.run(settings).await,
         Command::Health(health) => return health.run(&settings).await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
@@ -215,27 +230,6 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
     Ok(ExitCode::SUCCESS)
 }
 
-fn log_to_stderr(settings: &Settings, default: &str) -> Result<(), SettingsError> {
-    let filter = settings.rust_log.as_deref().unwrap_or(default);
-    let filter: Targets = filter.parse().map_err(|_| {
-        let reason =
-            "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
-        SettingsError::new("RUST_LOG", filter, reason)
-    })?;
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal());
-    let lines = match settings.log_format {
-        LogFormat::Text => lines.boxed(),
-        LogFormat::Json => lines.json().boxed(),
-    };
-    tracing_subscriber::registry()
-        .with(lines)
-        .with(filter)
-        .init();
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -251,6 +245,7 @@ mod tests {
 
         let page = "stock/docs/settings.md";
         let settings = Settings::augment_args(clap::Command::new("stock"));
+        let settings = Tokens::augment_args(settings);
         let rows = settings.get_arguments().map(|arg| {
             let variable = arg.get_env().map(|name| format!("`{}`", name.display()));
             let [flag, default, meaning] = flag_cells(arg);

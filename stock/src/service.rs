@@ -1,12 +1,13 @@
 //! The HTTP service.
 //!
-//! Reading order: `listen` (connections), `layers` (every request), `guard` (access), `input`, `stocks`, `operations`,
+//! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `stocks`, `operations`,
 //! `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs` makes the OpenAPI
 //! description from the handlers.
 
 mod answer;
 mod app;
 mod changes;
+mod code;
 mod control_room;
 mod docs;
 mod guard;
@@ -14,9 +15,11 @@ mod health;
 mod input;
 mod layers;
 mod listen;
+mod memory;
 mod operations;
 mod page;
 mod problem;
+mod scope;
 mod starting;
 mod stocks;
 
@@ -26,7 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use axum::extract::{DefaultBodyLimit, MatchedPath};
+use axum::extract::MatchedPath;
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::{Router, middleware};
 use tokio::net::TcpListener;
@@ -34,16 +37,19 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower_http::catch_panic::CatchPanicLayer;
+use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use self::app::{App, Shared};
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
+use self::guard::Guard;
 use self::listen::Connections;
+use self::memory::BodyMemory;
 pub(crate) use self::starting::Starting;
 use crate::instance::{Instance, Mode};
-use crate::settings::Settings;
+use crate::settings::{Settings, Token, Tokens};
 
 /// A bound address. The service does not answer there yet.
 pub struct BoundListener {
@@ -51,6 +57,7 @@ pub struct BoundListener {
     address: SocketAddr,
     tls: Option<TlsAcceptor>,
     settings: Settings,
+    tokens: Vec<Token>,
 }
 
 impl fmt::Debug for BoundListener {
@@ -69,7 +76,17 @@ impl BoundListener {
     /// [`SettingsError`](crate::settings::SettingsError) if other machines could connect and there is no token. Also
     /// for an address or certificates that cannot be used.
     pub async fn take(settings: &Settings) -> anyhow::Result<Self> {
-        settings.check_exposure()?;
+        Self::with_tokens(settings, &Tokens::default()).await
+    }
+
+    /// The same for a service that also accepts tokens with a scope.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`take`](Self::take), and a list of tokens that cannot be used.
+    pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
+        tokens.check_exposure(settings)?;
+        let tokens = tokens.accepted(settings)?;
         let tls = settings.tls()?.as_ref().map(listen::acceptor).transpose()?;
         let refused = || {
             format!(
@@ -88,6 +105,7 @@ impl BoundListener {
             address,
             tls,
             settings: settings.clone(),
+            tokens,
         })
     }
 
@@ -104,12 +122,14 @@ impl BoundListener {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", self.address);
         let (clients, grace) = (self.settings.clients, self.settings.shutdown_timeout);
-        let connections = Connections::new(self.tls, router(app.clone()), &self.settings);
+        let router = router(app.clone(), self.tokens);
+        let connections = Connections::new(self.tls, router.clone(), &self.settings);
         let serving = tokio::spawn(connections.accept(self.listener, clients, closing, grace));
         Service {
             url,
             address: self.address,
             app,
+            router,
             serving,
         }
     }
@@ -121,6 +141,7 @@ pub struct Service {
     url: String,
     address: SocketAddr,
     app: App,
+    router: Router,
     serving: JoinHandle<bool>,
 }
 
@@ -196,26 +217,37 @@ impl Service {
     }
 }
 
-fn router(app: App) -> Router {
-    let described =
-        OpenApiRouter::with_openapi(docs::description(app.settings.api_token.is_some()))
-            .merge(stocks::router())
-            .merge(operations::router())
-            .merge(control_room::router(app.room.is_open))
-            .merge(health::router());
-    let (router, mut description) = described.split_for_parts();
+/// The routes that OpenAPI describes.
+fn described(description: OpenApi, is_demo: bool) -> OpenApiRouter<App> {
+    OpenApiRouter::with_openapi(description)
+        .merge(stocks::router())
+        .merge(operations::router())
+        .merge(control_room::router(is_demo))
+        .merge(health::router())
+}
+
+/// All routes, and the answers to other requests.
+fn routes(description: OpenApi, is_demo: bool) -> Router<App> {
+    let (router, mut description) = described(description, is_demo).split_for_parts();
     problem::describe(&mut description);
     let paths = Arc::new(description.paths.clone());
     let refuse = async move |route: MatchedPath| {
         problem::method_not_allowed(paths.get_path_item(route.as_str()))
     };
-    let router = router
+    router
         .merge(docs::pages(&description))
         .merge(page::router())
         .fallback(problem::nothing_here)
         .method_not_allowed_fallback(refuse)
-        .layer(DefaultBodyLimit::max(app.settings.body_limit))
-        .layer(from_fn_with_state(app.clone(), guard::admit))
+}
+
+/// The routes inside their layers.
+fn router(app: App, tokens: Vec<Token>) -> Router {
+    let description = docs::description(!tokens.is_empty());
+    let guard = Arc::new(Guard::new(&app.settings, tokens));
+    let memory = BodyMemory::new(app.settings.body_limit);
+    let router = routes(description, app.room.is_open)
+        .layer(from_fn_with_state(guard, guard::admit))
         .layer(middleware::map_response(problem::to_problem))
         .layer(CatchPanicLayer::custom(layers::panicked));
     let origins = &app.settings.origins;
@@ -227,9 +259,32 @@ fn router(app: App) -> Router {
     router
         .layer(from_fn(layers::add_headers))
         .layer(from_fn(layers::observe))
-        .layer(from_fn_with_state(app.clone(), layers::finish))
+        .layer(from_fn_with_state((app.clone(), memory), layers::finish))
         .with_state(app)
 }
 
 /// The least time for unfinished changes, after the time for connections is over.
 const LAST_MOMENT: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The test of the scopes takes its routes from the description.
+    #[test]
+    fn each_route_that_needs_a_token_is_described() {
+        // axum lists its routes only in `Debug`.
+        let router = format!("{:?}", routes(docs::description(true), true));
+        let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();
+        assert!(paths.contains(&"/metrics") && paths.contains(&"/docs"));
+        let described = described(docs::description(true), true).into_openapi();
+        for path in paths {
+            let is_described = described.paths.paths.contains_key(path);
+            let is_fallback = path.contains("__private__axum_fallback");
+            assert!(
+                is_described || is_fallback || guard::is_open(path),
+                "{path}"
+            );
+        }
+    }
+}

@@ -11,6 +11,7 @@
 mod environment;
 mod error;
 mod kinds;
+mod tokens;
 mod values;
 
 use std::net::SocketAddr;
@@ -23,6 +24,8 @@ use clap::ArgAction;
 pub use self::environment::{Shown, shown, without_unusable_variables};
 pub use self::error::SettingsError;
 pub use self::kinds::{LogFormat, RepositoryKind};
+pub use self::tokens::Tokens;
+pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::{Secret, TlsFiles};
 pub use redlock::RestartGuard;
 use redlock::node::split_urls;
@@ -107,8 +110,8 @@ pub struct Settings {
     /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need a token
     #[arg(long, env = "STOCK_BIND", default_value = "127.0.0.1:8080", value_parser = address)]
     pub bind: SocketAddr,
-    /// Token that clients must send as `Authorization: Bearer …`: visible ASCII characters, at least 16 if other machines can
-    /// connect [default: none]
+    /// Token that may do everything. Clients send it as `Authorization: Bearer …`. Visible ASCII characters, at least 16 if
+    /// other machines can connect [default: none]
     #[arg(long, env = "STOCK_API_TOKEN", hide_env_values = true)]
     pub api_token: Option<Secret>,
     /// Allowed host names, separated by commas [default: any if a token is set, else localhost and IP addresses]
@@ -259,10 +262,10 @@ impl Settings {
             Some(length) => {
                 format!("has {length} characters, of which {SHORTEST_TOKEN} are needed")
             }
-            None => "is not set".to_owned(),
+            None => "is not set, nor is STOCK_TOKENS".to_owned(),
         };
         let reason = format!(
-            "other machines can connect, and STOCK_API_TOKEN {wrong}; without it, use a loopback address"
+            "other machines can connect, and STOCK_API_TOKEN {wrong}; without a token, use a loopback address"
         );
         Err(SettingsError::new("STOCK_BIND", self.bind, reason))
     }

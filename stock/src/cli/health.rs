@@ -15,7 +15,7 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use crate::settings::{Settings, TlsFiles};
+use crate::settings::{Settings, TlsFiles, Tokens};
 
 /// The longest answer that is read.
 const MOST_BYTES: usize = 64 * 1024;
@@ -34,6 +34,8 @@ pub(crate) struct Health {
     timeout: u64,
     #[command(flatten)]
     pub(crate) settings: Settings,
+    #[command(flatten)]
+    pub(crate) tokens: Tokens,
 }
 
 impl Health {

@@ -11,7 +11,7 @@ use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Starting};
-use crate::settings::Settings;
+use crate::settings::{Settings, Tokens};
 
 /// Time limit for closing leases and connections, after the service has stopped.
 pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
@@ -22,19 +22,21 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 /// requests in flight are finished, and locks released. After SIGTERM, /readyz first answers 503 for STOCK_DRAIN, while
 /// requests are still served. A second signal ends the service at once.
 ///
-/// Set passwords and the token as variables: other users of this machine can see flags.
+/// Set passwords and tokens as variables: other users of this machine can see flags.
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
     #[command(flatten)]
     pub(crate) settings: Settings,
+    #[command(flatten)]
+    pub(crate) tokens: Tokens,
 }
 
 /// Serves until a signal comes.
-pub(crate) async fn serve(settings: &Settings) -> anyhow::Result<ExitCode> {
+pub(crate) async fn serve(settings: &Settings, tokens: &Tokens) -> anyhow::Result<ExitCode> {
     let mut signals = Signals::listen()?;
     // Must come before anything that reports metrics.
     metrics::install();
-    let listener = BoundListener::take(settings).await?;
+    let listener = BoundListener::with_tokens(settings, tokens).await?;
     let starting = Starting::default();
     let instance = tokio::select! {
         instance = Instance::open(settings, Mode::Service) => Arc::new(instance?),
@@ -51,6 +53,7 @@ pub(crate) async fn serve(settings: &Settings) -> anyhow::Result<ExitCode> {
     );
     std::io::stdout().write_all(lines.as_bytes())?;
     std::io::stdout().flush()?;
+    tracing::info!(url, %database, "listening");
     let is_terminated = signals.next().await;
     tracing::info!("shutting down");
     let end = async {

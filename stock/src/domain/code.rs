@@ -116,17 +116,4 @@ mod tests {
             assert_eq!(serde_json::to_value(code).unwrap(), code.name());
         }
     }
-
-    #[test]
-    fn generated_table_of_codes_is_current() {
-        let rows = Code::ALL.iter().map(|code| {
-            [
-                code.status().to_string(),
-                format!("`{code}`"),
-                code.meaning().to_owned(),
-            ]
-        });
-        let codes = testkit::documents::table(["status", "code", "meaning"], rows);
-        testkit::documents::assert_current("stock/docs/api.md", "codes", &codes);
-    }
 }

@@ -17,6 +17,10 @@ const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit i
     for a paid order.\n\nEach change needs a `request_id`, in the body or as the header `Idempotency-Key`. Sending the same request \
     again has no further effect, and returns the first answer. Errors are `application/problem+json` with a stable `code`.";
 
+/// What the description says about tokens.
+const TOKEN: &str = "`STOCK_API_TOKEN`, or a token of `STOCK_TOKENS`. The scope `read` may read and list records. `order` may \
+    also carry out and read orders. `monitor` may send every `GET`, and `admin` every request.";
+
 #[derive(utoipa::OpenApi)]
 #[openapi(
     info(title = "stock", description = ABOUT),
@@ -32,19 +36,20 @@ const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit i
 )]
 struct Description;
 
-/// The general part of the description. With a token, it says that requests need one.
+/// The general part of the description. It offers a token even if this instance needs none, so that
+/// a client that is generated from it works with every instance.
 pub(super) fn description(needs_token: bool) -> OpenApi {
     let mut description = Description::openapi();
-    if needs_token {
-        let bearer =
-            SecurityScheme::Http(HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build());
-        let components = description.components.get_or_insert_default();
-        components.add_security_scheme("token", bearer);
-        description.security = Some(vec![SecurityRequirement::new(
-            "token",
-            Vec::<String>::new(),
-        )]);
+    let bearer = HttpBuilder::new()
+        .scheme(HttpAuthScheme::Bearer)
+        .description(Some(TOKEN));
+    let components = description.components.get_or_insert_default();
+    components.add_security_scheme("token", SecurityScheme::Http(bearer.build()));
+    let mut choices = vec![SecurityRequirement::new("token", Vec::<String>::new())];
+    if !needs_token {
+        choices.push(SecurityRequirement::default());
     }
+    description.security = Some(choices);
     description
 }
 

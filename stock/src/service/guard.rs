@@ -1,9 +1,11 @@
-//! Access control: the token, and protection from other websites.
+//! Access control: tokens, and protection from other websites.
 //!
 //! Another website can point a host name of its own at the loopback address, and let a browser send requests there (DNS
 //! rebinding). So the Host header must have a known name. Without a token, the Origin must be the address of the
 //! request, or one of `STOCK_ORIGINS`. Other websites do not know the token, and browsers do not send it by themselves,
 //! unlike cookies. So with a token any Origin is allowed, and host names are only checked if `STOCK_HOSTS` is set.
+
+use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, ORIGIN, RETRY_AFTER};
@@ -13,22 +15,48 @@ use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq as _;
 use tower_http::cors::CorsLayer;
 
-use super::App;
 use super::listen::Spare;
 use super::page::FILES;
 use super::problem::{Code, Problem};
-use crate::settings::{Secret, Settings};
+use super::scope;
+use crate::settings::{Scope, Settings, Token};
 
 /// Health checks. They are always answered: load balancers send no Host header, or any name, and the answers are no
 /// secret.
 pub(super) const HEALTH: [&str; 2] = ["/healthz", "/readyz"];
 
-/// Lets a request pass, or refuses it with the reason.
-pub(super) async fn admit(State(app): State<App>, request: Request, next: Next) -> Response {
-    match check(&app.settings, &request) {
-        Ok(()) => next.run(request).await,
-        Err(problem) => problem.into_response(),
+/// What decides about access.
+#[derive(Debug)]
+pub(super) struct Guard {
+    tokens: Vec<Token>,
+    hosts: Vec<String>,
+    origins: Vec<HeaderValue>,
+}
+
+impl Guard {
+    pub(super) fn new(settings: &Settings, tokens: Vec<Token>) -> Self {
+        Self {
+            tokens,
+            hosts: settings.hosts.clone(),
+            origins: settings.origins.clone(),
+        }
     }
+}
+
+/// Lets a request pass with the scope of its token, or refuses it with the reason.
+pub(super) async fn admit(
+    State(guard): State<Arc<Guard>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    match check(&guard, &request) {
+        Ok(Some(scope)) => {
+            request.extensions_mut().insert(scope);
+        }
+        Ok(None) => {}
+        Err(problem) => return problem.into_response(),
+    }
+    next.run(request).await
 }
 
 /// Lets pages of these origins read answers.
@@ -48,35 +76,38 @@ pub(super) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
         .expose_headers([RETRY_AFTER, name, answered_id, replayed, cache])
 }
 
-fn check(settings: &Settings, request: &Request) -> Result<(), Problem> {
+/// Returns the scope of the token, if the request needs one.
+fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     let path = request.uri().path();
     if HEALTH.contains(&path) {
-        return Ok(());
+        return Ok(None);
     }
     if request.extensions().get::<Spare>().is_some() {
         return Err(Problem::overloaded());
     }
     let place = place(request.uri(), request.headers())?;
-    if !is_ours(settings, &place) {
+    if !is_ours(guard, &place) {
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
         return Err(Problem::new(Code::MisdirectedRequest, detail));
     }
-    match &settings.api_token {
-        None if !is_known_origin(settings, request.headers(), &place) => {
-            let detail =
-                "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
-            Err(Problem::new(Code::OriginNotAllowed, detail))
-        }
-        Some(token) if !is_open(path) && !knows(token, request.headers()) => {
-            let detail = "the header `Authorization: Bearer …` with the token is needed";
-            Err(Problem::new(Code::Unauthorized, detail))
-        }
-        _ => Ok(()),
+    if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &place) {
+        let detail =
+            "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
+        return Err(Problem::new(Code::OriginNotAllowed, detail));
     }
+    if guard.tokens.is_empty() || is_open(path) {
+        return Ok(None);
+    }
+    let Some(scope) = scope_of(&guard.tokens, request.headers()) else {
+        let detail = "the header `Authorization: Bearer …` with the token is needed";
+        return Err(Problem::new(Code::Unauthorized, detail));
+    };
+    scope::check_route(scope, request)?;
+    Ok(Some(scope))
 }
 
 /// Whether a path needs no token: pages that ask for it, and the description of the service.
-fn is_open(path: &str) -> bool {
+pub(super) fn is_open(path: &str) -> bool {
     FILES.iter().any(|(file, _)| *file == path)
         || path == "/openapi.json"
         || path == "/docs"
@@ -100,7 +131,7 @@ fn place(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     Ok(host.to_ascii_lowercase())
 }
 
-fn is_ours(settings: &Settings, place: &str) -> bool {
+fn is_ours(guard: &Guard, place: &str) -> bool {
     let name = match place.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => place,
@@ -111,15 +142,15 @@ fn is_ours(settings: &Settings, place: &str) -> bool {
         .unwrap_or(name);
     // An attacker cannot redirect an IP address, unlike a name.
     let is_address = address.parse::<std::net::IpAddr>().is_ok();
-    let is_any_allowed = settings.api_token.is_some() && settings.hosts.is_empty();
+    let is_any_allowed = !guard.tokens.is_empty() && guard.hosts.is_empty();
     is_any_allowed
         || is_address
         || name == "localhost"
-        || settings.hosts.iter().any(|host| host == name)
+        || guard.hosts.iter().any(|host| host == name)
 }
 
 /// Whether the request comes from a page of this service, from an allowed origin, or from no page.
-fn is_known_origin(settings: &Settings, headers: &HeaderMap, place: &str) -> bool {
+fn is_known_origin(guard: &Guard, headers: &HeaderMap, place: &str) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
     let Some(origin) = origins.next() else {
         return true;
@@ -128,42 +159,34 @@ fn is_known_origin(settings: &Settings, headers: &HeaderMap, place: &str) -> boo
     let own = text
         .strip_prefix("http://")
         .or_else(|| text.strip_prefix("https://"));
-    (own == Some(place)
-        || settings
-            .origins
-            .iter()
-            .any(|allowed| allowed == text.as_str()))
+    (own == Some(place) || guard.origins.iter().any(|allowed| allowed == text.as_str()))
         && origins.next().is_none()
 }
 
-/// The time of the comparison reveals only the length of the token.
-fn knows(token: &Secret, headers: &HeaderMap) -> bool {
-    let given = headers
-        .get(AUTHORIZATION)
-        .and_then(|value| value.to_str().ok())
-        .and_then(|value| value.split_once(' '));
-    let Some((scheme, given)) = given else {
-        return false;
-    };
-    scheme.eq_ignore_ascii_case("bearer")
-        && given
-            .trim()
-            .as_bytes()
-            .ct_eq(token.reveal().as_bytes())
-            .into()
+/// The scope of the token in a request. The time of the comparison reveals only the lengths of the tokens.
+fn scope_of(tokens: &[Token], headers: &HeaderMap) -> Option<Scope> {
+    let (scheme, given) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    if !scheme.eq_ignore_ascii_case("bearer") {
+        return None;
+    }
+    let given = given.trim().as_bytes();
+    let is_given = |token: &&Token| given.ct_eq(token.secret.reveal().as_bytes()).into();
+    tokens.iter().find(is_given).map(|token| token.scope)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::{Secret, Tokens};
 
     fn status(settings: &Settings, path: &str, headers: &[(&str, &str)]) -> u16 {
         let mut request = Request::builder().uri(path);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        match check(settings, &request.body(axum::body::Body::empty()).unwrap()) {
-            Ok(()) => 200,
+        let guard = Guard::new(settings, Tokens::default().accepted(settings).unwrap());
+        match check(&guard, &request.body(axum::body::Body::empty()).unwrap()) {
+            Ok(_) => 200,
             Err(problem) => problem.into_response().status().as_u16(),
         }
     }

@@ -1,50 +1,19 @@
 //! Parses requests: bodies, paths and parameters. The types for paths and parameters also describe them in OpenAPI.
 
-use axum::Json;
-use axum::extract::rejection::JsonRejection;
-use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
-use axum::http::StatusCode;
+mod body;
+mod fields;
+
+use axum::extract::{FromRequestParts, Path, Query};
 use axum::http::request::Parts;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
-use tokio::sync::OwnedSemaphorePermit;
 use utoipa::IntoParams;
 
+pub(super) use self::body::Body;
 use super::App;
 use super::problem::{Code, Problem};
 use crate::domain::operation::{Id, MAX_INTEGER, Quantity, StockKey};
 use crate::store::{MAX_PAGE, PageSize};
-
-/// A JSON body that arrived in time, and the write permit of its request. The request takes the permit before its first
-/// byte is read, so slow bodies count as work.
-pub(super) struct Body<T>(pub(super) T, pub(super) OwnedSemaphorePermit);
-
-impl<T: DeserializeOwned> FromRequest<App> for Body<T> {
-    type Rejection = Problem;
-
-    async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
-        let permit = app.permit_write()?;
-        let read = Json::<T>::from_request(request, app);
-        let Ok(read) = tokio::time::timeout(app.settings.request_timeout, read).await else {
-            return Err(Problem::new(
-                Code::RequestTimeout,
-                "the body did not arrive in time",
-            ));
-        };
-        match read {
-            Ok(Json(body)) => Ok(Self(body, permit)),
-            Err(JsonRejection::JsonDataError(error)) => Err(Problem::invalid(error.body_text())),
-            Err(JsonRejection::MissingJsonContentType(error)) => {
-                Err(Problem::new(Code::UnsupportedMediaType, error.body_text()))
-            }
-            Err(error) if error.status() == StatusCode::PAYLOAD_TOO_LARGE => {
-                let detail = format!("the body has more than {} bytes", app.settings.body_limit);
-                Err(Problem::new(Code::PayloadTooLarge, detail))
-            }
-            Err(error) => Err(Problem::new(Code::InvalidJson, error.body_text())),
-        }
-    }
-}
 
 /// The parameters in a path.
 pub(super) struct InPath<T>(pub(super) T);
@@ -116,7 +85,7 @@ pub(super) struct PageQuery {
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "only described")]
 pub(super) struct IdempotencyKey {
-    /// The request id, unless it is in the body.
+    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the same id without them.
     #[param(
         rename = "idempotency-key",
         min_length = 1,
@@ -124,6 +93,12 @@ pub(super) struct IdempotencyKey {
         pattern = "^[!-~]+$"
     )]
     idempotency_key: Option<String>,
+}
+
+/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft writes it.
+pub(super) fn is_key_of(id: &str, header: &str) -> bool {
+    let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
+    header == id || header == format!("\"{}\"", escaped())
 }
 
 /// Parses an id.

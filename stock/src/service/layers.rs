@@ -19,7 +19,9 @@ use metrics::{counter, gauge, histogram};
 use tracing::{Instrument as _, field};
 
 use super::App;
-use super::problem::{Code, Problem};
+use super::code::ProblemCode;
+use super::memory::BodyMemory;
+use super::problem::Problem;
 use crate::metrics::Counted;
 
 /// The methods that metrics name. Clients may invent others.
@@ -63,7 +65,10 @@ pub(super) async fn observe(route: Option<MatchedPath>, request: Request, next: 
     let mut response = next.run(request).instrument(span.clone()).await;
     drop(under_way);
     let (status, took) = (response.status().as_u16(), begun.elapsed());
-    let code = response.extensions().get::<Code>().map(|code| code.name());
+    let code = response
+        .extensions()
+        .get::<ProblemCode>()
+        .map(|code| code.name());
     span.record("status", status).record("code", code);
     span.in_scope(|| tracing::info!(micros = took.as_micros(), "answered"));
     let method = METHODS
@@ -147,18 +152,27 @@ fn set(headers: &mut HeaderMap, is_docs: bool) {
 /// Reads the body to its end, because the next request on the connection begins there. If the rest does not arrive in
 /// time, or the service is about to end, the answer says that the connection is closed. So a load balancer does not
 /// reuse it.
-pub(super) async fn finish(State(app): State<App>, request: Request, next: Next) -> Response {
+///
+/// The memory of the body counts until the answer, because the parsed request lives as long.
+pub(super) async fn finish(
+    State((app, memory)): State<(App, BodyMemory)>,
+    request: Request,
+    next: Next,
+) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
     let (mut response, is_read) = if request.body().is_end_stream() {
         (next.run(request).await, true)
     } else {
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
+        let allowance = memory.allowance();
+        parts.extensions.insert(allowance.clone());
         let body = Arc::new(Mutex::new(body.into_data_stream()));
         let lent = body.clone();
         let lent = stream::poll_fn(move |context| lock(&lent).poll_next_unpin(context));
         let response = next
             .run(Request::from_parts(parts, Body::from_stream(lent)))
             .await;
+        drop(allowance);
         let rest = async {
             while let Some(Ok(_)) = poll_fn(|context| lock(&body).poll_next_unpin(context)).await {}
         };

@@ -273,7 +273,7 @@ fn request_id(body: Option<&str>, headers: &HeaderMap) -> Result<RequestId, Prob
     if keys.next().is_some()
         || body
             .zip(header)
-            .is_some_and(|(body, header)| body != header)
+            .is_some_and(|(body, header)| !super::input::is_key_of(body, header))
     {
         return Err(Problem::invalid(
             "`request_id` and the header `Idempotency-Key` have different ids",

@@ -1,5 +1,6 @@
 //! Error answers: `application/problem+json` with a stable code. The only place that turns errors into statuses.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
@@ -13,6 +14,7 @@ use utoipa::openapi::{
 };
 
 use super::answer::Record;
+use super::code::ProblemCode;
 use super::guard::HEALTH;
 pub(super) use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
@@ -23,6 +25,12 @@ use crate::repository::error::RepositoryError;
 
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
+
+/// The characters of a word in a detail. Each valid value fits, with its quotes.
+const LONGEST_WORD: usize = 140;
+
+/// The characters of a detail.
+const LONGEST_DETAIL: usize = 700;
 
 /// An error answer.
 #[derive(Debug)]
@@ -44,7 +52,7 @@ pub(super) struct ProblemBody {
     #[schema(minimum = 400, maximum = 599)]
     status: u16,
     /// The error, for programs.
-    code: Code,
+    code: ProblemCode,
     /// The error, for people.
     detail: String,
     /// The id of the request whose outcome is unknown. Repeat the request with it: it is carried out only once.
@@ -66,7 +74,8 @@ pub(super) struct ProblemBody {
 }
 
 impl Problem {
-    pub(super) fn new(code: Code, detail: impl Into<String>) -> Self {
+    pub(super) fn new(code: impl Into<ProblemCode>, detail: impl Into<String>) -> Self {
+        let code = code.into();
         let title = StatusCode::from_u16(code.status())
             .ok()
             .and_then(|status| status.canonical_reason());
@@ -155,7 +164,11 @@ impl Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let Self { body, retry_after } = self;
+        let Self {
+            mut body,
+            retry_after,
+        } = self;
+        body.detail = shortened(&body.detail);
         let status = StatusCode::from_u16(body.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let text = serde_json::to_vec(&body).unwrap_or_default();
         let mut response = (status, [(CONTENT_TYPE, MEDIA_TYPE)], text).into_response();
@@ -171,6 +184,24 @@ impl IntoResponse for Problem {
         // For the layers that log and count the answer.
         response.extensions_mut().insert(body.code);
         response
+    }
+}
+
+/// Shortens a detail, which may quote anything that the client has sent.
+fn shortened(detail: &str) -> String {
+    let words = detail.split(' ');
+    let words: Vec<_> = words
+        .map(|word| without_middle(word, LONGEST_WORD))
+        .collect();
+    without_middle(&words.join(" "), LONGEST_DETAIL).into_owned()
+}
+
+/// Keeps both ends of a long text: the start says what is wrong, and the end what is allowed.
+fn without_middle(text: &str, most: usize) -> Cow<'_, str> {
+    let mut starts = text.char_indices().map(|(start, _)| start);
+    match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {
+        (Some(from), Some(to)) => format!("{}…{}", &text[..from], &text[to..]).into(),
+        _ => text.into(),
     }
 }
 
@@ -239,8 +270,10 @@ pub(super) fn describe(description: &mut OpenApi) {
 }
 
 fn document(status: u16) -> Documented {
-    let code = Code::ALL.iter().find(|code| code.status() == status);
-    let example = code.map(|code| serde_json::json!(Problem::new(*code, code.meaning()).body));
+    let code = ProblemCode::all()
+        .into_iter()
+        .find(|code| code.status() == status);
+    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body));
     let content = ContentBuilder::new()
         .schema(Some(Ref::from_schema_name("Problem")))
         .example(example)
@@ -267,9 +300,10 @@ fn document(status: u16) -> Documented {
 
 /// Every code with this status, and its meaning.
 fn meanings(status: u16) -> String {
-    let codes = Code::ALL.iter().filter(|code| code.status() == status);
-    codes
-        .map(|code| format!("`{code}`: {}", code.meaning()))
+    ProblemCode::all()
+        .into_iter()
+        .filter(|code| code.status() == status)
+        .map(|code| format!("`{}`: {}", code.name(), code.meaning()))
         .collect::<Vec<_>>()
         .join("; ")
 }
@@ -278,7 +312,7 @@ fn meanings(status: u16) -> String {
 pub(super) async fn to_problem(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
-    if !is_error || response.extensions().get::<Code>().is_some() {
+    if !is_error || response.extensions().get::<ProblemCode>().is_some() {
         return response;
     }
     let code = match status {

@@ -73,7 +73,7 @@ impl Starting {
     /// Lets the service answer the requests that wait.
     pub(crate) fn hand_over(self, service: &Service) {
         if !self.routes.is_closed() {
-            self.routes.send_replace(Some(router(service.app.clone())));
+            self.routes.send_replace(Some(service.router.clone()));
         }
     }
 }

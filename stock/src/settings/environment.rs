@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use redlock::node::mask_urls;
 
-use super::{DEFAULT_DATABASE, Settings};
+use super::{DEFAULT_DATABASE, Settings, Tokens};
 use crate::store::url::mask;
 
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which Kubernetes sets for
@@ -68,10 +68,13 @@ pub struct Shown {
 
 /// Every setting in these matches.
 pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
-    let command = named(Settings::augment_args(Command::new("")));
+    let command = Settings::augment_args(Command::new(""));
+    let command = named(Tokens::augment_args(command));
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
+        // The command of a library user may lack `Tokens`.
+        .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
             let (id, flag) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());
             let variable = arg
@@ -92,6 +95,7 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
             let value = values.map(|value| match id {
                 "database_password" | "redis_password" | "api_token" => "***".to_owned(),
                 "database_url" | "redis_host" => mask(&value),
+                "tokens" => Tokens::new(value).masked(),
                 "redlock_nodes" => mask_urls(&value),
                 _ => value,
             });

@@ -32,7 +32,7 @@ pub enum LogFormat {
     Json,
 }
 
-fn name(kind: &impl ValueEnum) -> String {
+pub(super) fn name(kind: &impl ValueEnum) -> String {
     kind.to_possible_value()
         .map(|value| value.get_name().to_owned())
         .unwrap_or_default()

@@ -2,4 +2,6 @@
 
 mod commands;
 mod demo;
+mod logging;
 mod settings;
+mod tokens;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use stock::instance::{Instance, Mode};
 use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
-use stock::settings::Settings;
+use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;
 
 use crate::support::http::http_client;
@@ -58,6 +58,24 @@ impl Running {
             service: Some(service),
             instance,
             client,
+            folder,
+        }
+    }
+
+    /// A demo, which has every route, with these `STOCK_TOKENS`.
+    pub(crate) async fn with_tokens(tokens: &str) -> Self {
+        stock::metrics::install();
+        let folder = TempDir::new().unwrap();
+        let mut config = config(&[("DATABASE_URL", &database(&folder))]);
+        config.bind = ([127, 0, 0, 1], 0).into();
+        let tokens = Tokens::new(tokens);
+        let place = BoundListener::with_tokens(&config, &tokens).await.unwrap();
+        let instance = Arc::new(Instance::open(&config, Mode::Demo).await.unwrap());
+        let service = place.open(instance.clone(), Mode::Demo);
+        Self {
+            client: Client::new(service.url()),
+            service: Some(service),
+            instance,
             folder,
         }
     }

@@ -1,0 +1,64 @@
+//! Standard error: the log, and the errors that end the program. With `STOCK_LOG_FORMAT=json`, each line is JSON.
+
+use std::io::IsTerminal as _;
+use std::time::SystemTime;
+
+use serde_json::json;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
+
+use crate::settings::{LogFormat, Settings, SettingsError};
+
+/// Starts the log. `default` is the filter without `RUST_LOG`.
+pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsError> {
+    let filter = settings.rust_log.as_deref().unwrap_or(default);
+    let filter: Targets = filter.parse().map_err(|_| {
+        let reason =
+            "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";
+        SettingsError::new("RUST_LOG", filter, reason)
+    })?;
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(std::io::stderr().is_terminal());
+    let lines = match settings.log_format {
+        LogFormat::Text => lines.boxed(),
+        LogFormat::Json => {
+            std::panic::set_hook(Box::new(|panic| report(&panic.to_string())));
+            lines.json().boxed()
+        }
+    };
+    tracing_subscriber::registry()
+        .with(lines)
+        .with(filter)
+        .init();
+    Ok(())
+}
+
+/// Prints an error in the format of the log, whatever its filter is.
+pub(super) fn report(message: &str) {
+    if !is_json() {
+        eprintln!("stock: {message}");
+        return;
+    }
+    let line = json!({
+        "timestamp": humantime::format_rfc3339_micros(SystemTime::now()).to_string(),
+        "level": "ERROR",
+        "fields": { "message": message },
+        "target": "stock",
+    });
+    eprintln!("{line}");
+}
+
+/// Whether the log is JSON. This reads the flag and the variable itself, because the error may be
+/// that the settings cannot be parsed.
+pub(super) fn is_json() -> bool {
+    let words: Vec<_> = std::env::args_os()
+        .map(|word| word.to_string_lossy().into_owned())
+        .collect();
+    let separate = words.windows(2).find(|pair| pair[0] == "--log-format");
+    let joined = words.iter().find_map(|it| it.strip_prefix("--log-format="));
+    match separate.map(|pair| pair[1].as_str()).or(joined) {
+        Some(format) => format == "json",
+        None => std::env::var_os("STOCK_LOG_FORMAT").is_some_and(|format| format == "json"),
+    }
+}

@@ -1,0 +1,145 @@
+//! `STOCK_TOKENS`: tokens that may do only one job.
+
+use std::fmt;
+
+use clap::ValueEnum;
+
+use super::kinds::{name, word};
+use super::{SHORTEST_TOKEN, Secret, Settings, SettingsError};
+
+const VARIABLE: &str = "STOCK_TOKENS";
+
+/// The setting `STOCK_TOKENS`. The default has no tokens.
+///
+/// ```
+/// let tokens = stock::settings::Tokens::new("read:for-the-storefront,order:for-the-backend-1");
+/// assert!(!format!("{tokens:?}").contains("storefront"));
+/// ```
+#[derive(Debug, Clone, Default, clap::Args)]
+#[command(next_help_heading = "Settings (each is also a variable)")]
+#[non_exhaustive]
+pub struct Tokens {
+    /// Tokens that may do only one job: SCOPE:TOKEN, separated by commas. The scopes are read, order, monitor and admin.
+    /// The rules of STOCK_API_TOKEN apply to each token [default: none]
+    #[arg(long, env = "STOCK_TOKENS", hide_env_values = true)]
+    tokens: Option<Secret>,
+}
+
+/// What a token may do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Scope {
+    /// Read and list records.
+    Read,
+    /// The same, and everything about orders.
+    Order,
+    /// Every `GET`.
+    Monitor,
+    /// Everything.
+    Admin,
+}
+
+/// A token that the service accepts.
+#[derive(Debug, Clone)]
+pub(crate) struct Token {
+    pub(crate) scope: Scope,
+    pub(crate) secret: Secret,
+}
+
+impl Tokens {
+    /// Takes a list as `STOCK_TOKENS` has it. [`BoundListener::with_tokens`] checks the list.
+    ///
+    /// [`BoundListener::with_tokens`]: crate::service::BoundListener::with_tokens
+    pub fn new(list: impl Into<String>) -> Self {
+        let list = Some(list.into()).filter(|list| !list.is_empty());
+        Self {
+            tokens: list.map(Secret::from),
+        }
+    }
+
+    /// All tokens that the service accepts: these, and `STOCK_API_TOKEN` with the scope `admin`.
+    pub(crate) fn accepted(&self, settings: &Settings) -> Result<Vec<Token>, SettingsError> {
+        let admin = settings.api_token.clone().map(|secret| Token {
+            scope: Scope::Admin,
+            secret,
+        });
+        let mut accepted = Vec::from_iter(admin);
+        for (number, token) in (1..).zip(self.listed()?) {
+            let mut same = accepted.iter().filter(|it| it.secret == token.secret);
+            if let Some(other) = same.find(|it| it.scope != token.scope) {
+                let reason = format!("also has the scope {}; use another token", other.scope);
+                return Err(refused(number, &reason));
+            }
+            accepted.push(token);
+        }
+        Ok(accepted)
+    }
+
+    /// Checks that there is a token if other machines can connect, and that each is long enough.
+    pub(crate) fn check_exposure(&self, settings: &Settings) -> Result<(), SettingsError> {
+        let listed = self.listed()?;
+        if listed.is_empty() || settings.api_token.is_some() {
+            settings.check_exposure()?;
+        }
+        if settings.bind.ip().is_loopback() {
+            return Ok(());
+        }
+        for (number, token) in (1..).zip(listed) {
+            let length = token.secret.reveal().len();
+            if length < SHORTEST_TOKEN {
+                let reason = format!(
+                    "has a token of {length} characters; {SHORTEST_TOKEN} are needed, because other \
+                     machines can connect to STOCK_BIND"
+                );
+                return Err(refused(number, &reason));
+            }
+        }
+        Ok(())
+    }
+
+    /// The scopes of the list, without the tokens.
+    pub(super) fn masked(&self) -> String {
+        let Ok(listed) = self.listed() else {
+            return "***".to_owned();
+        };
+        let entries = listed.iter().map(|token| format!("{}:***", token.scope));
+        entries.collect::<Vec<_>>().join(",")
+    }
+
+    /// Whether a text may contain an entry of the list.
+    pub(crate) fn may_be_in(text: &str) -> bool {
+        let mut scopes = Scope::value_variants().iter();
+        scopes.any(|scope| text.contains(&format!("{scope}:")))
+    }
+
+    fn listed(&self) -> Result<Vec<Token>, SettingsError> {
+        let entries = self.tokens.iter().flat_map(|it| it.reveal().split(','));
+        (1..)
+            .zip(entries)
+            .map(|(number, entry)| parse(entry).map_err(|reason| refused(number, &reason)))
+            .collect()
+    }
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&name(self))
+    }
+}
+
+/// Parses `SCOPE:TOKEN`. The error quotes nothing, because any part may be the secret.
+fn parse(entry: &str) -> Result<Token, String> {
+    let (scope, secret) = entry
+        .trim()
+        .split_once(':')
+        .ok_or("is not SCOPE:TOKEN; commas separate the entries")?;
+    let scope = word(scope).map_err(|expected| format!("has an unknown scope; {expected}"))?;
+    if secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err("needs a token of visible ASCII characters, without spaces".to_owned());
+    }
+    let secret = secret.to_owned().into();
+    Ok(Token { scope, secret })
+}
+
+fn refused(number: usize, reason: &str) -> SettingsError {
+    SettingsError::new(VARIABLE, "***", format!("entry {number} {reason}"))
+}

@@ -1,0 +1,140 @@
+//! Requests as clients get them wrong: each is understood, or refused with the cause.
+
+use reqwest::Method;
+use serde_json::json;
+
+use crate::support::service::{Answer, Running};
+
+const LOCK: &str = "/v1/stocks/1/0/lock";
+
+/// `{"quantity":1}` in gzip, without compression.
+const GZIP: &[u8] = b"\x1f\x8b\x08\0\0\0\0\0\0\x03\x01\x0e\0\xf1\xff{\"quantity\":1}";
+
+async fn shop() -> Running {
+    let running = Running::start().await;
+    running.client.make(1, 10).await;
+    running
+}
+
+async fn send(running: &Running, header: (&str, &str), body: impl Into<Vec<u8>>) -> Answer {
+    let request = running.client.ask(Method::POST, LOCK).body(body.into());
+    let request = request.header("content-type", "application/json; charset=utf-8");
+    Answer::of(request.header(header.0, header.1).send().await.unwrap()).await
+}
+
+#[track_caller]
+fn assert_says(answer: &Answer, parts: &[&str]) {
+    let detail = answer.body["detail"].as_str().unwrap();
+    assert!(parts.iter().all(|part| detail.contains(part)), "{detail}");
+}
+
+async fn locked(running: &Running) -> serde_json::Value {
+    running.client.get("/v1/stocks/1/0").await.ok()["locked_stock"].take()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fields_in_the_url_are_refused_and_other_parameters_are_ignored() {
+    let running = shop().await;
+    let (client, one) = (&running.client, json!({"quantity": 1}));
+    let path = format!("{LOCK}?order_id=7&utm=x&expires%5Fin=60");
+    let refused = client.post(&path, one.clone()).await;
+    refused.is_problem(422, "invalid_request");
+    assert_says(&refused, &["`order_id`", "`expires_in`", "body"]);
+
+    let line = json!({"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1});
+    let basket = json!({ "operations": [line] });
+    let refused = client.post("/v1/operations?order_id=7", basket).await;
+    assert_says(&refused, &["`order_id`", "body"]);
+    let record = json!({"product_id": 7, "stock": 1});
+    let refused = client.put("/v1/stocks/2/0?stock=5", record).await;
+    assert_says(&refused, &["`stock`", "body"]);
+    assert_eq!(locked(&running).await, 0);
+
+    let path = format!("{LOCK}?utm=x&type=1&product_id=7");
+    assert_eq!(client.post(&path, one).await.ok()["locked_stock"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_quoted_idempotency_key_and_the_same_id_in_the_body_are_one_request() {
+    let running = shop().await;
+    for (key, id) in [(r#""k1""#, "k1"), (r#""k\"\\2""#, r#"k"\2"#)] {
+        let body = json!({"quantity": 1, "request_id": id});
+        let first = send(&running, ("idempotency-key", key), body.to_string()).await;
+        assert_eq!(first.status, 200, "{first:?}");
+        assert_eq!(first.headers["stock-request-id"], id);
+        running.client.post(LOCK, body).await.replayed();
+    }
+    assert_eq!(locked(&running).await, 2);
+
+    let key = ("idempotency-key", r#""k1""#);
+    let alone = send(&running, key, r#"{"quantity": 1}"#).await;
+    assert_eq!(alone.headers["stock-request-id"], r#""k1""#);
+    let other = send(&running, key, r#"{"quantity": 1, "request_id": "k2"}"#).await;
+    other.is_problem(422, "invalid_request");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_in_place_of_an_object_is_refused() {
+    let running = shop().await;
+    let client = &running.client;
+    let refused = client.put("/v1/stocks/2/0", json!([50, 7])).await;
+    refused.is_problem(422, "invalid_request");
+    assert_says(&refused, &["JSON object"]);
+    assert_eq!(client.get("/v1/stocks/2/0").await.status, 404);
+
+    // One of these lengths is the number of the fields.
+    for length in 4..20 {
+        let mut line = vec![json!(1), json!(0), json!("lock"), json!(1)];
+        line.resize(length, json!(null));
+        let refused = client
+            .post("/v1/operations", json!({"operations": [line]}))
+            .await;
+        assert!([400, 422].contains(&refused.status), "{refused:?}");
+        assert_says(&refused, &["operations[0]"]);
+    }
+    assert_eq!(locked(&running).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_compressed_body_is_refused_with_the_cause_and_a_byte_order_mark_is_ignored() {
+    let running = shop().await;
+    let text = r#"{"quantity": 1, "request_id": "1"}"#;
+    let utf16 = format!("\u{feff}{text}");
+    let utf16: Vec<_> = utf16.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (encoding, body, cause) in [
+        ("gzip", GZIP, "gzip"),
+        ("identity", GZIP, "gzip"),
+        ("BR", b"\x8b\x06\x80", "br"),
+        ("identity", &utf16, "UTF-16"),
+    ] {
+        let refused = send(&running, ("content-encoding", encoding), body).await;
+        refused.is_problem(415, "unsupported_media_type");
+        assert_says(&refused, &[cause]);
+    }
+    let marked = format!("\u{feff}{text}");
+    let answer = send(&running, ("content-encoding", "UTF-8"), marked).await;
+    assert_eq!(answer.ok()["locked_stock"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refusal_stays_short_whatever_it_quotes() {
+    let running = shop().await;
+    let client = &running.client;
+    let (word, words) = ("x".repeat(900_000), "ä ".repeat(300_000));
+    let unknown = client.post(LOCK, json!({ &word: 1 })).await;
+    assert_says(&unknown, &["unknown field", "`quantity`"]);
+    let path = format!("/v1/stocks/1/0/{}", &word[..20_000]);
+    for refused in [
+        unknown,
+        client.post(LOCK, json!({ &words: 1 })).await,
+        client.post(LOCK, json!({ "quantity": words })).await,
+        client.post(&path, json!({"quantity": 1})).await,
+        client
+            .get(&format!("/v1/stocks?{}=1", &word[..20_000]))
+            .await,
+    ] {
+        assert_eq!(refused.status, 422);
+        let length = refused.body.to_string().len();
+        assert!(length < 1_500, "{length} bytes");
+    }
+}

@@ -1,5 +1,5 @@
 # The whole system on one machine: five independent lock nodes, MySQL, the Redis of the cache, two instances of the
-# service, and optionally Prometheus. The token of the service is `for-a-machine-of-ones-own`.
+# service, and optionally Prometheus. The `admin` token of the service is `for-a-machine-of-ones-own`.
 #
 #   docker compose up -d --wait                      all but Prometheus: http://127.0.0.1:8081 and :8082
 #   docker compose --profile metrics up -d --wait    also Prometheus, http://127.0.0.1:9090
@@ -26,7 +26,7 @@ x-lock-node: &lock-node
     timeout: 2s
     retries: 15
 
-# The instances need STOCK_API_TOKEN, because other machines can connect to them.
+# The instances need a token, because other machines can connect to them.
 x-stock: &stock
   image: ${STOCK_IMAGE:-stock}
   build:
@@ -55,11 +55,13 @@ x-stock: &stock
     REDIS_HOST: cache
     STOCK_REPOSITORY: ${STOCK_REPOSITORY:-redlock}
     STOCK_RESIDENT_LAG: ${STOCK_RESIDENT_LAG:-0}
-    # Allowed host names, beside localhost and IP addresses. The default token is public, so without this list another
+    # Allowed host names, beside localhost and IP addresses. The default tokens are public, so without this list another
     # website could use the service through a browser, under a host name of its own.
     STOCK_HOSTS: ${STOCK_HOSTS:-stock-1,stock-2}
-    # The default token is for your own machine. Elsewhere set another one, also in config/token.
+    # The default tokens are for your own machine. Elsewhere set both variables. Prometheus reads its `monitor` token from
+    # config/token.
     STOCK_API_TOKEN: ${STOCK_API_TOKEN:-for-a-machine-of-ones-own}
+    STOCK_TOKENS: ${STOCK_TOKENS:-monitor:for-prometheus-on-this-machine}
   depends_on:
     mysql:
       condition: service_healthy

@@ -1,4 +1,4 @@
-# Scrapes both instances of docker-compose.yml, with their token.
+# Scrapes both instances of docker-compose.yml, with the `monitor` token in config/token.
 global:
   scrape_interval: 5s
 

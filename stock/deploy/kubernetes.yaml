@@ -1,7 +1,13 @@
 # Two instances of the service and five lock nodes. The database and the cache are not included: see the ConfigMap.
 #
-#   kubectl create secret generic stock --from-literal=DATABASE_PASSWORD=… --from-literal=STOCK_API_TOKEN=…
+#   kubectl create secret generic stock --from-literal=DATABASE_PASSWORD=… \
+#     --from-literal=STOCK_TOKENS=read:…,order:…,admin:…
+#   kubectl create secret generic stock-monitor --from-literal=token=$(openssl rand -hex 16)
+#   kubectl create secret generic lock-node --from-literal=password=$(openssl rand -hex 16)
 #   kubectl apply -f kubernetes.yaml
+#
+# Prometheus needs only the secret `stock-monitor`: see pod-monitor.yaml. The password of the lock nodes is a part of
+# URLs, so it may have only letters and digits.
 
 apiVersion: v1
 kind: ConfigMap
@@ -10,8 +16,6 @@ metadata:
 data:
   DATABASE_URL: mysql://stock@mysql/stock
   REDIS_HOST: redis
-  REDLOCK_NODES: "redis://lock-node-0.lock-node,redis://lock-node-1.lock-node,redis://lock-node-2.lock-node,\
-    redis://lock-node-3.lock-node,redis://lock-node-4.lock-node"
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -42,6 +46,20 @@ spec:
             - secretRef: { name: stock }
           env:
             - { name: STOCK_BIND, value: "0.0.0.0:8080" }
+            - name: SHOP_TOKENS
+              valueFrom:
+                secretKeyRef: { name: stock, key: STOCK_TOKENS }
+            - name: MONITOR_TOKEN
+              valueFrom:
+                secretKeyRef: { name: stock-monitor, key: token }
+            - { name: STOCK_TOKENS, value: "$(SHOP_TOKENS),monitor:$(MONITOR_TOKEN)" }
+            - name: NODE_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: lock-node, key: password }
+            - name: REDLOCK_NODES
+              value: "redis://:$(NODE_PASSWORD)@lock-node-0.lock-node,redis://:$(NODE_PASSWORD)@lock-node-1.lock-node,\
+                redis://:$(NODE_PASSWORD)@lock-node-2.lock-node,redis://:$(NODE_PASSWORD)@lock-node-3.lock-node,\
+                redis://:$(NODE_PASSWORD)@lock-node-4.lock-node"
           ports:
             - { name: http, containerPort: 8080 }
           # An instance listens only after migrations and after the waiting orders of an earlier release.
@@ -94,8 +112,6 @@ spec:
   serviceName: lock-node
   replicas: 5
   podManagementPolicy: Parallel
-  # An update restarts the next node only when the last one votes again.
-  minReadySeconds: 15
   selector:
     matchLabels: { app: lock-node }
   template:
@@ -115,12 +131,25 @@ spec:
         - name: redis
           image: redis:8
           # Below the limit of the container, so that a full node refuses new locks and is not killed.
-          args: ["--save", "", "--appendonly", "no", "--maxmemory", "192mb", "--maxmemory-policy", "noeviction", "--protected-mode", "no"]
+          args: ["--save", "", "--appendonly", "no", "--maxmemory", "192mb", "--maxmemory-policy", "noeviction",
+            "--requirepass", "$(REDISCLI_AUTH)"]
+          env:
+            # redis-cli reads this variable, too.
+            - name: REDISCLI_AUTH
+              valueFrom:
+                secretKeyRef: { name: lock-node, key: password }
           ports:
             - { name: redis, containerPort: 6379 }
+          # A node is ready when it votes. So neither an update nor the drain of a machine takes the next node before that.
+          # Redis counts whole seconds, which adds two to the quarantine.
           readinessProbe:
-            exec: { command: [redis-cli, ping] }
+            exec:
+              command:
+                - sh
+                - -c
+                - test "$(redis-cli info server | sed -n 's/^uptime_in_seconds:\([0-9]*\).*/\1/p')" -ge 13
             periodSeconds: 2
+            timeoutSeconds: 2
           resources:
             requests: { cpu: 250m, memory: 64Mi }
             limits: { memory: 256Mi }
@@ -131,6 +160,7 @@ metadata:
   name: lock-node
 spec:
   clusterIP: None
+  # Instances connect to a node during its quarantine.
   publishNotReadyAddresses: true
   selector: { app: lock-node }
   ports:
@@ -144,3 +174,19 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app: lock-node }
+---
+# Only the instances reach the lock nodes. The network plugin of the cluster must support such policies.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: lock-node
+spec:
+  podSelector:
+    matchLabels: { app: lock-node }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app: stock }
+      ports:
+        - { protocol: TCP, port: 6379 }

@@ -281,6 +281,7 @@ fn compose(name: &str, context: &Path, args: &[&str]) -> Command {
     }
     for unset in [
         "STOCK_API_TOKEN",
+        "STOCK_TOKENS",
         "MYSQL_PASSWORD",
         "MYSQL_ROOT_PASSWORD",
         "STOCK_REPOSITORY",
@@ -373,6 +374,9 @@ async fn compose_brings_up_a_system_that_works() {
         .await
         .unwrap();
     assert_eq!(stranger.status(), 401);
+    let scrape = first.http.get(format!("{}/metrics", first.url));
+    let scrape = scrape.bearer_auth(include_str!("../../../config/token"));
+    assert_eq!(scrape.send().await.unwrap().status(), 200);
 
     let record = json!({"product_id": 7, "stock": 10});
     assert_eq!(

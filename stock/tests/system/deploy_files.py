@@ -1,11 +1,13 @@
 """Checks the files of a folder that are for Kubernetes, Prometheus and Grafana.
 
 Prints a line for each variable that the manifest sets: `env NAME=VALUE`, and for each series that alerts and dashboard ask
-for: `series NAME LABEL…`, with the labels that it needs.
+for: `series NAME LABEL…`, with the labels that it needs. Other lines have the arguments, variables and readiness probe of
+a lock node, the pods that may reach it, and the tokens of Prometheus.
 """
 
 import json
 import pathlib
+import re
 import sys
 
 import kubernetes_validate
@@ -34,16 +36,62 @@ def load_dashboard(file):
     return dashboard
 
 
+def secret(reference):
+    """Returns a value for the key of a secret."""
+    if reference["key"] == "STOCK_TOKENS":
+        return "admin:for-the-warehouse"
+    return f"{reference['name']}-{reference['key']}"
+
+
+def expand(text, variables):
+    """Replaces `$(NAME)`, as Kubernetes does. Fails for a name that it would leave in the text."""
+    return re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], text)
+
+
+def environment(container):
+    """Returns the variables of a container."""
+    variables = {}
+    for variable in container["env"]:
+        if "valueFrom" in variable:
+            variables[variable["name"]] = secret(variable["valueFrom"]["secretKeyRef"])
+        else:
+            variables[variable["name"]] = expand(variable["value"], variables)
+    return variables
+
+
 folder = pathlib.Path(sys.argv[1])
 
+resources = {}
 for resource in yaml.safe_load_all((folder / "kubernetes.yaml").read_text()):
     kubernetes_validate.validate(resource, "1.37", strict=True)
-    variables = resource.get("data", {})
-    if resource["kind"] == "Deployment":
-        variables = {variable["name"]: variable["value"] for variable in
-                     resource["spec"]["template"]["spec"]["containers"][0]["env"]}
-    for name, value in variables.items():
+    resources[resource["kind"]] = resource
+pods = {kind: resources[kind]["spec"]["template"] for kind in ("Deployment", "StatefulSet")}
+instance, node = (pod["spec"]["containers"][0] for pod in pods.values())
+
+parts = {variable["name"] for variable in instance["env"] if "valueFrom" in variable}
+for name, value in (resources["ConfigMap"]["data"] | environment(instance)).items():
+    if name not in parts:
         print("env", f"{name}={value}")
+
+for name, value in environment(node).items():
+    print("node-env", f"{name}={value}")
+for word in node["args"]:
+    print("node-arg", expand(word, environment(node)))
+for word in node["readinessProbe"]["exec"]["command"]:
+    print("node-probe", word)
+
+policy = resources["NetworkPolicy"]["spec"]
+assert policy["podSelector"]["matchLabels"] == pods["StatefulSet"]["metadata"]["labels"]
+for rule in policy["ingress"]:
+    for source in rule["from"]:
+        kinds = [kind for kind, pod in pods.items() if source == {"podSelector": {"matchLabels": pod["metadata"]["labels"]}}]
+        print("node-client", *kinds, *(port["port"] for port in rule["ports"]))
+
+monitor = yaml.safe_load((folder / "pod-monitor.yaml").read_text())["spec"]
+assert monitor["selector"]["matchLabels"] == pods["Deployment"]["metadata"]["labels"]
+for endpoint in monitor["podMetricsEndpoints"]:
+    assert endpoint["port"] in [port["name"] for port in instance["ports"]]
+    print("prometheus-token", secret(endpoint["authorization"]["credentials"]))
 
 rules = [rule for group in yaml.safe_load((folder / "alerts.yaml").read_text())["groups"] for rule in group["rules"]]
 panels = load_dashboard(folder / "dashboard.json").panels

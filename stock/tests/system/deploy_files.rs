@@ -5,10 +5,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
+use stock::settings::LEASE;
 use testkit::{RedisServer, eventually};
 
 use crate::support::own_process::own_process;
-use crate::support::service::Running;
+use crate::support::program::Service;
+use crate::support::service::{Client, Running};
 
 /// Labels that Prometheus adds.
 const ADDED: [&str; 2] = ["instance", "job"];
@@ -135,10 +137,69 @@ fn the_manifest_sets_variables_that_exist() {
         .unwrap();
     let shown = String::from_utf8_lossy(&output.stdout);
     assert!(
-        output.status.success() && pairs.clone().count() == 4,
+        output.status.success() && pairs.clone().count() == 5,
         "{output:?}"
     );
     for (name, _) in pairs {
         assert!(shown.contains(name), "{name} is not in {shown}");
     }
+}
+
+/// Checks that a token can read the metrics of a service with these `STOCK_TOKENS`, and change nothing.
+async fn assert_only_monitors(token: &str, tokens: &str) {
+    assert!(token.len() >= stock::settings::SHORTEST_TOKEN, "{token}");
+    let service = Service::start(&[("STOCK_TOKENS", tokens)]).await;
+    let prometheus = Client::new(service.url()).with_token(token);
+    assert_eq!(prometheus.get("/metrics").await.status, 200);
+    let refused = prometheus.change(1, "lock", json!({"quantity": 1})).await;
+    refused.is_problem(403, "forbidden");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prometheus_has_a_monitor_token_in_the_manifest_and_the_compose_file() {
+    let variables = told("env");
+    let mut variables = variables.iter();
+    let tokens = variables.find_map(|variable| variable.strip_prefix("STOCK_TOKENS="));
+    assert_only_monitors(&told("prometheus-token")[0], tokens.unwrap()).await;
+
+    let compose = include_str!("../../../docker-compose.yml");
+    let (_, default) = compose
+        .split_once("STOCK_TOKENS: ${STOCK_TOKENS:-")
+        .unwrap();
+    let (tokens, _) = default.split_once('}').unwrap();
+    assert_only_monitors(include_str!("../../../config/token"), tokens).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lock_node_of_the_manifest_admits_only_instances_and_is_ready_when_it_votes() {
+    assert_eq!(told("node-client"), ["Deployment 6379"]);
+    let (variables, probe, instance) = (told("node-env"), told("node-probe"), told("env"));
+    let arguments = told("node-arg").into_iter();
+    let node = arguments.fold(RedisServer::builder(), |node, word| node.arg(word));
+    let node = node.start().await.unwrap();
+    let lock = async |url: &str| {
+        let redlock = redlock::Redlock::builder().nodes([url]);
+        let redlock = redlock.ttl(LEASE).max_ttl(LEASE).node_timeout(LEASE / 2);
+        let redlock = redlock.build().unwrap();
+        redlock.try_lock("probe").await.map(drop)
+    };
+
+    // In its pod, the node has the default port.
+    let script = probe[2].replace("redis-cli", &format!("redis-cli -p {}", node.port()));
+    let is_ready = async || {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+        let mut command = tokio::process::Command::new(&probe[0]);
+        command.args([&probe[1], &script]);
+        command.envs(variables.iter().filter_map(|it| it.split_once('=')));
+        command.status().await.unwrap().success()
+    };
+    eventually(Duration::from_secs(60), is_ready).await;
+
+    let mut urls = instance
+        .iter()
+        .filter_map(|it| it.strip_prefix("REDLOCK_NODES="));
+    let (login, _) = urls.next().unwrap().split_once('@').unwrap();
+    lock(&format!("{login}@{}", node.addr())).await.unwrap();
+    let stranger = format!("{:?}", lock(&node.url()).await.unwrap_err());
+    assert!(stranger.to_lowercase().contains("auth"), "{stranger}");
 }

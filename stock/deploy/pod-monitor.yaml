@@ -1,0 +1,17 @@
+# Lets the Prometheus Operator scrape the instances of kubernetes.yaml, with their `monitor` token. Without the operator,
+# mount the secret `stock-monitor` in Prometheus, and name its file as `authorization.credentials_file`.
+
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: stock
+spec:
+  # The alerts expect the job `stock`.
+  jobLabel: app
+  selector:
+    matchLabels: { app: stock }
+  podMetricsEndpoints:
+    - port: http
+      authorization:
+        type: Bearer
+        credentials: { name: stock-monitor, key: token }

@@ -129,7 +129,7 @@ pub async fn main() -> ExitCode {
         return ExitCode::from(USAGE);
     }
     if let Err(error) = line_ends::check(&Cli::command()) {
-        logging::report(&error.to_string());
+        logging::report(&error);
         return ExitCode::from(USAGE);
     }
     let matches = without_unusable_variables(Cli::command())

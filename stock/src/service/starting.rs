@@ -23,7 +23,7 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
 use super::problem::{Code, Problem};
-use super::{BoundListener, Service, layers, router};
+use super::{BoundListener, Service, layers};
 
 /// How many connections are open at once.
 const CONNECTIONS: usize = 128;

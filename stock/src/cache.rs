@@ -19,6 +19,7 @@
 //! compares the generation. So the Redis must be a single server and no Redis Cluster.
 
 mod cached;
+mod finish_on_drop;
 mod local;
 mod pending;
 mod redis;

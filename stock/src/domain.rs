@@ -14,4 +14,5 @@ pub mod order;
 pub mod record;
 mod refusal;
 pub mod request;
+pub mod sku;
 pub mod unit_of_work;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use redlock::Redlock;
 use tokio::task::JoinHandle;
 
 pub use self::local_node::LocalNode;
@@ -52,7 +53,19 @@ impl Instance {
         failpoint::plant();
         let database = settings.database()?;
         check(settings, &database, mode)?;
-        let locks = Locks::new(settings, mode)?;
+        Self::open_store(settings, mode, Locks::new(settings, mode)?).await
+    }
+
+    /// Like [`open`](Self::open), with the lock manager of the caller in place of the lock nodes of the settings.
+    pub(crate) async fn open_with_locks(
+        settings: &Settings,
+        redlock: Redlock,
+    ) -> anyhow::Result<Self> {
+        Self::open_store(settings, Mode::Service, Locks::of_caller(redlock)).await
+    }
+
+    async fn open_store(settings: &Settings, mode: Mode, locks: Locks) -> anyhow::Result<Self> {
+        let database = settings.database()?;
         let writers = match settings.repository {
             RepositoryKind::Redlock | RepositoryKind::Resident => Writers::HoldLeases,
             RepositoryKind::RowLock => Writers::Queue,
@@ -78,7 +91,7 @@ impl Instance {
         locks: Locks,
     ) -> anyhow::Result<Self> {
         let (kind, database) = (settings.repository, settings.database()?);
-        prepare(settings, mode, store.as_ref(), &database).await?;
+        prepare(settings, mode, store.as_ref(), &database, &locks).await?;
         let inner = Inner::open(settings, &store, &locks).await?;
         // Resident records are in Redis already, so they are not cached.
         let near = cache::Settings {
@@ -109,6 +122,11 @@ impl Instance {
             locks,
             background,
         })
+    }
+
+    /// Stops unlocking expired holds and pruning the log.
+    pub(crate) fn stop_background(&self) {
+        self.background.abort();
     }
 
     /// The repository with its cache.
@@ -158,7 +176,7 @@ impl Instance {
                 .saturating_duration_since(Instant::now())
                 .max(Duration::from_millis(100))
         };
-        self.background.abort();
+        self.stop_background();
         let mut clean = true;
         let mut step = |name: &'static str, done: bool| {
             if !done {

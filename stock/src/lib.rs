@@ -21,6 +21,7 @@ pub mod domain;
 pub mod expiry;
 mod failpoint;
 pub mod instance;
+pub mod inventory;
 pub mod metrics;
 mod redis;
 pub mod redis_address;
@@ -31,6 +32,7 @@ pub mod settings;
 pub mod store;
 
 pub use self::domain::*;
+pub use self::inventory::{Error, ErrorKind, Inventory, NewRecord, RecordName, Selection};
 pub use self::repository::error;
 
 /// Runs the example of the README.

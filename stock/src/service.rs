@@ -1,7 +1,7 @@
 //! The HTTP service.
 //!
-//! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `stocks`, `operations`,
-//! `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs` makes the OpenAPI
+//! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `creation`,
+//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs` makes the OpenAPI
 //! description from the handlers.
 
 mod answer;
@@ -9,13 +9,16 @@ mod app;
 mod changes;
 mod code;
 mod control_room;
+mod creation;
 mod docs;
 mod guard;
 mod health;
 mod input;
 mod layers;
+mod lines;
 mod listen;
 mod memory;
+mod numbers;
 mod operations;
 mod page;
 mod problem;

@@ -2,6 +2,7 @@
 
 mod compose;
 mod every_database;
+mod inventory;
 mod migrations;
 mod scenarios;
 mod suite;

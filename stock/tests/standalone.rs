@@ -6,6 +6,7 @@ mod compatibility;
 mod domain;
 mod every_database;
 mod expiry;
+mod inventory;
 mod program;
 mod repository;
 mod service;

@@ -16,6 +16,7 @@ pub(crate) mod expiry;
 pub(crate) mod failpoints;
 pub(crate) mod figures;
 pub(crate) mod http;
+pub(crate) mod inventory;
 #[cfg(feature = "server-tests")]
 pub(crate) mod load;
 pub(crate) mod migrations;

@@ -9,6 +9,7 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Settings;
+use super::finish_on_drop::FinishOnDrop;
 use super::local::ReadStamp;
 use super::redis_task;
 use super::shared::Shared;
@@ -92,6 +93,11 @@ impl Cached {
     /// Cancel-safe.
     pub async fn connected(&self, within: Duration) -> bool {
         self.shared.has_redis && timeout(within, self.shared.connected()).await.is_ok()
+    }
+
+    /// A number that rises when the cache is cleared.
+    pub(crate) fn era(&self) -> u64 {
+        self.shared.local.era()
     }
 
     /// Loads records into both levels.
@@ -190,7 +196,7 @@ impl Cached {
     }
 
     /// Carries out a request, and caches the records of the answer.
-    async fn carry_out(self, request: Request) -> Result<Answer, RepositoryError> {
+    async fn apply_and_keep(self, request: Request) -> Result<Answer, RepositoryError> {
         let stamp = self.shared.local.stamp();
         let keys = request.keys();
         let outcome = self.inner.apply(request).await;
@@ -236,13 +242,7 @@ impl StockRepository for Cached {
 
     /// Continues if the future is dropped, so that the cache learns of the change.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        let done = tokio::spawn(self.clone().carry_out(request));
-        Box::pin(async {
-            match done.await {
-                Ok(outcome) => outcome,
-                Err(error) => std::panic::resume_unwind(error.into_panic()),
-            }
-        })
+        Box::pin(FinishOnDrop::new(self.clone().apply_and_keep(request)))
     }
 
     fn create(

@@ -136,6 +136,10 @@ impl Local {
         self.hears.load(Ordering::SeqCst)
     }
 
+    pub(super) fn era(&self) -> u64 {
+        self.era.load(Ordering::SeqCst)
+    }
+
     /// Drops all records and versions.
     pub(super) fn start_over(&self) {
         self.era.fetch_add(1, Ordering::SeqCst);

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// The largest quantity, level and id: 2^53 − 1, the last integer that every JSON parser reads exactly.
+/// The largest quantity and level: 2^53 − 1, the last integer that every JSON parser reads exactly.
 pub const MAX_INTEGER: u64 = (1 << 53) - 1;
 
 /// One of the seven operations on a stock record.
@@ -134,18 +134,21 @@ pub struct InvalidQuantity {
     pub least: u64,
 }
 
-/// The number of a product, a variant or a warehouse: 0 to 2^53 − 1.
+/// The number of a product, a variant or a warehouse: 0 to 2^63 − 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
 pub struct Id(u64);
 
 impl Id {
+    /// The largest id: 2^63 − 1, the last integer that the databases store.
+    pub const MAX: Self = Self(i64::MAX.cast_unsigned());
+
     /// The id `number`.
     ///
     /// # Errors
     ///
-    /// [`InvalidId`] above 2^53 − 1.
+    /// [`InvalidId`] above 2^63 − 1.
     pub fn new(number: u64) -> Result<Self, InvalidId> {
-        if number > MAX_INTEGER {
+        if number > Self::MAX.0 {
             return Err(InvalidId { number });
         }
         Ok(Self(number))
@@ -166,7 +169,7 @@ impl fmt::Display for Id {
 
 /// The error for an id that is too large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the id {number} is above {MAX_INTEGER}")]
+#[error("the id {number} is above {}", Id::MAX)]
 pub struct InvalidId {
     /// The id.
     pub number: u64,
@@ -186,7 +189,7 @@ impl StockKey {
     ///
     /// # Errors
     ///
-    /// [`InvalidId`] if either number is above 2^53 − 1.
+    /// [`InvalidId`] if either number is above 2^63 − 1.
     pub fn new(variant_id: u64, warehouse_id: u64) -> Result<Self, InvalidId> {
         Ok(Self {
             variant_id: Id::new(variant_id)?,
@@ -220,7 +223,10 @@ impl FromStr for StockKey {
 
 /// The error for a text that is no record key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a record is named VARIANT/WAREHOUSE, such as 42/0, each from 0 to {MAX_INTEGER}")]
+#[error(
+    "a record is named VARIANT/WAREHOUSE, such as 42/0, each from 0 to {}",
+    Id::MAX
+)]
 pub struct InvalidStockKey;
 
 impl fmt::Display for StockKey {
@@ -283,7 +289,7 @@ mod tests {
             "-1/0",
             "42/0/1",
             "42 / 0",
-            "9007199254740992/0",
+            "9223372036854775808/0",
         ] {
             assert_eq!(wrong.parse::<StockKey>(), Err(InvalidStockKey), "{wrong}");
         }
@@ -293,6 +299,6 @@ mod tests {
     fn the_lock_key_is_the_one_other_programs_use() {
         let key = StockKey::new(42, 0).unwrap();
         assert_eq!(key.lock_key(), "lock:product_stock:42:0");
-        assert!(StockKey::new(MAX_INTEGER + 1, 0).is_err());
+        assert!(StockKey::new(Id::MAX.get() + 1, 0).is_err());
     }
 }

@@ -19,6 +19,14 @@ pub struct StockRecord {
     pub version: u64,
 }
 
+impl StockRecord {
+    /// The units that can be ordered.
+    #[must_use]
+    pub fn available(&self) -> u64 {
+        self.levels.available()
+    }
+}
+
 /// A record, with the columns that only writers need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StockRow {

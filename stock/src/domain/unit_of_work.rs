@@ -112,12 +112,15 @@ impl UnitOfWork {
             });
         }
         let changes = self.changes_of(request)?;
-        changes
-            .iter()
-            .try_for_each(|change| self.check_expected(change))?;
+        for (index, change) in changes.iter().enumerate() {
+            self.check_expected(change)
+                .inspect_err(|_| request.refused_line.note(index))?;
+        }
         let mut draft = Draft::default();
-        for change in changes.iter() {
-            draft.apply(&self.state, request, change)?;
+        for (index, change) in changes.iter().enumerate() {
+            draft
+                .apply(&self.state, request, change)
+                .inspect_err(|_| request.refused_line.note(index))?;
         }
         if let Some(order) = request.order.as_ref().filter(|order| order.step.is_none()) {
             draft.renew_order(&self.state, request, order)?;

@@ -59,6 +59,21 @@ impl Locks {
         })
     }
 
+    /// The lock manager of a program that uses this library.
+    pub(super) fn of_caller(redlock: Redlock) -> Self {
+        Self {
+            redlock,
+            local: Vec::new(),
+            urls: Vec::new(),
+            lease: LEASE,
+        }
+    }
+
+    /// Whether the nodes are those of the settings. The nodes of a caller's lock manager are unknown.
+    pub(super) fn knows_nodes(&self) -> bool {
+        !(self.urls.is_empty() && self.local.is_empty())
+    }
+
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
         let builder = || {

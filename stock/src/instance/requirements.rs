@@ -3,7 +3,7 @@
 
 use anyhow::Context;
 
-use super::lock_nodes::lock_nodes;
+use super::lock_nodes::{Locks, lock_nodes};
 use super::mode::Mode;
 use crate::settings::{LEASE, RepositoryKind, Settings, SettingsError};
 use crate::store::{DatabaseUrl, Store};
@@ -44,6 +44,7 @@ pub(super) async fn prepare(
     mode: Mode,
     store: &Store,
     database: &DatabaseUrl,
+    locks: &Locks,
 ) -> anyhow::Result<()> {
     let tables = if settings.migrates() {
         store.migrate().await
@@ -55,7 +56,8 @@ pub(super) async fn prepare(
         warn_of_forgetfulness(store, database).await;
     }
     // Row locks need no lock nodes, and the demo has its own record.
-    if mode == Mode::Demo || settings.repository == RepositoryKind::RowLock {
+    if mode == Mode::Demo || settings.repository == RepositoryKind::RowLock || !locks.knows_nodes()
+    {
         return Ok(());
     }
     agree(&settings.nodes()?, store, database).await

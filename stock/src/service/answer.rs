@@ -9,16 +9,22 @@ use crate::domain::hold::Hold;
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LoggedEntry;
 use crate::domain::record::StockRecord;
+use crate::domain::sku::{Sku, WithSku};
+use crate::inventory::EarlierAnswer;
 use crate::store::Page;
 
 /// The stock of a variant in a warehouse.
-#[derive(Debug, Clone, Copy, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(super) struct Record {
     /// The id of the record.
     id: u64,
     /// The product that the variant belongs to.
     product_id: u64,
     variant_id: u64,
+    /// The SKU of the variant, in lists and in answers to requests that named it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    sku: Option<String>,
     /// 0 is the default warehouse.
     warehouse_id: u64,
     #[serde(flatten)]
@@ -27,16 +33,29 @@ pub(super) struct Record {
     version: u64,
 }
 
-impl From<StockRecord> for Record {
-    fn from(record: StockRecord) -> Self {
+impl Record {
+    pub(super) fn new(record: StockRecord, sku: Option<&Sku>) -> Self {
         Self {
             id: record.id,
             product_id: record.product_id.get(),
             variant_id: record.key.variant_id.get(),
+            sku: sku.map(Sku::to_string),
             warehouse_id: record.key.warehouse_id.get(),
             levels: record.levels.into(),
             version: record.version,
         }
+    }
+}
+
+impl From<StockRecord> for Record {
+    fn from(record: StockRecord) -> Self {
+        Self::new(record, None)
+    }
+}
+
+impl From<WithSku<StockRecord>> for Record {
+    fn from(WithSku { item, sku }: WithSku<StockRecord>) -> Self {
+        Self::new(item, sku.as_ref())
     }
 }
 
@@ -50,22 +69,25 @@ pub(super) struct Records {
 }
 
 impl Records {
-    pub(super) fn new(records: Vec<StockRecord>) -> Self {
+    /// The answer to a request. A repeated request has `holds`: the present holds of its orders.
+    pub(super) fn new(
+        records: Vec<StockRecord>,
+        sku_of: impl Fn(&StockRecord) -> Option<Sku>,
+        holds: Option<Vec<WithSku<Hold>>>,
+    ) -> Self {
+        let record = |record| Record::new(record, sku_of(&record).as_ref());
         Self {
-            records: records.into_iter().map(Record::from).collect(),
-            replay: Replay::default(),
+            records: records.into_iter().map(record).collect(),
+            replay: holds.map(Replay::new).unwrap_or_default(),
         }
     }
+}
 
-    /// The first answer to a repeated request, with the present holds of its orders.
-    pub(super) fn again(records: Vec<StockRecord>, holds: Vec<Hold>) -> Self {
-        let holds = holds.into_iter().map(HoldItem::from).collect();
+impl From<EarlierAnswer> for Records {
+    fn from(answer: EarlierAnswer) -> Self {
         Self {
-            replay: Replay {
-                replayed: Some(true),
-                holds: Some(holds),
-            },
-            ..Self::new(records)
+            records: answer.records.into_iter().map(Record::from).collect(),
+            replay: Replay::new(answer.holds),
         }
     }
 }
@@ -105,6 +127,15 @@ pub(super) struct Replay {
     holds: Option<Vec<HoldItem>>,
 }
 
+impl Replay {
+    fn new(holds: Vec<WithSku<Hold>>) -> Self {
+        Self {
+            replayed: Some(true),
+            holds: Some(holds.into_iter().map(HoldItem::from).collect()),
+        }
+    }
+}
+
 /// Units of a record.
 #[derive(Debug, Clone, Copy, Serialize, ToSchema)]
 pub(super) struct Levels {
@@ -134,6 +165,10 @@ impl From<StockLevels> for Levels {
 pub(super) struct LogItem {
     id: u64,
     variant_id: u64,
+    /// The SKU of the variant, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    sku: Option<String>,
     warehouse_id: u64,
     /// The id of the request.
     request_id: String,
@@ -153,12 +188,13 @@ pub(super) struct LogItem {
     created_at: String,
 }
 
-impl From<LoggedEntry> for LogItem {
-    fn from(logged: LoggedEntry) -> Self {
+impl From<WithSku<LoggedEntry>> for LogItem {
+    fn from(WithSku { item: logged, sku }: WithSku<LoggedEntry>) -> Self {
         let entry = logged.entry;
         Self {
             id: logged.id,
             variant_id: entry.key.variant_id.get(),
+            sku: sku.as_ref().map(Sku::to_string),
             warehouse_id: entry.key.warehouse_id.get(),
             request_id: entry.request_id.to_string(),
             order_id: entry.order_id.as_ref().map(ToString::to_string),
@@ -189,6 +225,10 @@ pub(super) struct HoldItem {
     id: u64,
     order_id: String,
     variant_id: u64,
+    /// The SKU of the variant, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    sku: Option<String>,
     warehouse_id: u64,
     /// Units that are ordered and not paid yet.
     locked: u64,
@@ -201,12 +241,13 @@ pub(super) struct HoldItem {
     expires_at: Option<String>,
 }
 
-impl From<Hold> for HoldItem {
-    fn from(hold: Hold) -> Self {
+impl From<WithSku<Hold>> for HoldItem {
+    fn from(WithSku { item: hold, sku }: WithSku<Hold>) -> Self {
         Self {
             // Holds in a list come from the database, so they have a number.
             id: hold.id.unwrap_or_default(),
             variant_id: hold.key.variant_id.get(),
+            sku: sku.as_ref().map(Sku::to_string),
             warehouse_id: hold.key.warehouse_id.get(),
             locked: hold.held.locked,
             reserved: hold.held.reserved,

@@ -9,18 +9,15 @@ use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::answer::Records;
 use super::changes::Feed;
 use super::control_room::ControlRoom;
 use super::health::Readiness;
 use super::problem::{Code, Problem};
-use crate::domain::record::StockRecord;
-use crate::domain::request::{OrderId, Request};
+use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
 use crate::instance::Instance;
-use crate::repository::StockRepository;
-use crate::repository::error::RepositoryError;
+use crate::inventory::{Error, Inventory};
 use crate::settings::Settings;
 
 /// How many clients may watch the control room at a time.
@@ -32,7 +29,7 @@ pub(super) type App = Arc<Shared>;
 /// What all handlers share.
 #[derive(Debug)]
 pub(super) struct Shared {
-    pub(super) instance: Arc<Instance>,
+    pub(super) inventory: Inventory,
     pub(super) settings: Settings,
     pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
@@ -60,7 +57,7 @@ impl Shared {
         // The remaining connections are for reads.
         let writes = settings.queue.min(settings.clients - settings.clients / 4);
         Self {
-            instance,
+            inventory: instance.into(),
             readiness: Readiness::default(),
             room,
             feed: Feed::default(),
@@ -72,10 +69,6 @@ impl Shared {
             watchers: Arc::new(Semaphore::new(WATCHERS)),
             settings,
         }
-    }
-
-    pub(super) fn repository(&self) -> &Arc<dyn StockRepository> {
-        self.instance.repository()
     }
 
     /// Announces the shutdown to load balancers.
@@ -107,50 +100,33 @@ impl Shared {
             .map_err(|_| Problem::overloaded())
     }
 
-    /// Runs a read with the request timeout. Cancelled when the client disconnects.
+    /// Runs a read with a permit and the request timeout. Cancelled when the client disconnects.
     pub(super) async fn read<T>(
         &self,
-        read: impl Future<Output = Result<T, RepositoryError>>,
+        read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
         let _permit = self
             .reads
             .try_acquire()
             .map_err(|_| Problem::overloaded())?;
+        self.in_time(read).await
+    }
+
+    /// Like [`read`](Self::read), for a request that has a permit already.
+    pub(super) async fn in_time<T>(
+        &self,
+        read: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Problem> {
         Ok(tokio::time::timeout(self.settings.request_timeout, read)
             .await
             .map_err(|_| too_slow())??)
-    }
-
-    /// The answer to a repeated request, with the present holds of its orders.
-    pub(super) async fn replayed(
-        &self,
-        records: Vec<StockRecord>,
-        orders: Vec<Option<OrderId>>,
-    ) -> Result<Records, Problem> {
-        let places = records
-            .iter()
-            .zip(orders)
-            .filter_map(|(record, order)| Some((record.id, order?)));
-        let mut places: Vec<_> = places.collect();
-        places.sort_unstable();
-        places.dedup();
-        if places.is_empty() {
-            return Ok(Records::again(records, Vec::new()));
-        }
-        let holds = async {
-            let mut transaction = self.repository().store().begin().await?;
-            let holds = transaction.find_holds(&places).await?;
-            transaction.rollback().await;
-            Ok(holds)
-        };
-        Ok(Records::again(records, self.read(holds).await?))
     }
 
     /// Runs work with the request timeout. The work continues if the client disconnects.
     pub(super) async fn finish<T: Send + 'static>(
         &self,
         permit: OwnedSemaphorePermit,
-        work: impl Future<Output = Result<T, RepositoryError>> + Send + 'static,
+        work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
         Ok(self
             .begin(permit, work)
@@ -159,19 +135,20 @@ impl Shared {
             .map_err(|_| Problem::internal())??)
     }
 
-    /// Carries out a request. It continues if the client disconnects. After the request timeout its outcome is unknown.
+    /// Runs the work of the request with this id, and counts its outcome. The work continues if the client disconnects.
+    /// After the request timeout its outcome is unknown.
     pub(super) async fn carry_out(
         &self,
         permit: OwnedSemaphorePermit,
-        request: Request,
+        id: RequestId,
+        work: impl Future<Output = Result<Answer, Error>> + Send + 'static,
     ) -> Result<Answer, Problem> {
         failpoint::leak();
-        let id = request.request_id.clone();
-        let (repository, requests) = (self.repository().clone(), self.room.requests.clone());
+        let requests = self.room.requests.clone();
         let work = async move {
             let began = Instant::now();
-            let answer = repository.apply(request).await;
-            requests.answered(&answer, began.elapsed());
+            let answer = work.await;
+            requests.count(answer.as_ref().map_err(Error::kind), began.elapsed());
             answer
         };
         match self.begin(permit, work).await {

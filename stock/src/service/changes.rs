@@ -35,7 +35,7 @@ pub(super) struct Feed(Mutex<Option<(Instant, Arc<Changes>)>>);
 impl Feed {
     /// Returns a cursor after the changes that the log has now. The log is read up to there, to find its gaps.
     async fn newest(&self, app: &Shared) -> Result<ChangeCursor, Problem> {
-        let store = app.repository().store();
+        let store = app.inventory.instance().store();
         let both = async { Ok((store.recent_cursor().await?, store.newest_change().await?)) };
         let (mut cursor, newest) = app.read(both).await?;
         while !cursor.contains(newest)
@@ -73,7 +73,7 @@ impl Feed {
             if !last.as_ref().is_some_and(is_usable) {
                 let began = Instant::now();
                 let found = app
-                    .read(async { Ok(app.repository().store().changes(cursor).await?) })
+                    .read(async { Ok(app.inventory.instance().store().changes(cursor).await?) })
                     .await?;
                 let pruned = || {
                     Problem::new(
@@ -91,7 +91,15 @@ impl Feed {
                 .entries
                 .iter()
                 .filter(|logged| !cursor.contains(logged.id));
-            let items: Vec<_> = new.cloned().map(Into::into).collect();
+            let items = app
+                .inventory
+                .with_skus(new.cloned().collect(), |logged| logged.entry.key);
+            let items: Vec<_> = app
+                .in_time(items)
+                .await?
+                .into_iter()
+                .map(Into::into)
+                .collect();
             *cursor = cursor.union(&changes.next);
             since = began;
             let is_over = !items.is_empty() || began + PAUSE > until;
@@ -120,7 +128,7 @@ pub(super) struct ChangesQuery {
     #[param(pattern = "^[0-9]+(,[0-9]+-[0-9]+)*$", example = "0")]
     after: Option<String>,
     /// How many seconds to wait for a change, at most 60.
-    #[param(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64, example = 0)]
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64, example = 0)]
     #[serde(default, deserialize_with = "id")]
     wait: Option<Id>,
 }

@@ -172,7 +172,7 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
         is_schema_newer,
         faults,
         ..
-    } = app.readiness.of(&app.instance).await;
+    } = app.readiness.of(app.inventory.instance()).await;
     let problem = |Fault { why, is_fatal, .. }: &Fault| {
         if *is_fatal {
             why.clone()

@@ -11,8 +11,8 @@ use utoipa::IntoParams;
 
 pub(super) use self::body::Body;
 use super::App;
-use super::problem::{Code, Problem};
-use crate::domain::operation::{Id, MAX_INTEGER, Quantity, StockKey};
+use super::problem::Problem;
+use crate::domain::operation::{Id, StockKey};
 use crate::store::{MAX_PAGE, PageSize};
 
 /// The parameters in a path.
@@ -47,11 +47,11 @@ impl<T: DeserializeOwned> FromRequestParts<App> for InQuery<T> {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 pub(super) struct RecordPath {
-    #[param(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 1)]
+    #[param(value_type = u64, maximum = 9_223_372_036_854_775_807_u64, example = 1)]
     #[serde(deserialize_with = "id")]
     variant_id: Id,
     /// 0 is the default warehouse.
-    #[param(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 0)]
+    #[param(value_type = u64, maximum = 9_223_372_036_854_775_807_u64, example = 0)]
     #[serde(deserialize_with = "id")]
     warehouse_id: Id,
 }
@@ -71,7 +71,7 @@ impl RecordPath {
 #[serde(deny_unknown_fields)]
 pub(super) struct PageQuery {
     /// The `next_cursor` of the previous page.
-    #[param(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
     pub(super) cursor: Option<Id>,
     /// Maximum number of items. The default is 100.
@@ -142,52 +142,7 @@ fn parse_id(text: &str) -> Result<Id, String> {
         .ok()
         .filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
     let id = number.and_then(|number| Id::new(number).ok());
-    id.ok_or_else(|| format!("expected whole numbers from 0 to {MAX_INTEGER}"))
-}
-
-/// Any JSON number in a body. Later checks refuse invalid ones with the code of their field.
-#[derive(Debug, Deserialize)]
-pub(super) struct Number(serde_json::Number);
-
-impl Number {
-    /// The number as a quantity.
-    pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
-        let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
-        let refused = || format!("the quantity is not a whole number from 0 to {MAX_INTEGER}");
-        quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, refused()))
-    }
-
-    /// The number as an id.
-    pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
-        Id::new(self.get(name)?).map_err(|error| Problem::invalid(format!("{name}: {error}")))
-    }
-
-    /// A whole number.
-    pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
-        self.whole().ok_or_else(|| {
-            Problem::invalid(format!(
-                "{name} is not a whole number from 0 to {MAX_INTEGER}"
-            ))
-        })
-    }
-
-    /// The value, if it is a whole number from 0 to 2^53 − 1. JSON Schema also counts 3.0 as whole, and some languages
-    /// send it.
-    #[allow(
-        clippy::cast_possible_truncation,
-        clippy::cast_sign_loss,
-        clippy::cast_precision_loss,
-        reason = "every whole number up to 2^53 − 1 is exact"
-    )]
-    fn whole(&self) -> Option<u64> {
-        let is_whole =
-            |number: &f64| number.fract() == 0.0 && (0.0..=MAX_INTEGER as f64).contains(number);
-        let written_as_float = || self.0.as_f64().filter(is_whole).map(|number| number as u64);
-        self.0
-            .as_u64()
-            .or_else(written_as_float)
-            .filter(|number| *number <= MAX_INTEGER)
-    }
+    id.ok_or_else(|| format!("expected whole numbers from 0 to {}", Id::MAX))
 }
 
 #[cfg(test)]
@@ -210,7 +165,7 @@ mod tests {
         );
         assert!(parameters("cursor=1&cursor=1").is_err());
         assert_eq!(parameters("cursor=7").unwrap().cursor.map(Id::get), Some(7));
-        for wrong in ["", "%2B1", "-1", "1.0", "9007199254740992", "%20"] {
+        for wrong in ["", "%2B1", "-1", "1.0", "9223372036854775808", "%20"] {
             let error = parameters(&format!("cursor={wrong}"))
                 .err()
                 .unwrap_or_default();
@@ -221,33 +176,6 @@ mod tests {
         }
         for wrong in ["limit=0", "limit=1001", "limit=x"] {
             assert!(parameters(wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn whole_numbers_are_taken_however_they_are_written() {
-        let read = |text: &str| serde_json::from_str::<Number>(text).unwrap().whole();
-        for (text, number) in [
-            ("0", 0),
-            ("3.0", 3),
-            ("1e2", 100),
-            ("9007199254740991", MAX_INTEGER),
-            ("-0", 0),
-        ] {
-            assert_eq!(read(text), Some(number), "{text}");
-        }
-        for text in [
-            "-1",
-            "1.5",
-            "9007199254740992",
-            "1e300",
-            "18446744073709551615",
-            "99999999999999999999",
-        ] {
-            assert_eq!(read(text), None, "{text}");
-        }
-        for text in ["\"1\"", "null", "true", "[1]"] {
-            assert!(serde_json::from_str::<Number>(text).is_err(), "{text}");
         }
     }
 }

@@ -1,23 +1,25 @@
 //! Changes: single operations, several operations all or nothing, and the answers to earlier requests.
 
-use std::collections::HashMap;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::App;
 use super::answer::{Changed, Records};
-use super::input::{Body, IdempotencyKey, InPath, Number, RecordPath};
+use super::input::{Body, IdempotencyKey, InPath, RecordPath};
+use super::lines::{NamedSkus, each_line, record_name, resolve};
+use super::numbers::{IdInput, Number, OrderIdInput};
 use super::problem::{Code, Problem};
-use crate::domain::log::LogEntry;
 use crate::domain::operation::{Operation, StockKey};
-use crate::domain::request::{Change, ExpiresIn, InvalidRequest, OrderId, Request, RequestId};
+use crate::domain::request::{
+    Change, ExpiresIn, InvalidRequest, MAX_CHANGES, OrderId, Request, RequestId,
+};
+use crate::domain::unit_of_work::Answer;
+use crate::inventory::{Error, RecordName};
 
 /// The header with the request id, under which the log has the request.
 const REQUEST: HeaderName = HeaderName::from_static("stock-request-id");
@@ -44,20 +46,16 @@ macro_rules! operation {
         pub(super) struct $name {
             $($own)*
             /// Number of units. For `reset` the counted stock, which may be 0.
-            #[schema(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 2)]
             quantity: Number,
             /// The order. Needed to lock units for an order, and later to pay, cancel or ship exactly these units.
-            #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "42")]
-            order_id: Option<String>,
+            order_id: Option<OrderIdInput>,
             /// Only for `lock` with an order: seconds until the units are available again if the order is not paid.
-            #[schema(value_type = Option<u64>, minimum = 1, maximum = 315_360_000, example = 900)]
+            /// At most ten years.
             expires_in: Option<Number>,
             /// Change the record only if it still has this version.
-            #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64, example = 0)]
             version: Option<Number>,
             /// Only for `reset`: change the record only if it still has this stock. For articles that sell while they are
             /// counted.
-            #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64, example = 10)]
             expected_stock: Option<Number>,
         }
 
@@ -66,7 +64,7 @@ macro_rules! operation {
                 let operation: Operation = operation.parse().map_err(InvalidRequest::from)?;
                 let mut change = Change::new(key, operation, self.quantity.quantity()?);
                 let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.get(name)).transpose();
-                change.order_id = self.order_id.as_deref().map(OrderId::new).transpose()?;
+                change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
                 change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
                 change.version = number(&self.version, "version")?;
                 change.expected_stock = number(&self.expected_stock, "expected_stock")?;
@@ -87,14 +85,27 @@ operation! {
 }
 
 operation! {
-    /// One of several operations.
+    /// One of several operations. It needs either `sku` or `variant_id`.
     Part {
-        #[schema(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 1)]
-        variant_id: Number,
-        #[schema(value_type = u64, maximum = 9_007_199_254_740_991_u64, example = 0)]
-        warehouse_id: Number,
+        #[schema(min_length = 1, max_length = 128)]
+        sku: Option<String>,
+        #[schema(value_type = Option<IdInput>)]
+        variant_id: Option<Number>,
+        /// The default is 0.
+        #[schema(value_type = Option<IdInput>)]
+        warehouse_id: Option<Number>,
         #[schema(value_type = Operation, example = "lock")]
         operation: String,
+    }
+}
+
+impl Part {
+    fn record_name(&self) -> Result<RecordName, Problem> {
+        record_name(
+            self.sku.as_deref(),
+            self.variant_id.as_ref(),
+            self.warehouse_id.as_ref(),
+        )
     }
 }
 
@@ -149,12 +160,12 @@ async fn change_record(
     Body(new, permit): Body<NewOperation>,
 ) -> Result<(HeaderMap, Json<Changed>), Problem> {
     let id = request_id(new.request_id.as_deref(), &sent)?;
-    let (headers, answer) = carry_out(
-        &app,
-        permit,
-        Request::one(new.change(record.key(), &path.operation)?).id(id),
-    )
-    .await?;
+    let request = Request::one(new.change(record.key(), &path.operation)?).id(id.clone());
+    let orders = orders_of(&request);
+    let inventory = app.inventory.clone();
+    let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
+    let answer = app.carry_out(permit, id, work).await?;
+    let (headers, answer) = respond(&app, answer, orders, &NamedSkus::default()).await?;
     Ok((
         headers,
         Json(Changed::new(answer).ok_or_else(Problem::internal)?),
@@ -176,22 +187,23 @@ async fn change_records(
     sent: HeaderMap,
     Body(batch, permit): Body<Batch>,
 ) -> Result<(HeaderMap, Json<Records>), Problem> {
-    let changes = batch.operations.iter().map(|part| {
-        let (variant_id, warehouse_id) = (
-            part.variant_id.id("variant_id")?,
-            part.warehouse_id.id("warehouse_id")?,
-        );
-        part.change(
-            StockKey {
-                variant_id,
-                warehouse_id,
-            },
-            &part.operation,
-        )
-    });
-    let request = Request::batch(changes.collect::<Result<_, Problem>>()?);
-    let request = request.id(request_id(batch.request_id.as_deref(), &sent)?);
-    let (headers, answer) = carry_out(&app, permit, request).await?;
+    let id = request_id(batch.request_id.as_deref(), &sent)?;
+    let count = batch.operations.len();
+    if count > MAX_CHANGES {
+        return Err(InvalidRequest::Changes { count }.into());
+    }
+    let names = each_line(&batch.operations, Part::record_name)?;
+    let (keys, skus) = resolve(&app, &names).await?;
+    let lines = batch.operations.iter().zip(&keys);
+    let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
+    let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;
+    let request = Request::batch(changes).id(id.clone());
+    let orders = orders_of(&request);
+    let inventory = app.inventory.clone();
+    let work = async move { inventory.apply(request).await };
+    let answer = app.carry_out(permit, id, work).await;
+    let answer = answer.map_err(|problem| skus.name_in(problem, &keys))?;
+    let (headers, answer) = respond(&app, answer, orders, &skus).await?;
     Ok((headers, Json(answer)))
 }
 
@@ -209,47 +221,24 @@ async fn read_request(
     InPath(id): InPath<String>,
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
-    let store = app.repository().store();
-    let entries = app
-        .read(async { Ok(store.find_requests(std::slice::from_ref(&id)).await?) })
-        .await?;
-    if entries.is_empty() {
-        return Err(Problem::new(
-            Code::NotFound,
-            "no request was carried out under this id",
-        ));
-    }
-    let keys: Vec<_> = entries.iter().map(|entry| entry.key).collect();
-    let rows = app
-        .read(async { Ok(store.read_many(&keys).await?) })
-        .await?;
-    let products: HashMap<_, _> = rows
-        .iter()
-        .map(|row| (row.record.id, row.record.product_id))
-        .collect();
-    let record = |entry: &LogEntry| Some(entry.record_after(*products.get(&entry.stock_id)?));
-    let records = entries.iter().filter_map(record).collect();
-    Ok(Json(
-        app.replayed(
-            records,
-            entries.into_iter().map(|entry| entry.order_id).collect(),
-        )
-        .await?,
-    ))
+    let answer = app.read(app.inventory.earlier_answer(&id)).await?;
+    let unknown = || Problem::new(Code::NotFound, "no request was carried out under this id");
+    Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
 
-/// Carries out a request. Returns the headers and the body of the answer.
-async fn carry_out(
+/// The order whose hold each change moves.
+fn orders_of(request: &Request) -> Vec<Option<OrderId>> {
+    let changes = request.changes.iter();
+    changes.map(|change| change.hold_of().cloned()).collect()
+}
+
+/// Returns the headers and the body of an answer. `orders` has the order of each of its records.
+pub(super) async fn respond(
     app: &App,
-    permit: OwnedSemaphorePermit,
-    request: Request,
+    answer: Answer,
+    orders: impl IntoIterator<Item = Option<OrderId>>,
+    skus: &NamedSkus,
 ) -> Result<(HeaderMap, Records), Problem> {
-    let orders: Vec<_> = request
-        .changes
-        .iter()
-        .map(|change| change.hold_of().cloned())
-        .collect();
-    let answer = app.carry_out(permit, request).await?;
     let mut headers = HeaderMap::new();
     // Ids are visible ASCII.
     if let Ok(id) = HeaderValue::from_str(answer.request_id.as_str()) {
@@ -259,10 +248,16 @@ async fn carry_out(
         REPLAYED,
         HeaderValue::from_static(if answer.replayed { "true" } else { "false" }),
     );
+    let mut holds = None;
     if answer.replayed {
-        return Ok((headers, app.replayed(answer.records, orders).await?));
+        let places = answer.records.iter().zip(orders);
+        let places = places
+            .filter_map(|(record, order)| Some((record.id, order?)))
+            .collect();
+        holds = Some(app.read(app.inventory.present_holds(places)).await?);
     }
-    Ok((headers, Records::new(answer.records)))
+    let records = Records::new(answer.records, |record| skus.of(record.key).cloned(), holds);
+    Ok((headers, records))
 }
 
 /// The request id, from the body or the header. It is required, because many clients repeat a request automatically

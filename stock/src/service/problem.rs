@@ -18,9 +18,10 @@ use super::code::ProblemCode;
 use super::guard::HEALTH;
 pub(super) use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
-use crate::domain::record::StockRecord;
 use crate::domain::request::{InvalidRequest, RequestId};
+use crate::domain::sku::Sku;
 use crate::domain::unit_of_work::Rejection;
+use crate::inventory::{Error, ErrorKind};
 use crate::repository::error::RepositoryError;
 
 /// The media type of problems.
@@ -61,12 +62,20 @@ pub(super) struct ProblemBody {
     request_id: Option<String>,
     /// The variant of the record that caused the error.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, maximum = 9_007_199_254_740_991_u64)]
+    #[schema(nullable = false, maximum = 9_223_372_036_854_775_807_u64)]
     variant_id: Option<u64>,
     /// The warehouse of that record.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, maximum = 9_007_199_254_740_991_u64)]
+    #[schema(nullable = false, maximum = 9_223_372_036_854_775_807_u64)]
     warehouse_id: Option<u64>,
+    /// The SKU that caused the error.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    sku: Option<String>,
+    /// The line that caused the error, in a request with a list of them. The first line is 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, minimum = 1)]
+    line: Option<usize>,
     /// The record that exists already.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -88,6 +97,8 @@ impl Problem {
             request_id: None,
             variant_id: None,
             warehouse_id: None,
+            sku: None,
+            line: None,
             record: None,
         };
         Self {
@@ -129,21 +140,22 @@ impl Problem {
         problem
     }
 
-    /// The record exists already, with other values than requested.
-    pub(super) fn exists(record: StockRecord) -> Self {
-        let StockRecord {
-            key,
-            product_id,
-            levels,
-            ..
-        } = record;
-        let stock = levels.stock();
-        let detail = format!(
-            "{key} exists with product {product_id} and {stock} units: operations change its stock"
-        );
-        let mut problem = Self::new(Code::AlreadyExists, detail).about(key);
-        problem.body.record = Some(record.into());
-        problem
+    /// Names the line that caused the error. The first line is 1.
+    pub(super) fn in_line(mut self, line: usize) -> Self {
+        self.body.detail = format!("line {line}: {}", self.body.detail);
+        self.body.line = Some(line);
+        self
+    }
+
+    /// The line that caused the error.
+    pub(super) fn line(&self) -> Option<usize> {
+        self.body.line
+    }
+
+    /// Names the SKU that caused the error.
+    pub(super) fn with_sku(mut self, sku: Option<&Sku>) -> Self {
+        self.body.sku = sku.map(Sku::to_string);
+        self
     }
 
     /// A bug in this program.
@@ -154,10 +166,10 @@ impl Problem {
         )
     }
 
-    /// Names the record that caused the error.
-    fn about(mut self, key: StockKey) -> Self {
-        self.body.variant_id = Some(key.variant_id.get());
-        self.body.warehouse_id = Some(key.warehouse_id.get());
+    /// Names the record that caused the error, unless one is named already.
+    pub(super) fn about(mut self, key: StockKey) -> Self {
+        self.body.variant_id.get_or_insert(key.variant_id.get());
+        self.body.warehouse_id.get_or_insert(key.warehouse_id.get());
         self
     }
 }
@@ -208,6 +220,31 @@ fn without_middle(text: &str, most: usize) -> Cow<'_, str> {
 impl From<InvalidRequest> for Problem {
     fn from(error: InvalidRequest) -> Self {
         Self::new(error.code(), error.to_string())
+    }
+}
+
+impl From<Error> for Problem {
+    fn from(error: Error) -> Self {
+        let plain = || Self::new(error.code(), error.kind().to_string());
+        let problem = match error.kind() {
+            ErrorKind::Repository(error) => error.clone().into(),
+            ErrorKind::UnknownSku { sku } => plain().with_sku(Some(sku)),
+            ErrorKind::AlreadyBound { sku, variant_id } => {
+                let mut problem = plain().with_sku(Some(sku));
+                problem.body.variant_id = Some(variant_id.get());
+                problem
+            }
+            ErrorKind::AlreadyExists { record } => {
+                let mut problem = plain().about(record.key);
+                problem.body.record = Some((*record).into());
+                problem
+            }
+            _ => plain(),
+        };
+        match error.line() {
+            Some(line) => problem.in_line(line),
+            None => problem,
+        }
     }
 }
 

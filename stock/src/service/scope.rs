@@ -52,7 +52,7 @@ pub(super) fn check_lines(scope: Scope, body: &Value) -> Result<(), Problem> {
         };
         if !is_allowed {
             let line = format!("`{operation}` in operations[{index}]");
-            return Err(forbidden(scope, &line));
+            return Err(forbidden(scope, &line).in_line(index + 1));
         }
     }
     Ok(())

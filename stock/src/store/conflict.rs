@@ -15,6 +15,8 @@ pub(crate) enum Cause {
     RowsLocked,
     #[error("the request has waited too long for its lease or its rows")]
     NotBegunInTime,
+    #[error("another writer has created one of the records or SKUs, or has taken one of the ids")]
+    CreatedMeanwhile,
     #[error("a lease has ended before the commit")]
     LeaseLost,
     #[error("the connection broke during the commit, and the transaction was rolled back")]

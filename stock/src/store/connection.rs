@@ -332,7 +332,7 @@ where
     values
         .iter()
         .fold(sqlx::query(text), |query, value| match value {
-            // All numbers are below 2^53.
+            // All numbers are below 2^63.
             Value::Number(number) => {
                 query.bind(number.map(|number| i64::try_from(number).unwrap_or(i64::MAX)))
             }

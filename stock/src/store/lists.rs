@@ -1,48 +1,17 @@
 //! Pages of records, log entries and holds.
 
+mod holds;
+mod records;
+
 use super::connection::Row;
 use super::statement::Statement;
-use super::{Filter, Page, PageSize, Store, StoreError, rows, statements};
+use super::{Page, PageSize, Store, StoreError, rows, statements};
 use crate::domain::hold::Hold;
 use crate::domain::log::LoggedEntry;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
-use crate::domain::record::{StockRecord, StockRow};
-use crate::domain::request::OrderId;
+use crate::domain::record::StockRow;
 
 impl Store {
-    /// A page of records by number. The cursor is the number of the last record.
-    pub async fn list(
-        &self,
-        filter: &Filter,
-        after: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<StockRecord>, StoreError> {
-        let statement = match filter {
-            Filter::AvailableBelow(units) => {
-                Statement::new(&statements::LIST_BELOW, [(*units).into()])
-            }
-            Filter::Variant(id) => Statement::new(&statements::LIST_VARIANT, [id.get().into()]),
-            Filter::Product(id) => Statement::new(&statements::LIST_PRODUCT, [id.get().into()]),
-            Filter::Variants {
-                variant_ids,
-                warehouse_id,
-            } => {
-                // A variant that is named twice is listed once.
-                let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
-                ids.sort_unstable();
-                ids.dedup();
-                Statement::new(&statements::LIST_VARIANTS, [])
-                    .rows(ids)
-                    .bind(warehouse_id.get())
-            }
-        };
-        let record = |row: &Row| Ok(rows::stock(row)?.record);
-        self.page(statement.bind(after.unwrap_or(0)), size, record, |record| {
-            record.id
-        })
-        .await
-    }
-
     /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty if there is no such record.
     pub async fn logs(
         &self,
@@ -62,26 +31,6 @@ impl Store {
         );
         self.page(statement, size, rows::logged, |logged| logged.entry.version)
             .await
-    }
-
-    /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of the last hold.
-    pub async fn holds(
-        &self,
-        order_id: &OrderId,
-        before: Option<u64>,
-        size: PageSize,
-    ) -> Result<Page<Hold>, StoreError> {
-        let statement = Statement::new(
-            &statements::HOLDS,
-            [
-                order_id.as_str().into(),
-                before.unwrap_or(MAX_INTEGER).into(),
-            ],
-        );
-        self.page(statement, size, rows::hold, |hold| {
-            hold.id.unwrap_or_default()
-        })
-        .await
     }
 
     /// A page of the holds whose time is over by the database's clock, by number. The cursor is the number of the last hold.

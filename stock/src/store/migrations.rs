@@ -32,6 +32,9 @@ const ALL: &[Files] = &[
     files!("0004_stock_lock_nodes"),
     files!("0005_stock_holds_lapsed"),
     files!("0006_product_stock_logs_notes"),
+    files!("0007_stock_skus"),
+    files!("0008_product_stocks_warehouse"),
+    files!("0009_stock_holds_open"),
 ];
 
 pub(super) static MYSQL: LazyLock<Migrator> = LazyLock::new(|| migrator(|files| files.mysql));

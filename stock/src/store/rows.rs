@@ -74,16 +74,21 @@ pub(super) fn id(row: &Row) -> Result<u64, StoreError> {
     row.unsigned("id")
 }
 
+/// The record in a row of `product_stocks`.
+pub(super) fn record(row: &Row) -> Result<StockRecord, StoreError> {
+    Ok(StockRecord {
+        id: id(row)?,
+        product_id: row.id("product_id")?,
+        key: key(row)?,
+        levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
+        version: row.unsigned("version")?,
+    })
+}
+
 /// A row of `product_stocks`.
 pub(super) fn stock(row: &Row) -> Result<StockRow, StoreError> {
     Ok(StockRow {
-        record: StockRecord {
-            id: id(row)?,
-            product_id: row.id("product_id")?,
-            key: key(row)?,
-            levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
-            version: row.unsigned("version")?,
-        },
+        record: record(row)?,
         fence: row.unsigned("fence")?,
         held: Held {
             locked: row.unsigned("held_locked")?,

@@ -12,5 +12,6 @@ mod proxies;
 mod scopes;
 mod settings;
 mod shutdown;
+mod skus;
 mod stocks;
 mod versions;

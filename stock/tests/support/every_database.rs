@@ -1,6 +1,7 @@
 //! Checks that hold on SQLite, MariaDB and MySQL alike. Each tier runs them on its database.
 
 pub(crate) mod fences;
+pub(crate) mod inventory;
 pub(crate) mod records;
 pub(crate) mod retention;
 pub(crate) mod schema;
@@ -16,6 +17,17 @@ macro_rules! tests {
                 tokens_grow_with_the_version,
                 row_locks_leave_the_token_as_it_is,
                 the_audit_notices_a_token_out_of_order,
+            }
+            inventory {
+                row_locks_keep_large_ids_and_name_refused_lines,
+                leases_keep_large_ids_and_name_refused_lines,
+                skus_are_compared_byte_by_byte,
+                a_thousand_records_are_created_once,
+                one_refused_line_creates_nothing,
+                a_variant_gets_its_sku_later,
+                concurrent_creators_agree_on_each_variant,
+                a_warehouse_narrows_every_list,
+                a_record_lists_its_open_holds_only,
             }
             records {
                 a_thousand_records_at_once,

@@ -96,6 +96,7 @@ impl PlacedOrder {
                 changes,
                 resident_access,
                 order: None,
+                refused_line: Default::default(),
             })
         };
         Self {

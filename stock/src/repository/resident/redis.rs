@@ -341,7 +341,11 @@ impl ResidentRedis {
         let mut rows = rows.to_vec();
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
         rows.dedup_by_key(|record| record.key);
-        let row = |record: &StockRecord| (hash(record.key), record.version, record::fields(record));
+        let row = |record: &StockRecord| {
+            // As text, because Lua would round large ids.
+            let fields = record::fields(record).map(|(name, value)| (name, value.to_string()));
+            (hash(record.key), record.version, fields)
+        };
         let order =
             |(place, refused): &Settled| (place.to_string(), refused.clone().unwrap_or_default());
         let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();

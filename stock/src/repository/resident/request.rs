@@ -209,9 +209,10 @@ fn records_after(
     let records = rows.iter().filter_map(CachedRow::promised);
     let mut records: HashMap<StockKey, StockRecord> =
         records.map(|record| (record.key, record)).collect();
-    let changes = request.changes.iter().map(|change| {
+    let changes = request.changes.iter().enumerate().map(|(index, change)| {
         let record = records.get_mut(&change.key).ok_or_else(again)?;
         let levels = record.levels.apply(change.operation, change.quantity);
+        let levels = levels.inspect_err(|_| request.refused_line.note(index));
         record.levels = levels.map_err(|reason| Rejection::refused(change.key, reason))?;
         Ok(*record)
     });

@@ -9,6 +9,7 @@ use metrics::{Counter, Histogram, counter, histogram};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::inventory::ErrorKind;
 use crate::repository::RepositoryError;
 
 /// How many records are remembered at most.
@@ -40,14 +41,23 @@ impl Requests {
 
     /// Reports the outcome of a request that took this long.
     pub fn answered(&self, answer: &Result<Answer, RepositoryError>, took: Duration) {
+        match answer {
+            Ok(answer) => self.count(Ok(answer), took),
+            Err(error) => self.count(Err(&error.clone().into()), took),
+        }
+    }
+
+    /// Like [`answered`](Self::answered), for requests to the inventory.
+    pub(in crate::service) fn count(&self, answer: Result<&Answer, &ErrorKind>, took: Duration) {
         self.seconds.record(took.as_secs_f64());
         let outcome = match answer {
             Ok(_) => &self.done,
-            Err(RepositoryError::Rejected(
-                Rejection::Refused { .. } | Rejection::NotFound { .. },
+            Err(ErrorKind::Repository(
+                RepositoryError::Rejected(Rejection::Refused { .. } | Rejection::NotFound { .. })
+                | RepositoryError::Invalid(_),
             )) => &self.refused,
-            Err(RepositoryError::Invalid(_)) => &self.refused,
-            Err(_) => &self.failed,
+            Err(ErrorKind::Repository(_)) => &self.failed,
+            Err(_) => &self.refused,
         };
         outcome.increment(1);
         // The records of a repeated answer may be old.

@@ -76,7 +76,7 @@ async fn hurt(
     State(app): State<App>,
     Path((number, action)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {
-    let local = &app.instance.locks().local;
+    let local = &app.inventory.instance().locks().local;
     let index = number
         .parse::<usize>()
         .ok()

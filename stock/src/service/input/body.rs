@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 use super::fields;
 use crate::service::memory::Allowance;
 use crate::service::problem::{Code, Problem};
-use crate::service::{App, scope};
+use crate::service::{App, lines, scope};
 use crate::settings::Scope;
 
 /// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
@@ -124,7 +124,7 @@ fn compressed(compression: &str) -> Problem {
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
     match Json::from_bytes(text) {
         Ok(Json(body)) => Ok(body),
-        Err(JsonRejection::JsonDataError(error)) => Err(Problem::invalid(error.body_text())),
+        Err(JsonRejection::JsonDataError(error)) => Err(lines::invalid_body(&error.body_text())),
         Err(error) => Err(Problem::new(Code::InvalidJson, error.body_text())),
     }
 }
@@ -133,15 +133,15 @@ fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
 fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
     let refused = |place: &str| {
         let detail = format!("{place} is a list; expected a JSON object with named fields");
-        Err(Problem::invalid(detail))
+        Problem::invalid(detail)
     };
     let Some(fields) = body.as_object() else {
-        return refused("the body");
+        return Err(refused("the body"));
     };
     for (name, field) in fields {
         let mut lines = field.as_array().into_iter().flatten();
         if let Some(index) = lines.position(Value::is_array) {
-            return refused(&format!("{name}[{index}]"));
+            return Err(refused(&format!("{name}[{index}]")).in_line(index + 1));
         }
     }
     Ok(())

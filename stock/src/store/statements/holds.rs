@@ -2,16 +2,6 @@
 
 use crate::store::statement::Sql;
 
-/// The holds of an order, newest first.
-pub(in crate::store) const HOLDS: Sql = Sql {
-    mysql: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
-            TIMESTAMPDIFF(MICROSECOND, '1970-01-01', expires_at) AS expires_at
-        FROM stock_holds WHERE order_id = ? AND id < ? ORDER BY id DESC LIMIT ?",
-    sqlite: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
-            CAST(ROUND((julianday(expires_at) - 2440587.5) * 86400000) AS INTEGER) * 1000 AS expires_at
-        FROM stock_holds WHERE order_id = ? AND id < ? ORDER BY id DESC LIMIT ?",
-};
-
 /// The holds whose time is over, by number. Reads all that are due.
 pub(in crate::store) const EXPIRED_HOLDS: Sql = Sql {
     mysql: "SELECT id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,

@@ -40,44 +40,9 @@ pub(in crate::store) const WRITE_ROWS: Sql = Sql {
         WHERE id = n.v ->> 10 AND version = n.v ->> 11 AND fence = n.v ->> 12",
 };
 
-/// Records with fewer available units, by number.
-pub(in crate::store) const LIST_BELOW: Sql = Sql::same(
-    "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-        version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
-    FROM product_stocks WHERE available_stock < ? AND id > ? ORDER BY id LIMIT ?",
-);
-
-/// Records of a variant, by number.
-pub(in crate::store) const LIST_VARIANT: Sql = Sql::same(
-    "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-        version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
-    FROM product_stocks WHERE variant_id = ? AND id > ? ORDER BY id LIMIT ?",
-);
-
-/// Records of a product, by number.
-pub(in crate::store) const LIST_PRODUCT: Sql = Sql::same(
-    "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-        version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
-    FROM product_stocks WHERE product_id = ? AND id > ? ORDER BY id LIMIT ?",
-);
-
 /// Resident records, by number.
 pub(in crate::store) const RESIDENTS: Sql = Sql::same(
     "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
         version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
     FROM product_stocks WHERE resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?",
 );
-
-/// Records of some variants in a warehouse, by number.
-pub(in crate::store) const LIST_VARIANTS: Sql = Sql {
-    mysql: "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-            version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
-        FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed
-            ORDER BY i LIMIT 1000000) AS k
-        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = k.i
-        WHERE warehouse_id = ? AND id > ? ORDER BY id LIMIT ?",
-    sqlite: "SELECT id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
-            version, fence, held_locked, held_reserved, pruned_version, resident_epoch, resident_sequence
-        FROM (SELECT value ->> 0 AS v FROM json_each(?)) AS k CROSS JOIN product_stocks ON variant_id = v
-        WHERE warehouse_id = ? AND id > ? ORDER BY id LIMIT ?",
-};

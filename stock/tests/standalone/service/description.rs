@@ -14,6 +14,7 @@ async fn everything_is_described_and_can_be_tried() {
         "/v1/stocks/{variant_id}/{warehouse_id}",
         "/v1/stocks/{variant_id}/{warehouse_id}/logs",
         "/v1/stocks/{variant_id}/{warehouse_id}/{operation}",
+        "/v1/stocks/{variant_id}/{warehouse_id}/holds",
         "/v1/operations",
         "/v1/orders/{order_id}/holds",
         "/v1/requests/{request_id}",
@@ -131,6 +132,11 @@ async fn every_field_has_an_example() {
     running
         .client
         .post("/v1/operations", example("Batch"))
+        .await
+        .ok();
+    running
+        .client
+        .post("/v1/stocks", example("NewRecords"))
         .await
         .ok();
 }

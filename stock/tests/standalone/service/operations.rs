@@ -131,7 +131,7 @@ async fn every_refusal_has_its_status_and_code() {
             422,
             "invalid_request",
         ),
-        ("lock", json!({"quantity": "1"}), 422, "invalid_request"),
+        ("lock", json!({"quantity": "one"}), 422, "invalid_request"),
         ("lock", json!({}), 422, "invalid_request"),
         (
             "lock",

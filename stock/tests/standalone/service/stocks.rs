@@ -170,18 +170,19 @@ async fn lists_come_in_pages() {
         "available_below=1&variant_id=1",
         "available_below=1&available_below=2",
         "variant_id=1&product_id=2",
-        "warehouse_id=0",
+        "sku=A&variant_id=1",
+        "sku=",
         "variant_id=",
         "variant_id=-1",
         "variant_id=1.0",
-        "variant_id=9007199254740992",
+        "variant_id=9223372036854775808",
         "variant_id=1&limit=0",
         "variant_id=1&limit=1001",
         "variant_id=1&cursor=x",
         "variant_id=1&variant_id=1",
         "variant_id=1&colour=red",
         "variant_ids=1,,2",
-        "variant_id=1&warehouse_id=0",
+        "variant_id=1&warehouse_id=-1",
     ] {
         client
             .get(&format!("/v1/stocks?{wrong}"))
@@ -257,7 +258,7 @@ async fn what_cannot_be_a_record_is_refused() {
         "/v1/stocks/x/0",
         "/v1/stocks/-1/0",
         "/v1/stocks/1.0/0",
-        "/v1/stocks/9007199254740992/0",
+        "/v1/stocks/9223372036854775808/0",
         "/v1/stocks/1/%FF",
     ] {
         client.get(path).await.is_problem(422, "invalid_request");
@@ -270,7 +271,10 @@ async fn what_cannot_be_a_record_is_refused() {
             "invalid_quantity",
         ),
         (json!({"product_id": -7, "stock": 1}), "invalid_request"),
-        (json!({"product_id": "7", "stock": 1}), "invalid_request"),
+        (
+            json!({"product_id": "seven", "stock": 1}),
+            "invalid_request",
+        ),
         (json!({"stock": 1}), "invalid_request"),
         (
             json!({"product_id": 7, "stock": 1, "colour": "red"}),

@@ -90,9 +90,8 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
         }
         let request = Request {
             request_id: RequestId::stored(id),
-            changes,
             resident_access: ResidentAccess::AnyEpoch,
-            order: None,
+            ..Request::batch(changes)
         };
         Some(Accepted {
             place: place.to_owned(),

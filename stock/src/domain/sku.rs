@@ -1,0 +1,117 @@
+//! The SKU: the name under which a shop knows a variant.
+
+use std::borrow::Borrow;
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+/// The longest SKU, in bytes.
+pub const MAX_SKU: usize = 128;
+
+/// How many characters of an invalid SKU its error quotes.
+const QUOTED: usize = 40;
+
+/// Another name of a variant: 1 to 128 bytes of UTF-8, without control characters and outer spaces.
+///
+/// SKUs are compared byte by byte. A variant has at most one, and it never changes.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Sku(Arc<str>);
+
+impl Sku {
+    /// Checks a SKU.
+    ///
+    /// # Errors
+    ///
+    /// [`InvalidSku`].
+    pub fn new(text: &str) -> Result<Self, InvalidSku> {
+        let reason = if text.is_empty() {
+            "is empty"
+        } else if text.len() > MAX_SKU {
+            "is too long"
+        } else if text.contains(char::is_control) {
+            "has a control character"
+        } else if text.trim() != text {
+            "begins or ends with a space"
+        } else {
+            return Ok(Self(text.into()));
+        };
+        Err(InvalidSku {
+            start: text.chars().take(QUOTED).collect(),
+            reason,
+        })
+    }
+
+    /// The characters.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for Sku {
+    type Err = InvalidSku;
+
+    fn from_str(text: &str) -> Result<Self, InvalidSku> {
+        Self::new(text)
+    }
+}
+
+impl fmt::Display for Sku {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Borrow<str> for Sku {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The error for a text that is no SKU. It quotes the first characters.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the SKU {start:?} {reason}; expected 1 to {MAX_SKU} bytes without control characters or outer spaces"
+)]
+pub struct InvalidSku {
+    start: String,
+    reason: &'static str,
+}
+
+/// A record, a hold or a log entry, and the SKU of its variant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WithSku<T> {
+    /// The record, the hold or the log entry.
+    pub item: T,
+    /// `None` if the variant has no SKU.
+    pub sku: Option<Sku>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skus_are_kept_as_they_are_written() {
+        for good in ["a", "007", "TEE M/ü", "=1+1", "<b>", "👕", &"ä".repeat(64)] {
+            assert_eq!(Sku::new(good).unwrap().as_str(), good);
+        }
+    }
+
+    #[test]
+    fn invalid_skus_get_a_short_error_with_the_cause() {
+        for (bad, cause) in [
+            ("", "is empty"),
+            (&"ä".repeat(65), "too long"),
+            (&"x".repeat(100_000), "too long"),
+            ("a\tb", "has a control character"),
+            ("a\u{85}b", "has a control character"),
+            (" a", "ends with a space"),
+            ("a\u{a0}", "ends with a space"),
+        ] {
+            let error = Sku::new(bad).unwrap_err().to_string();
+            assert!(error.contains(cause) && error.len() < 250, "{error}");
+        }
+    }
+}

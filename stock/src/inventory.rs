@@ -1,0 +1,116 @@
+//! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
+//!
+//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `requests` (changes),
+//! `lists`, `error`.
+
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "`ErrorKind` says what each error means"
+)]
+
+mod builder;
+mod create;
+mod error;
+mod lists;
+mod name;
+mod requests;
+mod skus;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use self::builder::InventoryBuilder;
+pub use self::create::{Created, MAX_NEW_RECORDS, NewRecord};
+pub use self::error::{Error, ErrorKind};
+pub use self::lists::Selection;
+pub use self::name::RecordName;
+pub use self::requests::EarlierAnswer;
+
+use self::skus::SkuCache;
+use crate::domain::record::StockRecord;
+use crate::instance::Instance;
+use crate::repository::{Read, StockRepository};
+use crate::store::Store;
+
+/// How long [`Inventory::close`] waits for requests in flight.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The stock of a shop: creates, reads and changes records. Needs a Tokio runtime.
+///
+/// Clones are cheap, and share connections and caches. Any number of processes may use one database, also beside
+/// `stock serve`. Expired holds are unlocked in the background, until the last clone is dropped or closed.
+#[derive(Debug, Clone)]
+pub struct Inventory {
+    instance: Arc<Instance>,
+    skus: Arc<SkuCache>,
+    /// Set if the instance belongs to this inventory alone.
+    _owner: Option<Arc<Owner>>,
+}
+
+/// Stops the background tasks of an instance when the last clone of its inventory is dropped.
+#[derive(Debug)]
+struct Owner(Arc<Instance>);
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.stop_background();
+    }
+}
+
+impl Inventory {
+    /// Begins to open the database at this URL: `sqlite:shop.db`, `mysql://…` or `mariadb://…`.
+    pub fn builder(database_url: &str) -> InventoryBuilder {
+        InventoryBuilder::new(database_url)
+    }
+
+    /// Returns a record, from the nearest cache that has it.
+    pub async fn get(&self, name: impl Into<RecordName>) -> Result<StockRecord, Error> {
+        Ok(self.read(name).await?.record)
+    }
+
+    /// Like [`get`](Self::get), and says which cache level had the record.
+    pub async fn read(&self, name: impl Into<RecordName>) -> Result<Read, Error> {
+        let key = self.key(name).await?;
+        Ok(self.repository().read(key).await?)
+    }
+
+    /// Finishes requests in flight, releases leases and closes the connections, for all clones. Returns false if that
+    /// took longer than 20 seconds. Answered changes are safe in any case.
+    pub async fn close(&self) -> bool {
+        self.instance.close(CLOSE_TIMEOUT).await
+    }
+
+    /// The parts behind the inventory: database, repository, cache and locks.
+    #[must_use]
+    pub fn instance(&self) -> &Arc<Instance> {
+        &self.instance
+    }
+
+    fn repository(&self) -> &dyn StockRepository {
+        self.instance.repository().as_ref()
+    }
+
+    fn store(&self) -> &Store {
+        self.instance.store()
+    }
+}
+
+impl From<Arc<Instance>> for Inventory {
+    fn from(instance: Arc<Instance>) -> Self {
+        Self {
+            instance,
+            skus: Arc::new(SkuCache::new()),
+            _owner: None,
+        }
+    }
+}
+
+impl From<Instance> for Inventory {
+    fn from(instance: Instance) -> Self {
+        let instance = Arc::new(instance);
+        Self {
+            _owner: Some(Arc::new(Owner(instance.clone()))),
+            ..instance.into()
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Creates records and binds SKUs, all or nothing.
+//!
+//! An attempt reads what exists, and inserts the rest in one transaction. It locks nothing before. If another creator
+//! was faster, a unique key refuses the insert, and the next attempt finds that creator's rows.
+
+mod bindings;
+mod new_record;
+
+use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+pub use self::new_record::{MAX_NEW_RECORDS, NewRecord};
+
+use self::bindings::Bindings;
+use self::new_record::{Line, check};
+use super::Inventory;
+use super::error::{Error, ErrorKind};
+use super::name::RecordName;
+use crate::domain::code::Code;
+use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::domain::record::StockRecord;
+use crate::domain::sku::Sku;
+use crate::store::conflict::Cause;
+use crate::store::creation::NewRow;
+use crate::store::{Creation, StoreError};
+
+/// The ids that new SKUs get. Spreadsheets show numbers of eleven digits unchanged.
+const PICKED_IDS: Range<u64> = 10_000_000_000..100_000_000_000;
+
+/// How long attempts are repeated while other creators are in the way.
+const PATIENCE: Duration = Duration::from_secs(15);
+
+/// A record that was created, or existed already.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Created {
+    /// The record as the database has it now.
+    pub record: StockRecord,
+    /// The SKU, if the line named one.
+    pub sku: Option<Sku>,
+    /// False if the record existed. It is unchanged then.
+    pub is_new: bool,
+}
+
+impl Inventory {
+    /// Creates a record with `stock` available units. Can be repeated: see [`create_all`](Self::create_all).
+    pub async fn create(
+        &self,
+        name: impl Into<RecordName>,
+        stock: u64,
+    ) -> Result<StockRecord, Error> {
+        let created = self.create_all([NewRecord::new(name, stock)]).await;
+        Ok(created.map_err(Error::without_line)?[0].record)
+    }
+
+    /// Creates 1 to 1,000 records, all or nothing, and returns them in the same order.
+    ///
+    /// The call can be repeated. A record that exists is left as it is, if it has the same product, and has the same
+    /// stock or was created with it. Otherwise the code of the error is `already_exists`, as for a SKU or a variant
+    /// that is bound otherwise. The error names the [line](Error::line).
+    ///
+    /// # Cancel safety
+    ///
+    /// All records are created or none. Repeat the call to be sure.
+    pub async fn create_all(
+        &self,
+        records: impl IntoIterator<Item = impl Into<NewRecord>>,
+    ) -> Result<Vec<Created>, Error> {
+        let lines = check(records)?;
+        let until = Instant::now() + PATIENCE;
+        loop {
+            match self.try_to_create(&lines).await {
+                Err(error) if error.code() == Code::StoreConflict && Instant::now() < until => {
+                    let pause = Duration::from_millis(rand::random_range(1..20));
+                    tokio::time::sleep(pause).await;
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Creates a single record by its ids, and keeps it in the cache. Can be repeated like
+    /// [`create_all`](Self::create_all).
+    pub(crate) async fn put(
+        &self,
+        key: StockKey,
+        product_id: Id,
+        stock: Quantity,
+    ) -> Result<Creation, Error> {
+        let creation = self.repository().create(product_id, key, stock).await?;
+        if let Creation::Existing(record) = creation {
+            let line = Line {
+                sku: None,
+                variant_id: Some(key.variant_id),
+                warehouse_id: key.warehouse_id,
+                product_id: Some(product_id),
+                stock,
+            };
+            let checked = self.check_repeats(&[(0, &line, record)]).await;
+            checked.map_err(Error::without_line)?;
+        }
+        Ok(creation)
+    }
+
+    async fn try_to_create(&self, lines: &[Line]) -> Result<Vec<Created>, Error> {
+        let mut bindings = Bindings::read(self.store(), lines).await?;
+        let picked = self.pick_ids(bindings.unbound(lines), lines).await?;
+        let keys = bindings.keys(lines, picked)?;
+        let wanted = distinct_rows(lines, &keys)?;
+        let distinct: Vec<_> = wanted.keys().copied().collect();
+        let existing = self.store().read_many(&distinct).await?;
+        let existing = by_key(existing.into_iter().map(|row| row.record));
+        let repeats = lines.iter().zip(&keys).enumerate();
+        let repeats: Vec<_> = repeats
+            .filter_map(|(index, (line, key))| Some((index, line, *existing.get(key)?)))
+            .collect();
+        self.check_repeats(&repeats).await?;
+
+        let missing = wanted.into_values();
+        let missing: Vec<_> = missing
+            .filter(|row| !existing.contains_key(&row.key))
+            .collect();
+        let new_bindings = bindings.into_new();
+        let inserted = by_key(self.store().insert(&new_bindings, &missing).await?);
+        for binding in &new_bindings {
+            self.skus.forget(&binding.sku, binding.variant_id);
+        }
+        let created = |(line, key): (&Line, &StockKey)| Created {
+            record: *inserted.get(key).unwrap_or_else(|| &existing[key]),
+            sku: line.sku.clone(),
+            is_new: inserted.contains_key(key),
+        };
+        Ok(lines.iter().zip(&keys).map(created).collect())
+    }
+
+    /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into indexes fast. The
+    /// start is random, so that concurrent creators do not meet.
+    async fn pick_ids(&self, count: usize, lines: &[Line]) -> Result<Range<u64>, Error> {
+        if count == 0 {
+            return Ok(0..0);
+        }
+        let first = rand::random_range(PICKED_IDS.start..PICKED_IDS.end - count as u64);
+        let ids = first..first + count as u64;
+        let named = lines
+            .iter()
+            .flat_map(|line| [line.variant_id, line.product_id]);
+        let is_named = named.flatten().any(|id| ids.contains(&id.get()));
+        if is_named || self.store().uses_ids(&ids).await? {
+            return Err(StoreError::from(Cause::CreatedMeanwhile).into());
+        }
+        Ok(ids)
+    }
+
+    /// Checks that lines only repeat the creation of their records, which exist. Each line comes with its index.
+    async fn check_repeats(&self, repeats: &[(usize, &Line, StockRecord)]) -> Result<(), Error> {
+        let differs = |line: &Line, record: &StockRecord| record.levels.stock() != line.stock.get();
+        let changed = repeats
+            .iter()
+            .filter(|(_, line, record)| differs(line, record));
+        let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
+        let first_stocks = self.store().first_stocks(&changed).await?;
+        for &(index, line, record) in repeats {
+            // If the log no longer has the creation, the line may be a repeat.
+            let first_stock = first_stocks.get(&record.id);
+            let has_other_stock = differs(line, &record)
+                && first_stock.is_some_and(|stock| *stock != line.stock.get());
+            if has_other_stock || line.product_id.is_some_and(|id| id != record.product_id) {
+                return Err(Error::from(ErrorKind::AlreadyExists { record }).at(index));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// One row for each record that the lines name. Lines that name the same record must agree.
+fn distinct_rows(lines: &[Line], keys: &[StockKey]) -> Result<BTreeMap<StockKey, NewRow>, Error> {
+    let mut rows = BTreeMap::new();
+    for (index, (line, &key)) in lines.iter().zip(keys).enumerate() {
+        let row = NewRow {
+            key,
+            product_id: line.product_id.unwrap_or(key.variant_id),
+            stock: line.stock,
+        };
+        if *rows.entry(key).or_insert(row) != row {
+            let first = keys.iter().take_while(|other| **other != key).count() + 1;
+            let reason = format!("line {first} has the same record with another stock or product");
+            return Err(Error::invalid(reason).at(index));
+        }
+    }
+    Ok(rows)
+}
+
+fn by_key(records: impl IntoIterator<Item = StockRecord>) -> HashMap<StockKey, StockRecord> {
+    let records = records.into_iter();
+    records.map(|record| (record.key, record)).collect()
+}

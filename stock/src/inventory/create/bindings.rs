@@ -1,0 +1,103 @@
+//! Decides which variant each new record belongs to, and which SKUs have to be bound.
+
+use std::collections::{HashMap, HashSet};
+use std::ops::Range;
+
+use super::new_record::Line;
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::sku::Sku;
+use crate::inventory::error::{Error, ErrorKind};
+use crate::store::Store;
+use crate::store::skus::Binding;
+
+/// The bindings that concern some lines: those of the database, and new ones.
+#[derive(Default)]
+pub(super) struct Bindings {
+    variants: HashMap<Sku, Id>,
+    skus: HashMap<Id, Sku>,
+    new: Vec<Binding>,
+}
+
+impl Bindings {
+    /// Reads the bindings from the database, never from a cache. Adds those of lines with both a SKU and a variant.
+    pub(super) async fn read(store: &Store, lines: &[Line]) -> Result<Self, Error> {
+        let with_sku = || lines.iter().filter(|line| line.sku.is_some());
+        let skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
+        let variant_ids: Vec<_> = with_sku().filter_map(|line| line.variant_id).collect();
+        let mut stored = store.bindings_of_skus(&skus).await?;
+        stored.extend(store.bindings_of_variants(&variant_ids).await?);
+        let mut bindings = Self::default();
+        stored
+            .into_iter()
+            .for_each(|binding| bindings.know(binding));
+        for (index, line) in lines.iter().enumerate() {
+            if let (Some(sku), Some(variant_id)) = (&line.sku, line.variant_id) {
+                let bound = bindings.bind(sku, variant_id);
+                bound.map_err(|error| error.at(index))?;
+            }
+        }
+        Ok(bindings)
+    }
+
+    /// How many SKUs of these lines have no variant yet.
+    pub(super) fn unbound(&self, lines: &[Line]) -> usize {
+        let skus = lines.iter().filter_map(|line| line.sku.as_ref());
+        let unbound = skus.filter(|sku| !self.variants.contains_key(*sku));
+        unbound.collect::<HashSet<_>>().len()
+    }
+
+    /// The key of each line. SKUs without a variant take one of the `free` ids, which has enough for all of them.
+    pub(super) fn keys(
+        &mut self,
+        lines: &[Line],
+        free: Range<u64>,
+    ) -> Result<Vec<StockKey>, Error> {
+        let mut next = free.start;
+        let mut keys = Vec::with_capacity(lines.len());
+        for line in lines {
+            let bound = line.sku.as_ref().and_then(|sku| self.variants.get(sku));
+            let variant_id = match line.variant_id.or(bound.copied()) {
+                Some(variant_id) => variant_id,
+                None => {
+                    next += 1;
+                    Id::new(next - 1)?
+                }
+            };
+            if let Some(sku) = &line.sku {
+                self.bind(sku, variant_id)?;
+            }
+            keys.push(StockKey {
+                variant_id,
+                warehouse_id: line.warehouse_id,
+            });
+        }
+        Ok(keys)
+    }
+
+    /// The bindings that the database does not have, sorted by SKU.
+    pub(super) fn into_new(mut self) -> Vec<Binding> {
+        self.new.sort_unstable_by(|a, b| a.sku.cmp(&b.sku));
+        self.new
+    }
+
+    fn bind(&mut self, sku: &Sku, variant_id: Id) -> Result<(), Error> {
+        let (sku, variant_id) = match (self.variants.get(sku), self.skus.get(&variant_id)) {
+            (Some(bound), _) if *bound == variant_id => return Ok(()),
+            (Some(other_variant), _) => (sku.clone(), *other_variant),
+            (None, Some(other_sku)) => (other_sku.clone(), variant_id),
+            (None, None) => {
+                let sku = sku.clone();
+                let binding = Binding { sku, variant_id };
+                self.new.push(binding.clone());
+                self.know(binding);
+                return Ok(());
+            }
+        };
+        Err(ErrorKind::AlreadyBound { sku, variant_id }.into())
+    }
+
+    fn know(&mut self, Binding { sku, variant_id }: Binding) {
+        self.variants.insert(sku.clone(), variant_id);
+        self.skus.insert(variant_id, sku);
+    }
+}

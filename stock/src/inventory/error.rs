@@ -1,0 +1,181 @@
+//! The one error type of [`Inventory`](super::Inventory).
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::domain::code::Code;
+use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
+use crate::domain::record::StockRecord;
+use crate::domain::request::{InvalidRequest, RefusedLine};
+use crate::domain::sku::{InvalidSku, Sku};
+use crate::domain::unit_of_work::Rejection;
+use crate::repository::RepositoryError;
+use crate::store::StoreError;
+
+/// Why a call failed. Nothing has changed, unless the [`code`](Self::code) is `outcome_unknown`.
+///
+/// A call may succeed later if the [status](Code::status) of its code is 503. Repeat a change with its request id.
+#[derive(Debug, Clone)]
+pub struct Error {
+    kind: Box<ErrorKind>,
+    line: Option<usize>,
+}
+
+/// The cause of an [`Error`].
+#[derive(Debug, Clone, thiserror::Error)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the messages say it")]
+pub enum ErrorKind {
+    /// An invalid or refused request, or a failure of the database, the lock nodes or Redis.
+    #[error(transparent)]
+    Repository(#[from] RepositoryError),
+    #[error(transparent)]
+    InvalidSku(#[from] InvalidSku),
+    #[error(transparent)]
+    InvalidId(#[from] InvalidId),
+    /// Any other invalid argument.
+    #[error("{0}")]
+    Invalid(String),
+    #[error("no variant has the SKU `{sku}`")]
+    UnknownSku { sku: Sku },
+    /// The SKU or the variant is bound otherwise than requested. The fields have the binding that exists.
+    #[error(
+        "the SKU `{sku}` belongs to variant {variant_id}: a SKU has one variant, and a variant has one SKU"
+    )]
+    AlreadyBound { sku: Sku, variant_id: Id },
+    /// The record exists with another product, or was created with another stock.
+    #[error(
+        "{} exists with product {} and {} units: operations change its stock",
+        record.key, record.product_id, record.levels.stock()
+    )]
+    AlreadyExists { record: StockRecord },
+    /// Only from [`open`](super::InventoryBuilder::open).
+    #[error(transparent)]
+    Open(Arc<dyn std::error::Error + Send + Sync>),
+}
+
+impl Error {
+    /// The stable name of this kind of error, as the HTTP service gives it.
+    #[must_use]
+    pub fn code(&self) -> Code {
+        match self.kind() {
+            ErrorKind::Repository(error) => error.code(),
+            ErrorKind::InvalidSku(_) | ErrorKind::InvalidId(_) | ErrorKind::Invalid(_) => {
+                Code::InvalidRequest
+            }
+            ErrorKind::UnknownSku { .. } => Code::NotFound,
+            ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
+            ErrorKind::Open(_) => Code::NotReady,
+        }
+    }
+
+    /// The cause, with its values.
+    #[must_use]
+    pub fn kind(&self) -> &ErrorKind {
+        &self.kind
+    }
+
+    /// The line that caused the error, if the call had a list of them. The first line is 1.
+    #[must_use]
+    pub fn line(&self) -> Option<usize> {
+        self.line
+    }
+
+    /// The record that caused the error, if its key is known.
+    #[must_use]
+    pub fn key(&self) -> Option<StockKey> {
+        match self.kind() {
+            ErrorKind::Repository(RepositoryError::Rejected(
+                Rejection::Refused { key, .. }
+                | Rejection::NotFound { key }
+                | Rejection::Resident { key },
+            )) => Some(*key),
+            ErrorKind::AlreadyExists { record } => Some(record.key),
+            _ => None,
+        }
+    }
+
+    /// An invalid argument.
+    pub(crate) fn invalid(reason: impl Into<String>) -> Self {
+        ErrorKind::Invalid(reason.into()).into()
+    }
+
+    /// Blames the element at this index of the caller's list.
+    pub(crate) fn at(mut self, index: usize) -> Self {
+        self.line = Some(index + 1);
+        self
+    }
+
+    /// Blames the line whose record has caused the error, if one has. `keys` has the record of each line.
+    pub(crate) fn at_record(self, keys: &[StockKey], refused: &RefusedLine) -> Self {
+        let Some(key) = self.key() else {
+            return self;
+        };
+        // A line of an order may be refused in another warehouse than its first one.
+        let is_of_variant = |line: &StockKey| line.variant_id == key.variant_id;
+        let is_decided = matches!(
+            self.kind(),
+            ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused { .. }))
+        );
+        let noted = refused.index();
+        if is_decided && keys.get(noted).is_some_and(is_of_variant) {
+            return self.at(noted);
+        }
+        // Any other error concerns all lines of the record alike.
+        match keys.iter().position(|line| *line == key) {
+            Some(index) => self.at(index),
+            None => self,
+        }
+    }
+
+    /// For calls with a single record.
+    pub(crate) fn without_line(mut self) -> Self {
+        self.line = None;
+        self
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            Some(line) => write!(f, "line {line}: {}", self.kind),
+            None => self.kind.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for Error {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        self.kind.source()
+    }
+}
+
+impl From<ErrorKind> for Error {
+    fn from(kind: ErrorKind) -> Self {
+        Self {
+            kind: Box::new(kind),
+            line: None,
+        }
+    }
+}
+
+/// Lets `?` convert these errors, through the type after the arrow.
+macro_rules! convert {
+    ($($source:ty => $through:ty,)*) => {$(
+        impl From<$source> for Error {
+            fn from(error: $source) -> Self {
+                <$through>::from(error).into()
+            }
+        }
+    )*};
+}
+
+convert! {
+    RepositoryError => ErrorKind,
+    InvalidSku => ErrorKind,
+    InvalidId => ErrorKind,
+    StoreError => RepositoryError,
+    Rejection => RepositoryError,
+    InvalidRequest => RepositoryError,
+    InvalidQuantity => InvalidRequest,
+}

@@ -1,0 +1,168 @@
+//! Pages of records, log entries and holds, each with its SKU.
+
+use super::Inventory;
+use super::error::Error;
+use super::name::RecordName;
+use crate::domain::hold::Hold;
+use crate::domain::log::LoggedEntry;
+use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
+use crate::domain::record::StockRecord;
+use crate::domain::request::OrderId;
+use crate::domain::sku::{Sku, WithSku};
+use crate::store::{Filter, Page, PageSize};
+
+/// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Selection {
+    records: Records,
+    warehouse_id: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Records {
+    AvailableBelow(u64),
+    Sku(String),
+    Variant(u64),
+    Variants(Vec<u64>),
+    Product(u64),
+}
+
+impl Selection {
+    /// All records.
+    pub fn all() -> Self {
+        Self::available_below(MAX_INTEGER + 1)
+    }
+
+    /// The records with fewer available units than this. The database reads one record after another until the page is
+    /// full.
+    pub fn available_below(units: u64) -> Self {
+        Self::of(Records::AvailableBelow(units))
+    }
+
+    /// The records of the variant with this SKU. An unknown SKU has none.
+    pub fn sku(sku: impl Into<String>) -> Self {
+        Self::of(Records::Sku(sku.into()))
+    }
+
+    /// The records of a variant.
+    pub fn variant(variant_id: u64) -> Self {
+        Self::of(Records::Variant(variant_id))
+    }
+
+    /// The records of these variants in one warehouse, which is 0 unless it is set.
+    pub fn variants(variant_ids: impl IntoIterator<Item = u64>) -> Self {
+        Self::of(Records::Variants(variant_ids.into_iter().collect()))
+    }
+
+    /// The records of all variants of a product.
+    pub fn product(product_id: u64) -> Self {
+        Self::of(Records::Product(product_id))
+    }
+
+    /// Leaves out the records of other warehouses.
+    pub fn warehouse(mut self, warehouse_id: u64) -> Self {
+        self.warehouse_id = Some(warehouse_id);
+        self
+    }
+
+    fn of(records: Records) -> Self {
+        Self {
+            records,
+            warehouse_id: None,
+        }
+    }
+}
+
+impl Inventory {
+    /// Returns a page of records from the database, oldest first. `cursor` is the `next` of the previous page.
+    pub async fn list(
+        &self,
+        selection: &Selection,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, Error> {
+        let warehouse_id = selection.warehouse_id.map(Id::new).transpose()?;
+        let filter = match &selection.records {
+            Records::AvailableBelow(units) => Filter::AvailableBelow(*units),
+            Records::Variant(id) => Filter::Variant(Id::new(*id)?),
+            Records::Product(id) => Filter::Product(Id::new(*id)?),
+            Records::Variants(ids) => Filter::Variants {
+                variant_ids: ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?,
+                warehouse_id: warehouse_id.unwrap_or_default(),
+            },
+            Records::Sku(sku) => {
+                let variants = self.variants_of(&[Sku::new(sku)?]).await?;
+                let Some(variant_id) = variants.into_values().next() else {
+                    return Ok(Page {
+                        items: Vec::new(),
+                        next: None,
+                    });
+                };
+                Filter::Variant(variant_id)
+            }
+        };
+        let page = self
+            .store()
+            .list_with_skus(&filter, warehouse_id, cursor, size);
+        Ok(page.await?)
+    }
+
+    /// Returns a page of the changes of a record, newest first.
+    pub async fn log(
+        &self,
+        name: impl Into<RecordName>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<LoggedEntry>>, Error> {
+        let key = self.key(name).await?;
+        self.repository().write_back(&[key]).await?;
+        let page = self.store().logs(key, cursor, size).await?;
+        if page.items.is_empty() {
+            // The log is empty if it was pruned, or if there is no such record.
+            self.repository().get(key).await?;
+        }
+        self.page_with_skus(page, |logged| logged.entry.key).await
+    }
+
+    /// Returns a page of the open holds of a record, newest first.
+    pub async fn open_holds(
+        &self,
+        name: impl Into<RecordName>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<Hold>>, Error> {
+        let key = self.key(name).await?;
+        self.repository().write_back(&[key]).await?;
+        let record = self.repository().get(key).await?;
+        let page = self.store().open_holds(record.id, cursor, size).await?;
+        self.page_with_skus(page, |hold| hold.key).await
+    }
+
+    /// Returns a page of the holds of an order, newest first, also closed and expired ones. With a warehouse, it leaves
+    /// out those of the others.
+    pub async fn order_holds(
+        &self,
+        order_id: &str,
+        warehouse_id: Option<u64>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<Hold>>, Error> {
+        let order_id = OrderId::new(order_id)?;
+        let warehouse_id = warehouse_id.map(Id::new).transpose()?;
+        self.repository().write_back(&[]).await?;
+        let page = self.store().holds_in(&order_id, warehouse_id, cursor, size);
+        self.page_with_skus(page.await?, |hold| hold.key).await
+    }
+
+    async fn page_with_skus<T>(
+        &self,
+        page: Page<T>,
+        key: fn(&T) -> StockKey,
+    ) -> Result<Page<WithSku<T>>, Error> {
+        Ok(Page {
+            items: self.with_skus(page.items, key).await?,
+            next: page.next,
+        })
+    }
+}

@@ -1,0 +1,170 @@
+//! Finds the variants of SKUs and the SKUs of variants, in a cache or else in the database.
+//!
+//! A binding never changes, so instances need not tell each other of one. Only a restored database can have other
+//! bindings. So they are dropped with the cached records by `stock cache clear`, and after five minutes. That a binding
+//! is missing is never cached.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::time::Duration;
+
+use moka::sync::Cache;
+
+use super::Inventory;
+use super::error::{Error, ErrorKind};
+use super::name::{RecordName, VariantName};
+use crate::cache::Cached;
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::sku::{Sku, WithSku};
+use crate::store::MAX_PAGE;
+
+/// How many bindings are kept for each direction.
+const CAPACITY: u64 = 100_000;
+
+/// How long a binding is kept.
+const TTL: Duration = Duration::from_secs(300);
+
+/// The bindings that were read lately.
+pub(super) struct SkuCache {
+    variants: Direction<Sku, Id>,
+    skus: Direction<Id, Sku>,
+}
+
+impl SkuCache {
+    pub(super) fn new() -> Self {
+        Self {
+            variants: Direction::new(),
+            skus: Direction::new(),
+        }
+    }
+
+    /// Drops what is cached about a SKU and a variant that were just bound. It is from before a restore.
+    pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
+        self.variants.0.invalidate(sku);
+        self.skus.0.invalidate(&variant_id);
+    }
+}
+
+impl std::fmt::Debug for SkuCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SkuCache").finish_non_exhaustive()
+    }
+}
+
+impl Inventory {
+    /// Returns the key of a record. The record need not exist, but its SKU must.
+    pub async fn key(&self, name: impl Into<RecordName>) -> Result<StockKey, Error> {
+        let keys = self.keys(&[name.into()]).await;
+        Ok(keys.map_err(Error::without_line)?[0])
+    }
+
+    /// Like [`key`](Self::key) for several records, in their order. Only SKUs that are not cached need the database.
+    pub async fn keys(&self, names: &[RecordName]) -> Result<Vec<StockKey>, Error> {
+        let mut skus = Vec::new();
+        for (index, name) in names.iter().enumerate() {
+            if let Some(sku) = name.named_sku() {
+                skus.push(Sku::new(sku).map_err(|error| Error::from(error).at(index))?);
+            }
+        }
+        let variants = self.variants_of(&skus).await?;
+        let keys = names.iter().map(|name| key_of(name, &variants));
+        keys.enumerate()
+            .map(|(index, key)| key.map_err(|error| error.at(index)))
+            .collect()
+    }
+
+    /// Returns the variants of these SKUs. Unknown SKUs are left out.
+    pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
+        let (cache, era) = (&self.skus.variants, self.era());
+        let (mut found, missing) = cache.split(skus, era);
+        for skus in missing.chunks(MAX_PAGE as usize) {
+            for binding in self.store().bindings_of_skus(skus).await? {
+                cache.keep(binding.sku.clone(), binding.variant_id, era);
+                found.insert(binding.sku, binding.variant_id);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the SKUs of these variants. Variants without one are left out.
+    pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
+        let (cache, era) = (&self.skus.skus, self.era());
+        let (mut found, missing) = cache.split(variant_ids, era);
+        for variant_ids in missing.chunks(MAX_PAGE as usize) {
+            for binding in self.store().bindings_of_variants(variant_ids).await? {
+                cache.keep(binding.variant_id, binding.sku.clone(), era);
+                found.insert(binding.variant_id, binding.sku);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Adds to each item the SKU of its record.
+    pub(crate) async fn with_skus<T>(
+        &self,
+        items: Vec<T>,
+        key: fn(&T) -> StockKey,
+    ) -> Result<Vec<WithSku<T>>, Error> {
+        let variant_ids: Vec<_> = items.iter().map(|item| key(item).variant_id).collect();
+        let skus = self.skus_of(&variant_ids).await?;
+        let with_sku = |item| WithSku {
+            sku: skus.get(&key(&item).variant_id).cloned(),
+            item,
+        };
+        Ok(items.into_iter().map(with_sku).collect())
+    }
+
+    /// A number that rises when the cache is cleared.
+    fn era(&self) -> u64 {
+        self.instance.cache().map_or(0, Cached::era)
+    }
+}
+
+fn key_of(name: &RecordName, variants: &HashMap<Sku, Id>) -> Result<StockKey, Error> {
+    let variant_id = match &name.variant {
+        VariantName::Id(id) => Id::new(*id)?,
+        VariantName::Sku(sku) => match variants.get(sku.as_str()) {
+            Some(variant_id) => *variant_id,
+            None => return Err(ErrorKind::UnknownSku { sku: sku.parse()? }.into()),
+        },
+    };
+    Ok(StockKey {
+        variant_id,
+        warehouse_id: Id::new(name.warehouse_id)?,
+    })
+}
+
+/// Bindings in one direction, each with the era in which its read began.
+struct Direction<K, V>(Cache<K, (V, u64)>);
+
+impl<K, V> Direction<K, V>
+where
+    K: Clone + Hash + Ord + Send + Sync + 'static,
+    V: Clone + Send + Sync + 'static,
+{
+    fn new() -> Self {
+        let cache = Cache::builder().max_capacity(CAPACITY).time_to_live(TTL);
+        Self(cache.build())
+    }
+
+    /// Returns the cached bindings of these keys, and the other keys without duplicates.
+    fn split(&self, keys: &[K], era: u64) -> (HashMap<K, V>, Vec<K>) {
+        let mut found = HashMap::new();
+        let mut missing = Vec::new();
+        for key in keys {
+            match self.0.get(key) {
+                Some((value, read_in)) if read_in == era => {
+                    found.insert(key.clone(), value);
+                }
+                _ => missing.push(key.clone()),
+            }
+        }
+        missing.sort_unstable();
+        missing.dedup();
+        (found, missing)
+    }
+
+    fn keep(&self, key: K, value: V, era: u64) {
+        self.0.insert(key, (value, era));
+    }
+}

@@ -1,0 +1,73 @@
+//! The table of SKUs.
+
+use super::connection::Row;
+use super::statement::{Sql, Statement};
+use super::{Store, StoreError};
+use crate::domain::operation::Id;
+use crate::domain::sku::Sku;
+
+const OF_SKUS: Sql = Sql {
+    mysql: "SELECT sku, variant_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (
+            wanted VARCHAR(128) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PATH '$[0]')) AS listed
+        STRAIGHT_JOIN stock_skus FORCE INDEX (PRIMARY) ON sku = wanted",
+    sqlite: "SELECT sku, variant_id FROM json_each(?) CROSS JOIN stock_skus ON sku = value ->> 0",
+};
+
+const OF_VARIANTS: Sql = Sql {
+    mysql: "SELECT sku, variant_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+        STRAIGHT_JOIN stock_skus FORCE INDEX (stock_skus_variant) ON variant_id = wanted",
+    sqlite: "SELECT sku, variant_id FROM json_each(?) CROSS JOIN stock_skus ON variant_id = value ->> 0",
+};
+
+/// A SKU and its variant.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Binding {
+    pub(crate) sku: Sku,
+    pub(crate) variant_id: Id,
+}
+
+impl Store {
+    /// The bindings of those SKUs that have one.
+    pub(crate) async fn bindings_of_skus(&self, skus: &[Sku]) -> Result<Vec<Binding>, StoreError> {
+        if skus.is_empty() {
+            return Ok(Vec::new());
+        }
+        let skus = skus.iter().map(|sku| [sku.as_str()]);
+        let statement = Statement::new(&OF_SKUS, []).rows(skus);
+        self.find(statement, binding).await
+    }
+
+    /// The bindings of those variants that have one.
+    pub(crate) async fn bindings_of_variants(
+        &self,
+        variant_ids: &[Id],
+    ) -> Result<Vec<Binding>, StoreError> {
+        if variant_ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let variant_ids = variant_ids.iter().map(|id| [id.get()]);
+        let statement = Statement::new(&OF_VARIANTS, []).rows(variant_ids);
+        self.find(statement, binding).await
+    }
+}
+
+/// The column `sku` of a row. `None` for NULL.
+pub(super) fn sku(row: &Row) -> Result<Option<Sku>, StoreError> {
+    let sku = row.text("sku")?.as_deref().map(Sku::new).transpose();
+    sku.map_err(damaged)
+}
+
+fn binding(row: &Row) -> Result<Binding, StoreError> {
+    Ok(Binding {
+        sku: Sku::new(&row.string("sku")?).map_err(damaged)?,
+        variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged)?,
+    })
+}
+
+fn damaged(error: impl std::fmt::Display) -> StoreError {
+    StoreError::Damaged {
+        reason: format!("stock_skus: {error}"),
+    }
+}

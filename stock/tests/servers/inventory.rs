@@ -1,0 +1,119 @@
+//! The front door with Redis, and what its lists cost a database server.
+
+use stock::redis_address::RedisAddress;
+use stock::settings::RepositoryKind;
+use stock::store::PageSize;
+use stock::{Inventory, NewRecord, RecordName, Selection, cache};
+use testkit::{RedisServer, eventually};
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::cache::{SOON, settings};
+use crate::support::inventory::{a_refusal_names_its_line, open, the_largest_ids_stay_exact};
+
+fn address(redis: &RedisServer) -> RedisAddress {
+    settings(redis).redis.unwrap()
+}
+
+/// An inventory that hears the messages of others.
+async fn cached(backend: &Backend, redis: &RedisServer) -> Inventory {
+    let builder = Inventory::builder(&backend.url).cache(address(redis));
+    let inventory = builder.open().await.unwrap();
+    assert!(inventory.instance().cache().unwrap().connected(SOON).await);
+    inventory
+}
+
+pub(crate) async fn check_resident(backend: &Backend) {
+    let redis = RedisServer::start().await.unwrap();
+    let builder = Inventory::builder(&backend.url).locks(sim_locks());
+    let builder = builder
+        .cache(address(&redis))
+        .repository(RepositoryKind::Resident);
+    let inventory = builder.open().await.unwrap();
+    the_largest_ids_stay_exact(&inventory).await;
+    a_refusal_names_its_line(&inventory).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resident_records_keep_large_ids_and_name_refused_lines() {
+    check_resident(&Backend::sqlite().await).await;
+    check_resident(&Backend::mariadb().await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_shared_cache_keeps_large_ids() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let (writer, reader) = (
+        cached(&backend, &redis).await,
+        cached(&backend, &redis).await,
+    );
+    the_largest_ids_stay_exact(&writer).await;
+    let selection = Selection::sku("SNOWFLAKE");
+    let stored = writer.list(&selection, None, PageSize::default());
+    let stored = stored.await.unwrap().items[0].item;
+    eventually(SOON, async || {
+        reader.get(stored.key).await.unwrap() == stored
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clearing_the_cache_forgets_the_skus_of_a_restored_database() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let inventory = cached(&backend, &redis).await;
+    let records = [
+        NewRecord::new("TEE", 1).variant(1),
+        NewRecord::new(RecordName::variant(2), 2),
+    ];
+    inventory.create_all(records).await.unwrap();
+    let variant = async || inventory.key("TEE").await.unwrap().variant_id.get();
+    assert_eq!(variant().await, 1);
+
+    backend
+        .by_hand("UPDATE stock_skus SET variant_id = 2")
+        .await;
+    assert_eq!(variant().await, 1, "the binding is cached");
+    cache::clear(&address(&redis)).await.unwrap();
+    eventually(SOON, async || variant().await == 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_reads_about_a_page() {
+    let backend = Backend::own_server().await;
+    let inventory = open(&backend).await;
+    // The wanted records come last, and the one open hold first.
+    for warehouse in 0..3 {
+        let name = |variant| RecordName::sku(format!("SKU-{variant}")).warehouse(warehouse);
+        let variants = warehouse * 1_000..(warehouse + 1) * 1_000;
+        let records = variants.map(|id| NewRecord::new(name(id), 5).variant(id).product(id / 10));
+        inventory.create_all(records).await.unwrap();
+    }
+    let holds = "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state)
+        SELECT seq, 1, 0, 0, seq = 1, 0, IF(seq = 1, 'open', 'closed') FROM seq_1_to_3000";
+    backend.by_hand(holds).await;
+    let rows_read = async || {
+        let status = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'ROWS_READ'";
+        backend.by_hand(status).await[0].unwrap()
+    };
+
+    let (before, size) = (rows_read().await, PageSize::clamped(10));
+    for selection in [
+        Selection::all(),
+        Selection::available_below(6),
+        Selection::sku("SKU-2999"),
+        Selection::variant(2_999),
+        Selection::variants([2_998, 2_999]),
+        Selection::product(299),
+    ] {
+        let selection = selection.warehouse(2);
+        let page = inventory.list(&selection, None, size).await.unwrap();
+        assert!(!page.items.is_empty(), "{selection:?}");
+    }
+    let open = inventory.open_holds("SKU-0", None, size).await.unwrap();
+    let of_order = inventory
+        .order_holds("1", Some(0), None, size)
+        .await
+        .unwrap();
+    assert_eq!((open.items.len(), of_order.items.len()), (1, 1));
+    let read = rows_read().await - before;
+    assert!((1..500).contains(&read), "{read} rows were read");
+}

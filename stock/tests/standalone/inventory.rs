@@ -1,0 +1,83 @@
+//! Opening and closing an inventory.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use stock::request::Request;
+use stock::settings::RepositoryKind;
+use stock::{ErrorKind, Inventory};
+use testkit::eventually;
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::inventory::open;
+use crate::support::records::lock;
+
+#[tokio::test]
+async fn settings_that_cannot_work_are_named_as_in_the_builder() {
+    let server = || Inventory::builder("mysql://shop:secret@localhost/shop");
+    for (builder, named) in [
+        (
+            Inventory::builder("postgres://shop:secret@localhost/shop"),
+            "`postgres`",
+        ),
+        (server().repository(RepositoryKind::Redlock), "`locks`"),
+        (
+            server()
+                .locks(sim_locks())
+                .repository(RepositoryKind::Resident),
+            "`cache`",
+        ),
+        (server().connections(1), "`connections` is 1"),
+        (
+            server().retention(Duration::from_secs(5)),
+            "`retention` is 5s",
+        ),
+    ] {
+        assert!(!format!("{builder:?}").contains("secret"));
+        let error = builder.open().await.unwrap_err();
+        let text = error.to_string();
+        assert!(text.contains(named) && !text.contains("secret"), "{text}");
+        assert_eq!(error.code(), "invalid_request");
+    }
+}
+
+#[tokio::test]
+async fn a_database_without_tables_is_refused_if_it_may_not_be_migrated() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("sqlite:{}", folder.path().join("shop.db").display());
+    let error = Inventory::builder(&url)
+        .migrate(false)
+        .open()
+        .await
+        .unwrap_err();
+    assert!(matches!(error.kind(), ErrorKind::Open(_)));
+    let said = format!("{:#}", anyhow::Error::from(error));
+    assert!(
+        said.contains("shop.db") && said.contains("migrate"),
+        "{said}"
+    );
+}
+
+#[tokio::test]
+async fn the_locks_of_the_caller_are_used_and_stay_open() {
+    let (backend, redlock) = (Backend::sqlite().await, sim_locks());
+    let builder = Inventory::builder(&backend.url).locks(redlock.clone());
+    let inventory = builder.open().await.unwrap();
+    let key = inventory.create("TEE", 5).await.unwrap().key;
+    inventory.apply(Request::one(lock(key, 1))).await.unwrap();
+    assert!(backend.store.read(key).await.unwrap().unwrap().fence > 0);
+
+    let _own = redlock.lock("report").await.unwrap();
+    assert!(inventory.close().await);
+    assert!(inventory.apply(Request::one(lock(key, 1))).await.is_err());
+    let _free = redlock.lock(key.lock_key()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_dropped_inventory_leaves_no_task_with_its_database() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    let store = Arc::downgrade(inventory.instance().store());
+    drop((inventory.clone(), inventory));
+    eventually(Duration::from_secs(20), async || store.upgrade().is_none()).await;
+}

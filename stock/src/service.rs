@@ -72,7 +72,8 @@ impl fmt::Debug for BoundListener {
 }
 
 impl BoundListener {
-    /// Binds the address first, so that an occupied port is noticed before anything else is opened.
+    /// Binds the address first, so that an occupied port is noticed before anything else is opened. Raises the limit
+    /// of open files of this process, if it is too low for `STOCK_CLIENTS`.
     ///
     /// # Errors
     ///
@@ -97,9 +98,7 @@ impl BoundListener {
                 settings.bind
             )
         };
-        let listener = TcpListener::bind(settings.bind)
-            .await
-            .with_context(refused)?;
+        let listener = listen::bind(settings.bind).with_context(refused)?;
         let address = listener
             .local_addr()
             .context("cannot read the listening address")?;
@@ -107,7 +106,10 @@ impl BoundListener {
             listener,
             address,
             tls,
-            settings: settings.clone(),
+            settings: Settings {
+                clients: listen::clients_that_fit(settings),
+                ..settings.clone()
+            },
             tokens,
         })
     }

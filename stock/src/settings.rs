@@ -135,7 +135,8 @@ pub struct Settings {
     /// Maximum number of requests in flight, 1 to 1000000. Others are refused with 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
-    /// Maximum number of client connections, 1 to 1000000
+    /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an HTTP/2 connection counts
+    /// as one. Fewer are admitted if the hard limit of open files is too low
     #[arg(long, env = "STOCK_CLIENTS", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub clients: usize,
     /// How long a connection may be idle, 1 to 3600 seconds. Must be longer than the idle timeout of the load balancer

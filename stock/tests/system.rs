@@ -3,6 +3,7 @@
 
 mod bench;
 mod control_room;
+mod crowds;
 mod demo;
 mod deploy_files;
 mod deployment;

@@ -15,7 +15,6 @@ use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq as _;
 use tower_http::cors::CorsLayer;
 
-use super::listen::Spare;
 use super::page::FILES;
 use super::problem::{Code, Problem};
 use super::scope;
@@ -24,6 +23,10 @@ use crate::settings::{Scope, Settings, Token};
 /// Health checks. They are always answered: load balancers send no Host header, or any name, and the answers are no
 /// secret.
 pub(super) const HEALTH: [&str; 2] = ["/healthz", "/readyz"];
+
+/// Marks a request beyond `STOCK_CLIENTS`. It is refused, unless it is a health check.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Spare;
 
 /// What decides about access.
 #[derive(Debug)]

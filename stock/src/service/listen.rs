@@ -1,55 +1,41 @@
-//! Accepts connections, limits them, and closes them.
+//! Listens, and accepts connections until the service closes.
 
-use std::fmt::Display;
+mod activity;
+mod connection;
+mod files;
+mod places;
+
+use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
 use axum::Router;
-use hyper::Request;
-use hyper::body::Incoming;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto::Builder;
-use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use hyper_util::service::TowerToHyperService;
-use metrics::gauge;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt as _;
+use tokio_util::task::TaskTracker;
 
-use crate::metrics::Counted;
+use self::activity::Activity;
+use self::connection::Connection;
+pub(super) use self::files::clients_that_fit;
+use self::places::Places;
 use crate::settings::{Settings, TlsFiles};
 
-/// How long a handshake and the head of the first request may take.
-const FIRST_HEAD: Duration = Duration::from_secs(15);
-
-/// How often the service checks that HTTP/2 clients are still there.
-const PING: Duration = Duration::from_secs(15);
+/// How many connections may wait to be accepted. A client that finds the queue full loses a second.
+const BACKLOG: u32 = 1024;
 
 /// The pause after the system refused a connection.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How many connections there may be beyond `STOCK_CLIENTS`. They only answer health checks, and refuse other requests.
-const SPARE: usize = 64;
-
-/// Marks requests on a connection beyond `STOCK_CLIENTS`.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Spare;
-
 /// The connections of the service.
-#[derive(Clone)]
 pub(super) struct Connections {
     tls: Option<TlsAcceptor>,
     router: Router,
     idle_timeout: Duration,
-    /// Cancelled to cut off the remaining connections.
-    cut: CancellationToken,
 }
 
 impl Connections {
@@ -58,7 +44,6 @@ impl Connections {
             tls,
             router,
             idle_timeout: settings.idle_timeout,
-            cut: CancellationToken::new(),
         }
     }
 
@@ -71,33 +56,24 @@ impl Connections {
         closing: CancellationToken,
         grace: Duration,
     ) -> bool {
-        let graceful = GracefulShutdown::new();
-        let (places, spare) = (
-            Arc::new(Semaphore::new(clients)),
-            Arc::new(Semaphore::new(SPARE)),
-        );
-        let _cut_at_the_end = self.cut.clone().drop_guard();
-        let accepted = async || {
-            let stream = listener.accept().await?.0;
-            // These semaphores are never closed.
-            let place = tokio::select! {
-                biased;
-                place = places.clone().acquire_owned() => (place.ok(), false),
-                place = spare.clone().acquire_owned() => (place.ok(), true),
-            };
-            Ok::<_, std::io::Error>((stream, place))
-        };
-        loop {
-            let accepted = tokio::select! {
-                () = closing.cancelled() => break,
-                accepted = accepted() => accepted,
-            };
+        let places = Arc::new(Places::new(clients));
+        let tasks = TaskTracker::new();
+        let cut = CancellationToken::new();
+        let _cut_at_the_end = cut.clone().drop_guard();
+        let accepted = async || io::Result::Ok((listener.accept().await?.0, places.take().await));
+        while let Some(accepted) = closing.run_until_cancelled(accepted()).await {
             match accepted {
-                Ok((stream, (place, is_spare))) => {
-                    tokio::spawn(
-                        self.clone()
-                            .serve(stream, place, is_spare, graceful.watcher()),
-                    );
+                Ok((stream, place)) => {
+                    let connection = Connection {
+                        router: self.router.clone(),
+                        idle_timeout: self.idle_timeout,
+                        places: places.clone(),
+                        place,
+                        activity: Activity::new(),
+                        closing: closing.child_token(),
+                    };
+                    let served = Box::pin(connection.serve(stream, self.tls.clone()));
+                    tasks.spawn(cut.child_token().run_until_cancelled_owned(served));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a connection cannot be accepted");
@@ -106,87 +82,21 @@ impl Connections {
             }
         }
         drop(listener);
-        tokio::time::timeout(grace, graceful.shutdown())
-            .await
-            .is_ok()
-    }
-
-    /// Serves a connection to its end. Closes it if the first request does not come in time.
-    async fn serve(
-        self,
-        stream: TcpStream,
-        _place: Option<OwnedSemaphorePermit>,
-        is_spare: bool,
-        watcher: Watcher,
-    ) {
-        let _open = Counted::new(gauge!("stock_http_connections"));
-        let has_asked = Arc::new(AtomicBool::new(false));
-        let silent = async {
-            tokio::time::sleep(FIRST_HEAD).await;
-            if has_asked.load(Ordering::Relaxed) && !is_spare {
-                std::future::pending::<()>().await;
-            }
-        };
-        // Answers are small, and clients wait for each.
-        let _ = stream.set_nodelay(true);
-        let served = async {
-            match &self.tls {
-                None => self.speak(stream, &has_asked, is_spare, watcher).await,
-                Some(tls) => match tls.accept(stream).await {
-                    Ok(stream) => self.speak(stream, &has_asked, is_spare, watcher).await,
-                    Err(error) => ended(&error),
-                },
-            }
-        };
-        tokio::select! {
-            () = self.cut.cancelled() => {}
-            () = silent => tracing::debug!("a connection without a request was closed"),
-            () = served => {}
-        }
-    }
-
-    async fn speak(
-        &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        has_asked: &Arc<AtomicBool>,
-        is_spare: bool,
-        watcher: Watcher,
-    ) {
-        let has_asked = has_asked.clone();
-        let service = self
-            .router
-            .clone()
-            .map_request(move |mut request: Request<Incoming>| {
-                has_asked.store(true, Ordering::Relaxed);
-                if is_spare {
-                    request.extensions_mut().insert(Spare);
-                }
-                request
-            });
-        let mut builder = Builder::new(TokioExecutor::new());
-        // The time for a head includes the time that the connection was idle before.
-        builder
-            .http1()
-            .timer(TokioTimer::new())
-            .header_read_timeout(self.idle_timeout)
-            .keep_alive(!is_spare);
-        let http2 = &mut builder.http2();
-        http2
-            .timer(TokioTimer::new())
-            .keep_alive_interval(PING)
-            .keep_alive_timeout(PING)
-            .max_concurrent_streams(32);
-        let connection =
-            builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
-        if let Err(error) = watcher.watch(connection).await {
-            ended(&error);
-        }
+        tasks.close();
+        tokio::time::timeout(grace, tasks.wait()).await.is_ok()
     }
 }
 
-/// Usually the client has disconnected.
-fn ended(error: &dyn Display) {
-    tracing::debug!(%error, "a connection ended early");
+/// Binds an address.
+pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    // A restart does not wait until the system has forgotten the old connections.
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// Reads the certificate and the key for TLS.

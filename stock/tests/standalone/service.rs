@@ -5,6 +5,7 @@ mod changes;
 mod control_room;
 mod description;
 mod health;
+mod http2;
 mod input;
 mod limits;
 mod operations;

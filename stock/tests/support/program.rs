@@ -29,6 +29,14 @@ impl Service {
         Self::launch(host.command(env!("CARGO_BIN_EXE_stock")), settings).await
     }
 
+    /// The same after these `ulimit` commands of the shell.
+    pub(crate) async fn start_with_limits(limits: &str, settings: &[(&str, &str)]) -> Self {
+        let mut shell = Command::new("/bin/sh");
+        let script = format!("set -e; {limits}; exec \"$@\"");
+        shell.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_stock")]);
+        Self::launch(shell, settings).await
+    }
+
     async fn launch(program: Command, settings: &[(&str, &str)]) -> Self {
         let folder = TempDir::new().unwrap();
         let mut command = prepared(program, &["serve", "--bind", "127.0.0.1:0"], settings);

@@ -36,6 +36,22 @@ async fn a_body_that_is_too_long_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_head_has_room_for_a_thousand_ids_and_no_more_than_32_kib() {
+    let running = Running::start().await;
+    let ids = ["0009007199254740991"; 1_000].join("%2C");
+    let path = format!("/v1/stocks?variant_ids={ids}");
+    assert_eq!(running.client.get(&path).await.status, 200);
+
+    let address = running.service.as_ref().unwrap().address();
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let head = format!("{:y<32768}", "GET / HTTP/1.1\r\nx: ");
+    stream.write_all(head.as_bytes()).await.unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.unwrap();
+    assert!(answer.starts_with("HTTP/1.1 431"), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_body_that_does_not_come_is_not_waited_for() {
     let running = Running::with(|service| service.request_timeout = Duration::from_secs(3)).await;
     let mut stream = TcpStream::connect(running.service.as_ref().unwrap().address())

@@ -1,0 +1,134 @@
+//! The requests in flight on one connection, and how long it has had none.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::body::{Body, Bytes, HttpBody};
+use hyper::body::{Frame, SizeHint};
+use parking_lot::Mutex;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::{Instant, sleep_until};
+
+/// What happens on a connection.
+#[derive(Debug)]
+pub(super) struct Activity(Mutex<State>);
+
+#[derive(Debug, Clone, Copy)]
+struct State {
+    has_asked: bool,
+    requests: usize,
+    /// How many of the requests are probes.
+    probes: usize,
+    /// When the last answer ended, or the connection began.
+    last: Instant,
+}
+
+/// A request, from its head to the end of its answer.
+#[derive(Debug)]
+pub(super) struct InFlight {
+    activity: Arc<Activity>,
+    is_probe: bool,
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+/// The body of an answer. Its request is in flight until the body is dropped, so a stream of events is not idle.
+#[derive(Debug)]
+pub(super) struct AnswerBody {
+    body: Body,
+    _request: InFlight,
+}
+
+impl Activity {
+    pub(super) fn new() -> Arc<Self> {
+        Arc::new(Self(Mutex::new(State {
+            has_asked: false,
+            requests: 0,
+            probes: 0,
+            last: Instant::now(),
+        })))
+    }
+
+    /// Counts a request. It keeps its place, if it has one of its own.
+    pub(super) fn begin(
+        self: &Arc<Self>,
+        is_probe: bool,
+        place: Option<OwnedSemaphorePermit>,
+    ) -> InFlight {
+        let mut state = self.0.lock();
+        state.has_asked = true;
+        state.requests += 1;
+        state.probes += usize::from(is_probe);
+        InFlight {
+            activity: self.clone(),
+            is_probe,
+            _place: place,
+        }
+    }
+
+    pub(super) fn has_asked(&self) -> bool {
+        self.0.lock().has_asked
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.0.lock().requests > 0
+    }
+
+    pub(super) fn is_probing(&self) -> bool {
+        self.0.lock().probes > 0
+    }
+
+    /// Returns when the connection has had no request for this long, counted from the call at the earliest.
+    pub(super) async fn idle_for(&self, time: Duration) {
+        let mut until = Instant::now() + time;
+        loop {
+            sleep_until(until).await;
+            let State { requests, last, .. } = *self.0.lock();
+            let now = Instant::now();
+            let since = if requests > 0 { now } else { last };
+            until = since + time;
+            if until <= now {
+                return;
+            }
+        }
+    }
+}
+
+impl InFlight {
+    pub(super) fn until_end_of(self, body: Body) -> AnswerBody {
+        AnswerBody {
+            body,
+            _request: self,
+        }
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        let mut state = self.activity.0.lock();
+        state.requests -= 1;
+        state.probes -= usize::from(self.is_probe);
+        state.last = Instant::now();
+    }
+}
+
+impl HttpBody for AnswerBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

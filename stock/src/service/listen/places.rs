@@ -1,0 +1,75 @@
+//! The places for connections: `STOCK_CLIENTS` for clients, and spare ones that keep probes answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+
+use super::activity::Activity;
+
+/// How many connections there may be beyond `STOCK_CLIENTS`. They only answer probes, and refuse other requests.
+pub(super) const SPARE: usize = 128;
+
+/// How long a spare connection has to send a probe, before it may be closed for a newer one.
+const TIME_TO_ASK: Duration = Duration::from_millis(50);
+
+/// All places.
+#[derive(Debug)]
+pub(super) struct Places {
+    regular: Arc<Semaphore>,
+    spare: Arc<Semaphore>,
+    /// Wakes the oldest spare connection when a new connection finds no place.
+    crowded: Notify,
+}
+
+/// A place. It is free again when this value is dropped.
+#[derive(Debug)]
+pub(super) struct Place {
+    _permit: Option<OwnedSemaphorePermit>,
+    pub(super) is_spare: bool,
+}
+
+impl Places {
+    pub(super) fn new(clients: usize) -> Self {
+        Self {
+            regular: Arc::new(Semaphore::new(clients)),
+            spare: Arc::new(Semaphore::new(SPARE)),
+            crowded: Notify::new(),
+        }
+    }
+
+    /// Takes a place for a new connection. If there is none, a spare connection must go. Otherwise silent clients would
+    /// keep probes waiting in the queue of the listener.
+    pub(super) async fn take(&self) -> Place {
+        if self.regular.available_permits() + self.spare.available_permits() == 0 {
+            self.crowded.notify_one();
+        }
+        // These semaphores are never closed.
+        let (permit, is_spare) = tokio::select! {
+            biased;
+            permit = self.regular.clone().acquire_owned() => (permit, false),
+            permit = self.spare.clone().acquire_owned() => (permit, true),
+        };
+        Place {
+            _permit: permit.ok(),
+            is_spare,
+        }
+    }
+
+    /// Takes a regular place, if one is free.
+    pub(super) fn try_take_regular(&self) -> Option<OwnedSemaphorePermit> {
+        self.regular.clone().try_acquire_owned().ok()
+    }
+
+    /// Returns when a spare connection must give its place to a newer one.
+    pub(super) async fn displaced(&self, activity: &Activity) {
+        loop {
+            tokio::time::sleep(TIME_TO_ASK).await;
+            self.crowded.notified().await;
+            if !activity.is_probing() {
+                return;
+            }
+            self.crowded.notify_one();
+        }
+    }
+}

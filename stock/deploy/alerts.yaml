@@ -39,7 +39,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses requests because too many wait"
       - alert: StockHoldsStayLocked
-        expr: sum(increase(stock_sweeps_total{outcome="done"}[15m])) == 0
+        # An instance that has never finished a pass has no series with `done`.
+        expr: sum(stock_sweeps_total) unless sum(increase(stock_sweeps_total{outcome="done"}[15m])) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -4,7 +4,11 @@
 //! Each instance sends the same request for a hold, with an id made of the hold and its expiry time. The request is
 //! refused if the hold has changed since it was listed. So a hold cannot expire twice, and not after it was paid or
 //! prolonged.
+//!
+//! Clients come first: the holds of a record share a transaction, few such transactions run at a
+//! time, and a record that fails is left for the next pass.
 
+use std::collections::{BTreeMap, HashSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +18,14 @@ use metrics::counter;
 
 use crate::domain::code::Code;
 use crate::domain::hold::Hold;
+use crate::domain::operation::StockKey;
+use crate::domain::request::Request;
+use crate::domain::unit_of_work::Answer;
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
-/// How many holds are unlocked at the same time.
-const AT_ONCE: usize = 16;
+/// A pass uses one in so many of the connections for writes, and at least one.
+const CONNECTION_SHARE: usize = 4;
 
 /// Unlocks expired holds through a repository.
 #[derive(Debug, Clone)]
@@ -62,23 +69,23 @@ impl HoldExpiry {
         // A long outage of the database is logged only once.
         let mut is_failing = false;
         loop {
-            let (name, error) = match self.pass().await {
-                Ok(Some(_)) => ("done", None),
+            let (name, error) = match self.take_turn().await {
+                Ok(Some(Pass { error: None, .. })) => ("done", None),
+                Ok(Some(Pass { error, .. })) => ("failed", error),
                 Ok(None) => ("elsewhere", None),
-                Err(error) => ("failed", Some(error)),
+                Err(error) => ("failed", Some(error.into())),
             };
             counter!("stock_sweeps_total", "outcome" => name).increment(1);
-            match &error {
-                Some(error) if !is_failing => {
-                    tracing::warn!(
-                        error = error as &dyn std::error::Error,
-                        "expired holds cannot be unlocked"
-                    );
-                }
-                None if is_failing => tracing::info!("unlocking expired holds works again"),
-                _ => {}
+            if let Some(error) = error.filter(|_| !is_failing) {
+                tracing::warn!(
+                    error = &error as &dyn std::error::Error,
+                    "expired holds cannot be unlocked"
+                );
+                is_failing = true;
+            } else if is_failing && name == "done" {
+                tracing::info!("unlocking expired holds works again");
+                is_failing = false;
             }
-            is_failing = error.is_some();
             tokio::time::sleep(self.every).await;
         }
     }
@@ -93,51 +100,80 @@ impl HoldExpiry {
     ///
     /// As [`run`](Self::run).
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
+        Ok(self.take_turn().await?.map(|pass| pass.report))
+    }
+
+    async fn take_turn(&self) -> Result<Option<Pass>, StoreError> {
         let Some(turn) = self.repository.store().expiry_lock().await? else {
             return Ok(None);
         };
-        let report = self.all_pages().await;
+        let pass = self.all_pages().await;
         turn.end().await;
-        report.map(Some)
+        pass.map(Some)
     }
 
-    async fn all_pages(&self) -> Result<ExpiryReport, StoreError> {
-        let (mut report, mut after) = (ExpiryReport::default(), None);
+    async fn all_pages(&self) -> Result<Pass, StoreError> {
+        let store = self.repository.store();
+        let (mut pass, mut after) = (Pass::default(), None);
         loop {
-            let page = self.repository.store().due_holds(after, self.page).await?;
-            let mut ended = stream::iter(page.items)
-                .map(|hold| self.end(hold))
-                .buffer_unordered(AT_ONCE);
-            while let Some(outcome) = ended.next().await {
-                let (count, name) = match outcome {
-                    Ok(true) => (&mut report.expired, "expired"),
-                    Ok(false) => (&mut report.changed, "changed"),
-                    Err(_) => (&mut report.failed, "failed"),
-                };
-                *count += 1;
-                counter!("stock_swept_holds_total", "outcome" => name).increment(1);
-            }
+            let page = store.due_holds(after, self.page).await?;
+            self.unlock(&page.items, &mut pass).await;
             after = page.next;
             if after.is_none() {
-                return Ok(report);
+                return Ok(pass);
             }
         }
     }
 
-    /// Unlocks a hold. False if it has changed since it was listed.
-    async fn end(&self, hold: Hold) -> Result<bool, RepositoryError> {
-        let Some(request) = hold.expire() else {
-            return Ok(false);
-        };
-        match self.repository.apply(request).await {
-            Ok(answer) => Ok(!answer.replayed),
-            Err(error) if [Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => {
-                Ok(false)
+    /// Unlocks these holds, with one transaction for each record.
+    async fn unlock(&self, holds: &[Hold], pass: &mut Pass) {
+        let mut records: BTreeMap<StockKey, Vec<Request>> = BTreeMap::new();
+        for hold in holds {
+            if pass.failed_records.contains(&hold.key) {
+                count(&mut pass.report.failed, "failed");
+            } else if let Some(request) = hold.expire() {
+                records.entry(hold.key).or_default().push(request);
             }
-            Err(error) => {
-                tracing::debug!(%error, order_id = %hold.order_id, key = %hold.key, "cannot unlock an expired hold");
-                Err(error)
+        }
+        let at_once = self.repository.store().write_connections() / CONNECTION_SHARE;
+        let mut transactions = stream::iter(records)
+            .map(|(key, requests)| async move { (key, self.repository.apply_each(requests).await) })
+            .buffer_unordered(at_once.max(1));
+        while let Some((key, outcomes)) = transactions.next().await {
+            for outcome in outcomes {
+                pass.add(key, outcome);
             }
         }
     }
+}
+
+/// What a pass has done so far.
+#[derive(Debug, Default)]
+struct Pass {
+    report: ExpiryReport,
+    failed_records: HashSet<StockKey>,
+    /// Why the first of these records has failed.
+    error: Option<RepositoryError>,
+}
+
+impl Pass {
+    /// Counts the outcome of a hold of this record.
+    fn add(&mut self, key: StockKey, outcome: Result<Answer, RepositoryError>) {
+        match outcome {
+            Ok(answer) if !answer.replayed => count(&mut self.report.expired, "expired"),
+            Err(error) if ![Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => {
+                count(&mut self.report.failed, "failed");
+                if self.failed_records.insert(key) {
+                    tracing::debug!(%error, %key, "cannot unlock the expired holds of a record");
+                }
+                self.error.get_or_insert(error);
+            }
+            _ => count(&mut self.report.changed, "changed"),
+        }
+    }
+}
+
+fn count(holds: &mut u64, outcome: &'static str) {
+    *holds += 1;
+    counter!("stock_swept_holds_total", "outcome" => outcome).increment(1);
 }

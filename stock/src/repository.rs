@@ -15,6 +15,8 @@ mod whole_order;
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::{StreamExt as _, stream};
+
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
@@ -28,6 +30,9 @@ pub use self::error::RepositoryError;
 pub use self::redlocked::Redlocked;
 pub use self::resident::Resident;
 pub use self::row_lock::RowLock;
+
+/// How many requests of `apply_each` run at the same time, if each needs its own transaction.
+const EACH_AT_ONCE: usize = 16;
 
 /// Creates, reads and changes stock records. Each method fails with a [`RepositoryError`].
 pub trait StockRepository: fmt::Debug + Send + Sync {
@@ -53,6 +58,17 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// As [`apply`](Self::apply).
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
         Box::pin(whole_order::apply(self, order))
+    }
+
+    /// Carries out background requests for one record, each as [`apply`](Self::apply) does, but in
+    /// one transaction where the repository can. Returns their outcomes in the same order.
+    #[doc(hidden)]
+    fn apply_each(
+        &self,
+        requests: Vec<Request>,
+    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
+        let outcomes = stream::iter(requests).map(|request| self.apply(request));
+        Box::pin(outcomes.buffered(EACH_AT_ONCE).collect())
     }
 
     /// Makes one change under a new id. Returns the record after it.

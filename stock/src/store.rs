@@ -242,7 +242,15 @@ impl Store {
 
     /// Whether two transactions can be open at once.
     pub(crate) fn has_several_write_connections(&self) -> bool {
-        matches!(&self.writers, Pool::MySql(pool, _) if pool.options().get_max_connections() > 1)
+        self.write_connections() > 1
+    }
+
+    /// How many transactions can be open at once.
+    pub(crate) fn write_connections(&self) -> usize {
+        match &self.writers {
+            Pool::MySql(pool, _) => pool.options().get_max_connections() as usize,
+            Pool::Sqlite(_) => 1,
+        }
     }
 
     /// All that a reading statement finds.

@@ -32,6 +32,18 @@ impl RowLock {
             repeats: Repeats::default(),
         }
     }
+
+    /// Carries out valid requests in one transaction.
+    async fn run(&self, requests: &mut [BatchRequest], lock_wait: LockWait) {
+        let batch = Batch {
+            store: &self.store,
+            meters: &self.meters,
+            repeats: &self.repeats,
+            lock_wait,
+            leases: Default::default(),
+        };
+        batch.run(requests.iter_mut().collect()).await;
+    }
 }
 
 impl StockRepository for RowLock {
@@ -43,19 +55,37 @@ impl StockRepository for RowLock {
         Box::pin(async {
             request.check()?;
             let mut request = BatchRequest::new(request);
-            let batch = Batch {
-                store: &self.store,
-                meters: &self.meters,
-                repeats: &self.repeats,
-                lock_wait: LockWait::Long,
-                leases: Default::default(),
-            };
-            batch.run(vec![&mut request]).await;
-            match request.outcome {
-                Some(Outcome::Finished(answer)) => answer,
-                // Only batches that hold leases, or wait for a short time only, have other outcomes.
-                _ => Err(Cause::RowsLocked.into()),
-            }
+            self.run(std::slice::from_mut(&mut request), LockWait::Long)
+                .await;
+            answer(request)
         })
+    }
+
+    /// Gives up soon if another writer keeps the row locked, because clients need the connection.
+    fn apply_each(
+        &self,
+        requests: Vec<Request>,
+    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
+        Box::pin(async {
+            if let Err(invalid) = requests.iter().try_for_each(Request::check) {
+                return vec![Err(invalid.into()); requests.len()];
+            }
+            let lock_wait = if self.store.has_several_write_connections() {
+                LockWait::Medium
+            } else {
+                LockWait::Short
+            };
+            let mut requests: Vec<_> = requests.into_iter().map(BatchRequest::new).collect();
+            self.run(&mut requests, lock_wait).await;
+            requests.into_iter().map(answer).collect()
+        })
+    }
+}
+
+fn answer(request: BatchRequest) -> Result<Answer, RepositoryError> {
+    match request.outcome {
+        Some(Outcome::Finished(answer)) => answer,
+        // Another writer has kept the row locked.
+        _ => Err(Cause::RowsLocked.into()),
     }
 }

@@ -1,6 +1,9 @@
 //! Expired holds: instances that take turns, lock nodes that are down, and payments at the last
 //! moment.
 
+mod effort;
+mod failures;
+
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -116,6 +116,12 @@ fn prometheus_loads_the_alerts() {
     assert_succeeds(Command::new("promtool").args(["check", "rules", alerts]));
 }
 
+#[test]
+fn the_alert_fires_if_expired_holds_stay_locked() {
+    let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/system/alert_tests.yaml");
+    assert_succeeds(Command::new("promtool").args(["test", "rules", cases]));
+}
+
 fn assert_succeeds(command: &mut Command) {
     let output = command
         .output()

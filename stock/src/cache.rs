@@ -5,13 +5,15 @@
 //! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields of the record, for 300
 //!   seconds. A script compares versions, writes the record and tells the other instances, in one step.
 //! - **In the process** the cache also keeps the largest version that this instance knows. An older record is neither
-//!   kept nor returned, so an instance never reads less than it has written itself. While Redis does not answer, no
+//!   kept nor returned, so an instance never reads less than it has answered, also in a refusal.
+//!   While Redis does not answer, no
 //!   messages about changes arrive. Then the cache drops its records, and keeps new ones for [`Settings::blind`].
 //!
 //! Writers do not wait for Redis: a task writes committed records there. Readers wait for [`Settings::patience`] at most. If
 //! many callers miss the same record, one of them reads it from the database.
 //!
-//! If an instance dies between a commit and its message, other instances may read the old version until it expires.
+//! An instance that cannot reach Redis writes its records when it is back. Until then, or if it dies before, other
+//! instances may read the old version for twice [`Settings::ttl`]: once in Redis, and once in their process.
 //!
 //! **A restored database** has older versions than the cache. [`clear`] raises the generation, which the key
 //! `product_stock:generation` contains. From then on records have the keys

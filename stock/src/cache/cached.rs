@@ -13,10 +13,11 @@ use super::finish_on_drop::FinishOnDrop;
 use super::local::ReadStamp;
 use super::redis_task;
 use super::shared::Shared;
+use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::Request;
-use crate::domain::unit_of_work::Answer;
+use crate::domain::request::{Change, Request};
+use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository};
 use crate::store::{Creation, MAX_PAGE, Store};
@@ -143,8 +144,7 @@ impl Cached {
         };
         self.shared.adopt(generation);
         for record in &mut found {
-            *record =
-                record.filter(|record| record.version >= self.shared.local.min_version(record.key));
+            *record = record.filter(|record| !self.shared.is_outdated(record));
         }
         found
     }
@@ -195,21 +195,101 @@ impl Cached {
         })
     }
 
-    /// Carries out a request, and caches the records of the answer.
+    /// Carries out a request, and caches what its outcome shows.
     async fn apply_and_keep(self, request: Request) -> Result<Answer, RepositoryError> {
         let stamp = self.shared.local.stamp();
+        let changes = request.changes.clone();
         let keys = request.keys();
         let outcome = self.inner.apply(request).await;
         match &outcome {
-            // The records of a repeated answer may be old.
-            Ok(answer) if !answer.replayed => answer
-                .records
-                .iter()
-                .for_each(|record| self.committed(*record, stamp)),
-            Err(RepositoryError::OutcomeUnknown { .. }) => self.invalidate(keys),
-            _ => {}
+            Err(RepositoryError::Rejected(rejection)) if !self.explains(rejection, &changes) => {
+                self.catch_up(keys).await;
+            }
+            outcome => self.learn(outcome, keys, stamp),
         }
         outcome
+    }
+
+    async fn apply_each_and_keep(
+        self,
+        requests: Vec<Request>,
+    ) -> Vec<Result<Answer, RepositoryError>> {
+        let stamp = self.shared.local.stamp();
+        let keys: Vec<_> = requests.iter().map(Request::keys).collect();
+        let outcomes = self.inner.apply_each(requests).await;
+        for (outcome, keys) in outcomes.iter().zip(keys) {
+            self.learn(outcome, keys, stamp);
+        }
+        outcomes
+    }
+
+    /// Caches the records of an answer. Drops the records of a request whose outcome is unknown.
+    fn learn(
+        &self,
+        outcome: &Result<Answer, RepositoryError>,
+        keys: Vec<StockKey>,
+        stamp: ReadStamp,
+    ) {
+        match outcome {
+            // The records of a repeated answer may be old.
+            Ok(answer) if answer.replayed => {
+                for record in &answer.records {
+                    self.saw(record.key, record.version);
+                }
+            }
+            Ok(answer) => {
+                for record in &answer.records {
+                    self.committed(*record, stamp);
+                }
+            }
+            Err(RepositoryError::OutcomeUnknown { .. }) => self.invalidate(keys),
+            Err(_) => {}
+        }
+    }
+
+    /// Notes that a caller was shown this version of a record. Later reads return no older one.
+    pub(crate) fn saw(&self, key: StockKey, version: u64) {
+        self.shared.local.raise(key, version);
+    }
+
+    /// Whether a refusal says nothing new about its records. So the buyers of a sold-out article
+    /// cause no reads.
+    fn explains(&self, rejection: &Rejection, changes: &[Change]) -> bool {
+        let Rejection::Refused { key, reason } = rejection else {
+            return matches!(
+                rejection,
+                Rejection::NotFound { .. } | Rejection::Conflict { .. }
+            );
+        };
+        let (Refusal::Levels(error), Some(known)) = (reason, self.shared.local.newest(*key)) else {
+            return false;
+        };
+        let is_refused_alike = |change: &Change| {
+            known
+                .levels
+                .apply(change.operation, change.quantity)
+                .err()
+                .as_ref()
+                == Some(error)
+        };
+        changes
+            .iter()
+            .filter(|change| change.key == *key)
+            .any(is_refused_alike)
+    }
+
+    /// Reads records of which the database has newer versions than this cache may know. The other
+    /// instances learn of them, too.
+    async fn catch_up(&self, keys: Vec<StockKey>) {
+        let stamp = self.shared.local.stamp();
+        match timeout(FRESH, self.inner.store().read_many(&keys)).await {
+            Ok(Ok(rows)) => {
+                for row in rows.iter().filter(|row| row.resident_epoch.is_none()) {
+                    self.committed(row.record, stamp);
+                }
+            }
+            _ => self.invalidate(keys),
+        }
     }
 
     fn committed(&self, record: StockRecord, stamp: ReadStamp) {
@@ -245,6 +325,15 @@ impl StockRepository for Cached {
         Box::pin(FinishOnDrop::new(self.clone().apply_and_keep(request)))
     }
 
+    fn apply_each(
+        &self,
+        requests: Vec<Request>,
+    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
+        Box::pin(FinishOnDrop::new(
+            self.clone().apply_each_and_keep(requests),
+        ))
+    }
+
     fn create(
         &self,
         product_id: Id,
@@ -254,8 +343,9 @@ impl StockRepository for Cached {
         Box::pin(async move {
             let stamp = self.shared.local.stamp();
             let creation = self.inner.create(product_id, key, stock).await?;
-            if let Creation::Created(record) = creation {
-                self.committed(record, stamp);
+            match creation {
+                Creation::Created(record) => self.committed(record, stamp),
+                Creation::Existing(record) => self.saw(record.key, record.version),
             }
             Ok(creation)
         })

@@ -78,6 +78,11 @@ impl Local {
         known.record.filter(|_| is_good)
     }
 
+    /// The record with the largest known version, also if it is too old to be used.
+    pub(super) fn newest(&self, key: StockKey) -> Option<StockRecord> {
+        self.known.get(&key)?.record
+    }
+
     /// The largest version of the record that this instance knows, or 0.
     pub(super) fn min_version(&self, key: StockKey) -> u64 {
         self.known.get(&key).map_or(0, |known| known.min_version)

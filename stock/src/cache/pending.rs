@@ -9,7 +9,7 @@ use super::redis::Write;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 
-/// How many writes may wait. Further records are not written to Redis.
+/// How many writes may wait. Further records are not written to Redis, which is cleared instead.
 const BOUND: usize = 100_000;
 
 /// The writes that wait for Redis, one for each record.
@@ -70,6 +70,12 @@ impl PendingWrites {
                 }
             }
         });
+    }
+
+    /// Whether a write waits that will replace this record in Redis.
+    pub(super) fn replaces(&self, record: &StockRecord) -> bool {
+        let waiting = self.writes.borrow().get(&record.key).copied();
+        waiting.is_some_and(|write| write.record.is_none_or(|new| new.version > record.version))
     }
 
     /// Waits until no write is left.

@@ -155,6 +155,20 @@ impl RedisLevel {
         pipeline.query_async(link).await
     }
 
+    /// Begins a new generation, and tells all instances. The records of older ones expire.
+    pub(super) async fn next_generation(
+        &self,
+        link: &mut MultiplexedConnection,
+    ) -> RedisResult<u64> {
+        let mut begin = redis::pipe();
+        begin.cmd("INCR").arg(GENERATION);
+        begin
+            .publish(&self.channel, Hint::Cleared.to_string())
+            .ignore();
+        let (generation,) = begin.query_async(link).await?;
+        Ok(generation)
+    }
+
     /// Checks whether Redis can be used. Returns its generation.
     pub(super) async fn heartbeat(&self, link: &mut MultiplexedConnection) -> RedisResult<u64> {
         HEARTBEAT

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use metrics::counter;
@@ -104,6 +105,17 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
             .count() as u64;
         older.increment(refused);
         written.increment(answers.len() as u64 - refused);
+        clear_if_dropped(shared, &mut link).await?;
         shared.pending.done(&writes);
     }
+}
+
+/// Has all instances drop their records if this one could not remember which ones have changed.
+async fn clear_if_dropped(shared: &Shared, link: &mut MultiplexedConnection) -> RedisResult<()> {
+    let dropped = shared.dropped.load(Ordering::SeqCst);
+    if dropped > 0 {
+        shared.adopt(shared.redis.next_generation(link).await?);
+        shared.dropped.fetch_sub(dropped, Ordering::SeqCst);
+    }
+    Ok(())
 }

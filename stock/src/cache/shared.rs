@@ -1,5 +1,7 @@
 //! The state of a cache, which its callers and its Redis task change.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use metrics::{Counter, counter, gauge};
 use redis::aio::MultiplexedConnection;
 use tokio::sync::watch;
@@ -21,6 +23,8 @@ pub(super) struct Shared {
     /// False if no Redis is configured.
     pub(super) has_redis: bool,
     pub(super) pending: PendingWrites,
+    /// How many writes were dropped since the other instances were last told so.
+    pub(super) dropped: AtomicU64,
     pub(super) single_flight: SingleFlight,
     /// Reads by the level that has answered.
     pub(super) reads: [Counter; 3],
@@ -34,6 +38,7 @@ impl Shared {
             redis: RedisLevel::new(settings),
             has_redis: settings.redis.is_some(),
             pending: PendingWrites::new(settings.ttl),
+            dropped: AtomicU64::new(0),
             single_flight: SingleFlight::default(),
             reads: Level::ALL
                 .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
@@ -45,7 +50,13 @@ impl Shared {
     pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
         if self.has_redis && !self.pending.add(key, record) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
+            self.dropped.fetch_add(1, Ordering::SeqCst);
         }
+    }
+
+    /// Whether this instance knows a newer version of a record that Redis has returned.
+    pub(super) fn is_outdated(&self, record: &StockRecord) -> bool {
+        record.version < self.local.min_version(record.key) || self.pending.replaces(record)
     }
 
     /// Sets or removes the connection for reads. Without a connection, no messages from other instances arrive.

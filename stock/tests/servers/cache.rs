@@ -1,5 +1,6 @@
 //! The cache, with real Redis servers.
 
+mod answers;
 mod clearing;
 pub(crate) mod deployments;
 mod outages;

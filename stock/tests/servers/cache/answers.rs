@@ -1,0 +1,130 @@
+//! A seller cannot reach Redis, so a reader has an old record. What each of them answers then.
+
+use stock::cache::Settings;
+use stock::operation::{Id, Operation, StockKey};
+use stock::repository::{Level, StockRepository};
+use stock::request::{Change, Request};
+use testkit::{Mode, Proxy, RedisServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::cache::{Instance, SOON, settings};
+use crate::support::records::{fresh_order, lock, make, quantity};
+
+struct Scene {
+    backend: Backend,
+    redis: RedisServer,
+    seller: Instance,
+    proxy: Proxy,
+    reader: Instance,
+}
+
+impl Scene {
+    async fn new() -> Self {
+        let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+        let (seller, proxy) = Instance::cut_off(&backend, &redis, Settings::default().ttl).await;
+        let reader = Instance::connected(&backend, &redis).await;
+        Self {
+            backend,
+            redis,
+            seller,
+            proxy,
+            reader,
+        }
+    }
+
+    /// Sells the only unit of a record that the reader and Redis have. Returns the request.
+    async fn sell_last_unit(&self) -> (StockKey, Request) {
+        let key = make(&self.reader.cached, 1).await;
+        assert!(self.reader.cached.flush(SOON).await);
+        let sale = Request::one(lock(key, 1));
+        self.seller.cached.apply(sale.clone()).await.unwrap();
+        (key, sale)
+    }
+}
+
+async fn available(instance: &Instance, key: StockKey) -> u64 {
+    instance.read(key).await.record.levels.available()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_has_refused_a_buyer_does_not_offer_the_unit() {
+    let scene = Scene::new().await;
+    let reader = &scene.reader;
+    let refused: [fn(StockKey) -> Change; 3] = [
+        |key| lock(key, 1),
+        |key| {
+            let mut change = Change::new(key, Operation::Add, quantity(1));
+            change.version = Some(0);
+            change
+        },
+        |key| Change::new(key, Operation::Reserve, quantity(1)).order(fresh_order()),
+    ];
+    for change in refused {
+        let (key, _) = scene.sell_last_unit().await;
+        reader.cached.change(change(key)).await.unwrap_err();
+        assert_eq!(available(reader, key).await, 0);
+
+        assert!(reader.cached.flush(SOON).await);
+        let third = Instance::connected(&scene.backend, &scene.redis).await;
+        assert_eq!(available(&third, key).await, 0, "Redis has the new record");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_reads_nothing_older_than_a_repeated_answer() {
+    let scene = Scene::new().await;
+    let reader = &scene.reader;
+    let (key, sale) = scene.sell_last_unit().await;
+    assert!(reader.cached.apply(sale).await.unwrap().replayed);
+    assert_eq!(available(reader, key).await, 0);
+
+    let (key, _) = scene.sell_last_unit().await;
+    reader
+        .cached
+        .create(Id::new(1).unwrap(), key, quantity(1))
+        .await
+        .unwrap();
+    assert_eq!(available(reader, key).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sold_out_article_stays_in_the_cache_while_buyers_are_refused() {
+    let (redis, backend) = (RedisServer::start().await.unwrap(), Backend::sqlite().await);
+    let instance = Instance::new(&backend, &settings(&redis));
+    instance.hears().await;
+    let key = make(&instance.cached, 0).await;
+    let is_cached = async || {
+        instance.read(key).await;
+        instance.cached.change(lock(key, 1)).await.unwrap_err();
+        instance.read(key).await.level == Level::Local
+    };
+    eventually(SOON, is_cached).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_is_back_tells_the_others_what_it_has_sold() {
+    let scene = Scene::new().await;
+    let (key, _) = scene.sell_last_unit().await;
+    scene.proxy.set(Mode::Forward);
+    eventually(SOON, async || available(&scene.reader, key).await == 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_that_is_back_with_too_many_records_clears_the_caches() {
+    let scene = Scene::new().await;
+    let many = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000) \
+        INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \
+        SELECT 1, i, 1, 1, 1 FROM n";
+    scene.backend.by_hand(many).await;
+    let keys: Vec<_> = (1..=100_000)
+        .map(|variant| StockKey::new(variant, 1).unwrap())
+        .collect();
+    assert_eq!(
+        scene.seller.cached.warm(&keys).await.unwrap().database,
+        keys.len()
+    );
+
+    let (key, _) = scene.sell_last_unit().await;
+    scene.proxy.set(Mode::Forward);
+    eventually(3 * SOON, async || available(&scene.reader, key).await == 0).await;
+}

@@ -23,8 +23,10 @@ use self::inner::Inner;
 use self::requirements::{check, prepare};
 use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
+use crate::domain::log::LogEntry;
+use crate::domain::request::RequestId;
 use crate::expiry::HoldExpiry;
-use crate::repository::{Resident, StockRepository};
+use crate::repository::{RepositoryError, Resident, StockRepository};
 use crate::settings::{LEASE, RepositoryKind, Settings};
 use crate::store::{self, Access, Store, Writers};
 use crate::{failpoint, retention};
@@ -160,6 +162,20 @@ impl Instance {
             Inner::Resident(resident) => Some(resident),
             _ => None,
         }
+    }
+
+    /// The log entries of a request that was answered, also if it still waits in Redis.
+    pub(crate) async fn find_request(
+        &self,
+        id: &RequestId,
+    ) -> Result<Vec<LogEntry>, RepositoryError> {
+        let ids = std::slice::from_ref(id);
+        let entries = self.store.find_requests(ids).await?;
+        let Some(resident) = self.resident().filter(|_| entries.is_empty()) else {
+            return Ok(entries);
+        };
+        resident.write_back_request(id).await?;
+        Ok(self.store.find_requests(ids).await?)
     }
 
     /// Shuts the instance down: finishes and answers requests, writes orders of resident records to the database,

@@ -15,10 +15,10 @@ const COMBINATIONS: [&[&str]; 6] = [
     &["--no-default-features", "--features", "cli"],
 ];
 
-/// The scripts that `luacheck` checks, by the rules in `.luacheckrc`.
-const LUA: [&str; 2] = [
+/// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
+const LUA: &[&str] = &[
     "redlock/src/node/redis/lock.lua",
-    "stock/src/repository/resident/journal/remove.lua",
+    "stock/src/repository/resident",
 ];
 
 /// The modules of the page. Their folder has the rules of ESLint and TypeScript.

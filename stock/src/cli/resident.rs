@@ -9,6 +9,7 @@ use clap::{Args, Subcommand};
 use super::help;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
 use crate::instance::{Instance, Mode};
 use crate::repository::Resident;
 use crate::repository::resident::Reconciliation;
@@ -51,6 +52,9 @@ pub(crate) enum Residents {
         /// Records to move, as VARIANT/WAREHOUSE [default: all].
         #[arg(value_name = "RECORD")]
         records: Vec<StockKey>,
+        /// Also move records that this Redis does not have. Their waiting orders are lost.
+        #[arg(long)]
+        force: bool,
         #[command(flatten)]
         settings: Settings,
     },
@@ -68,10 +72,7 @@ impl Residents {
         let instance = open(settings).await?;
         let status = match self {
             Self::List { .. } => list(&instance).await,
-            Self::Release { records, .. } => release(&instance, records).await.map(|released| {
-                println!("{released} records released");
-                ExitCode::SUCCESS
-            }),
+            Self::Release { records, force, .. } => release(&instance, records, *force).await,
         };
         instance.close(LAST_STEPS).await;
         status
@@ -114,27 +115,17 @@ struct Outcome {
 async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
     let resident = resident(instance)?;
     resident.settle(LAST_STEPS).await?;
-    let (mut outcome, mut after) = (Outcome::default(), None);
-    loop {
-        let page = instance
-            .store()
-            .residents(after, PageSize::default())
-            .await?;
-        for row in &page.items {
-            // The record may have been released meanwhile.
-            let Some(both) = resident.reconcile(row.record.key).await? else {
-                continue;
-            };
-            if both.agrees() {
-                outcome.agree += 1;
-                continue;
-            }
+    let mut outcome = Outcome::default();
+    for record in all_residents(instance).await? {
+        // The record may have been released meanwhile.
+        let Some(both) = resident.reconcile(record.key).await? else {
+            continue;
+        };
+        if both.agrees() {
+            outcome.agree += 1;
+        } else {
             outcome.disagree += 1;
             println!("{}: {}", both.key, difference(&both));
-        }
-        after = page.next;
-        if after.is_none() {
-            break;
         }
     }
     outcome.refused = print_refused(resident).await?;
@@ -142,18 +133,8 @@ async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
 }
 
 async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
-    let mut after = None;
-    loop {
-        let store = instance.store();
-        let page = store.residents(after, PageSize::default()).await?;
-        for row in &page.items {
-            let record = row.record;
-            println!("{}: version {} is written", record.key, record.version);
-        }
-        after = page.next;
-        if after.is_none() {
-            break;
-        }
+    for record in all_residents(instance).await? {
+        println!("{}: version {} is written", record.key, record.version);
     }
     Ok(match print_refused(resident(instance)?).await? {
         0 => ExitCode::SUCCESS,
@@ -197,21 +178,58 @@ fn difference(both: &Reconciliation) -> String {
     }
 }
 
-async fn release(instance: &Instance, records: &[StockKey]) -> anyhow::Result<u64> {
+/// Releases these records, or all if none is named.
+async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow::Result<ExitCode> {
     let resident = resident(instance)?;
-    if records.is_empty() {
-        return Ok(resident.release_all().await?);
-    }
-    let mut released = 0;
-    for key in records {
-        released += u64::from(
-            resident
-                .release(*key)
-                .await
-                .with_context(|| key.to_string())?,
+    let mut keys = named.to_vec();
+    if keys.is_empty() {
+        keys.extend(
+            all_residents(instance)
+                .await?
+                .iter()
+                .map(|record| record.key),
         );
     }
-    Ok(released)
+    if !force {
+        ensure_in_redis(resident, &keys).await?;
+    }
+    let mut released = 0;
+    for key in keys {
+        let was_resident = resident.release(key).await;
+        released += u64::from(was_resident.with_context(|| key.to_string())?);
+    }
+    println!("{released} records released");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Fails if another Redis may have waiting orders of one of these records.
+async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Result<()> {
+    for &key in keys {
+        let is_elsewhere = resident.is_elsewhere(key).await;
+        anyhow::ensure!(
+            !is_elsewhere.with_context(|| key.to_string())?,
+            "nothing was released: {key} is resident, but this Redis does not have it, so its \
+             waiting orders would be lost. Use the REDIS_HOST, REDIS_PORT and REDIS_DB of the \
+             instances. If their Redis has lost its data, add --force"
+        );
+    }
+    Ok(())
+}
+
+/// All resident records, as the database has them.
+async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> {
+    let (mut records, mut after) = (Vec::new(), None);
+    loop {
+        let page = instance
+            .store()
+            .residents(after, PageSize::default())
+            .await?;
+        records.extend(page.items.iter().map(|row| row.record));
+        after = page.next;
+        if after.is_none() {
+            return Ok(records);
+        }
+    }
 }
 
 async fn open(settings: &Settings) -> anyhow::Result<Instance> {

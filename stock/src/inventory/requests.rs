@@ -46,7 +46,7 @@ impl Inventory {
 
     /// Returns the answer to the request with this id. `None` if it was not carried out yet: it may still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
-        let entries = self.store().find_requests(std::slice::from_ref(id)).await?;
+        let entries = self.instance.find_request(id).await?;
         if entries.is_empty() {
             return Ok(None);
         }

@@ -19,14 +19,22 @@
 //! `appendfsync always` none. Their units are available again. Nothing that the database has is lost, and no unit is sold
 //! twice while Redis keeps its data. All instances must use the same Redis.
 //!
-//! Answers to locks have the version that was written last. Redis knows the last 500,000 request ids. An older id is
-//! recognised when its request is written.
+//! Answers to locks have the version that was written last.
+//!
+//! # Request ids
+//!
+//! An order is looked up in the log before Redis takes it, and all other requests claim their ids
+//! in Redis. So a request is repeated or refused as with the other repositories, wherever its twin
+//! is. Two cases escape: the database does not answer, or another kind of repository uses the id
+//! while the order waits. The order then keeps its units, and is logged under a new id.
 
 mod journal;
+mod log_search;
 mod order;
 mod reconcile;
 mod redis;
 mod request;
+mod request_ids;
 mod residence;
 mod route;
 mod sync;
@@ -35,16 +43,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::redis::{ConnectionInfo, IntoConnectionInfo, RedisResult};
+use futures_util::future::join_all;
 use redlock::Redlock;
 use tokio_util::task::TaskTracker;
 
+use self::log_search::LogSearch;
 use self::redis::ResidentRedis;
+use self::request_ids::IdUse;
 use self::residence::Residences;
 use self::sync::SyncTask;
 use super::{BoxFuture, Redlocked, StockRepository};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::Request;
+use crate::domain::request::{Request, RequestId};
 use crate::domain::unit_of_work::Answer;
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
@@ -93,6 +104,7 @@ impl ResidentConfig {
 pub struct Resident {
     writer: Redlocked,
     redis: Arc<ResidentRedis>,
+    log: LogSearch,
     residences: Residences,
     sync: Arc<SyncTask>,
     tasks: TaskTracker,
@@ -122,6 +134,7 @@ impl Resident {
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
         redis.backlog().await?;
         journal::carry_over(&redis, &store).await?;
+        let log = LogSearch::new(store.clone());
         let writer = Redlocked::new(store, redlock.clone());
         let sync = SyncTask::new(
             redis.clone(),
@@ -135,6 +148,7 @@ impl Resident {
         Ok(Self {
             writer,
             redis,
+            log,
             residences: Residences::new(),
             sync,
             tasks,
@@ -185,6 +199,19 @@ impl Resident {
     pub async fn ping(&self) -> Result<(), RepositoryError> {
         self.redis.backlog().await.map(drop)
     }
+
+    /// Whether Redis refuses orders because it has reached `maxmemory`.
+    pub(crate) async fn is_full(&self) -> bool {
+        self.redis.is_full().await
+    }
+
+    /// Waits until the database has the order with this id, if it waits in Redis.
+    pub(crate) async fn write_back_request(&self, id: &RequestId) -> Result<(), RepositoryError> {
+        match self.redis.id_use(id).await? {
+            IdUse::Waiting => self.settle(self.patience).await,
+            IdUse::Claimed | IdUse::Idle { .. } => Ok(()),
+        }
+    }
 }
 
 impl StockRepository for Resident {
@@ -194,6 +221,16 @@ impl StockRepository for Resident {
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
         Box::pin(self.carry_out(request))
+    }
+
+    /// All requests wait for the same commit loop, so they share its transactions.
+    fn apply_each(
+        &self,
+        requests: Vec<Request>,
+    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
+        Box::pin(join_all(
+            requests.into_iter().map(|request| self.apply(request)),
+        ))
     }
 
     /// The record with the units that Redis has promised. Its version is the one that was written last.

@@ -239,11 +239,7 @@ async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
         Ok(())
     };
     let database = answers("database", instance.store().url(), schema);
-    let levels = async {
-        let resident = instance.resident()?;
-        answers("levels", &"their Redis", resident.ping()).await
-    };
-    let (database, levels, locks) = tokio::join!(database, levels, locks(instance));
+    let (database, levels, locks) = tokio::join!(database, levels(instance), locks(instance));
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
     let has_voted = had_voted || missing.is_none();
     let missing = missing.map(|fault| Fault {
@@ -257,6 +253,26 @@ async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
         is_schema_newer,
         faults,
     }
+}
+
+/// The problem of the Redis of resident records, if it has one.
+async fn levels(instance: &Instance) -> Option<Fault> {
+    let resident = instance.resident()?;
+    let mut is_full = false;
+    let answer = async {
+        resident.ping().await?;
+        is_full = resident.is_full().await;
+        Ok(())
+    };
+    let silent = answers("levels", &"their Redis", answer).await;
+    // Reads still work, and other instances have the same Redis.
+    let full = is_full.then(|| Fault {
+        why: "levels: Redis is full".to_owned(),
+        cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
+        retry_after: Duration::from_secs(1),
+        is_fatal: false,
+    });
+    silent.or(full)
 }
 
 /// The problem of a part, if it has one.

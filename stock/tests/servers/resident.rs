@@ -2,13 +2,16 @@
 
 mod cached_copies;
 mod epochs;
+mod full_redis;
 mod lag;
 pub(crate) mod lease;
 mod lost_answers;
 mod refused_orders;
 mod release;
+mod request_ids;
 mod restarts;
 mod rules;
 pub(crate) mod suite;
 mod sync;
 mod whole_orders;
+mod wrong_redis;

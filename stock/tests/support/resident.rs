@@ -7,9 +7,11 @@ use redlock::Redlock;
 use stock::operation::StockKey;
 use stock::repository::Resident;
 use stock::repository::resident::ResidentConfig;
+use stock::settings::RepositoryKind;
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::{Backend, sim_locks};
+use crate::support::service::Running;
 
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
@@ -34,6 +36,17 @@ pub(crate) async fn open_lagging(backend: &Backend, redis: &RedisServer) -> Resi
     Resident::open(backend.leased.clone(), sim_locks(), config)
         .await
         .unwrap()
+}
+
+/// A service that writes orders only when a request needs them.
+pub(crate) async fn serve_lagging(redis: &RedisServer) -> Running {
+    Running::with(|settings| {
+        settings.repository = RepositoryKind::Resident;
+        settings.redis_host = Some("127.0.0.1".to_owned().into());
+        settings.redis_port = redis.port();
+        settings.resident_lag = Duration::from_secs(3_600);
+    })
+    .await
 }
 
 pub(crate) fn hash(key: StockKey) -> String {

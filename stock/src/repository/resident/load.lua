@@ -1,4 +1,4 @@
--- Puts a record's row in for a new epoch, unless another instance has done so since the caller looked.
+-- Stores a record for a new epoch, unless another instance has done so since the caller looked.
 --
 -- KEYS: the hash of the record
 -- ARGV: the epoch that the caller saw or '', then fields and values

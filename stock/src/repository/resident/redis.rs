@@ -1,25 +1,32 @@
 //! The commands for the Redis of resident records. Three scripts do most of the work: `take` places an order, `sync`
 //! updates Redis from the database, `load` makes a record resident.
+//!
+//! NOTE: a server that has reached `maxmemory` must refuse only new orders, or it could never be
+//! emptied. So no command here uses MULTI, and all other scripts begin with a removal.
 
 mod connection;
+mod row;
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis::aio::MultiplexedConnection;
 use redis::{Cmd, ConnectionInfo, FromRedisValue, RedisError, RedisResult, Script, Value};
 
+pub(super) use self::row::CachedRow;
+
 use self::connection::Connector;
+use self::row::{EXTRA, LEAVING};
 use super::order::{self, Place, PlacedOrder};
-use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Request, RequestId};
+use crate::domain::request::Request;
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::repository::error::RepositoryError;
 
 /// The stream of orders that the database does not have yet.
-const ORDERS: &str = "product_stock:resident:orders";
+pub(super) const ORDERS: &str = "product_stock:resident:orders";
 
 /// The stream of orders that the database has refused.
 pub(super) const REFUSED: &str = "product_stock:resident:refused";
@@ -27,14 +34,8 @@ pub(super) const REFUSED: &str = "product_stock:resident:refused";
 /// The ids of the newest requests, by their time.
 pub(super) const REQUESTS: &str = "product_stock:resident:requests";
 
-/// The `run_id` of a record that is being released.
-const LEAVING: &str = "leaving";
-
 /// How long a record may take to be released. If the instance dies, the record can be loaded again after this time.
 const RELEASE_MS: i64 = 2_000;
-
-/// The fields that a hash has before those of the record, in the order in which `take` returns them.
-const EXTRA: [&str; 3] = ["run_id", "epoch", "pending"];
 
 /// The Redis of resident records.
 #[derive(Debug)]
@@ -42,57 +43,13 @@ pub(super) struct ResidentRedis {
     connector: Connector,
     /// The most orders that the stream may contain.
     backlog: u64,
+    /// Whether the server has refused a command for lack of memory.
+    was_full: AtomicBool,
     take: Script,
     sync: Script,
     load: Script,
-}
-
-/// The state of a record in Redis.
-#[derive(Debug, Clone, Default)]
-pub(super) struct CachedRow {
-    pub(super) epoch: Option<u64>,
-    /// Whether this run of the server may promise its units.
-    pub(super) is_open: bool,
-    /// Whether an instance is about to release it.
-    pub(super) is_leaving: bool,
-    /// The newest row that Redis got from the database.
-    pub(super) record: Option<StockRecord>,
-    /// Units of orders in the stream.
-    pub(super) pending: u64,
-}
-
-impl CachedRow {
-    fn parse(key: StockKey, run_id: &str, fields: &[Value]) -> Self {
-        let [holder, epoch, pending, record @ ..] = fields else {
-            return Self::default();
-        };
-        let number = |value| redis::from_redis_value_ref(value).ok();
-        let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
-        // Release cbd55d1 stored records without `pending`. They have to be loaded again.
-        let counts_pending = *pending != Value::Nil;
-        Self {
-            epoch: number(epoch),
-            is_open: holder.as_deref() == Some(run_id) && counts_pending,
-            is_leaving: holder.as_deref() == Some(LEAVING),
-            record: record::record(key, record),
-            pending: number(pending).unwrap_or_default(),
-        }
-    }
-
-    /// The record as callers see it: pending units are locked. The version is the one that was written last.
-    pub(super) fn promised(&self) -> Option<StockRecord> {
-        let record = self.record?;
-        let levels = record.levels;
-        // Redis may have got the new row a moment before the stream loses its orders.
-        let taken = self.pending.min(levels.available());
-        let levels = StockLevels::new(
-            levels.available() - taken,
-            levels.locked() + taken,
-            levels.reserved(),
-        )
-        .ok()?;
-        Some(StockRecord { levels, ..record })
-    }
+    close: Script,
+    snapshot: Script,
 }
 
 /// The result of an order.
@@ -138,9 +95,12 @@ impl ResidentRedis {
         Self {
             connector: Connector::new(redis, database),
             backlog,
+            was_full: AtomicBool::new(false),
             take: Script::new(include_str!("take.lua")),
             sync: Script::new(include_str!("sync.lua")),
             load: Script::new(include_str!("load.lua")),
+            close: Script::new(include_str!("close.lua")),
+            snapshot: Script::new(include_str!("snapshot.lua")),
         }
     }
 
@@ -153,6 +113,7 @@ impl ResidentRedis {
         let outcome = work(&mut connection.link.commands, &connection.run_id).await;
         outcome.map_err(|error| {
             connection.report(&error);
+            self.note_if_full(&error);
             unavailable(error)
         })
     }
@@ -160,6 +121,28 @@ impl ResidentRedis {
     pub(super) async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, RepositoryError> {
         self.run(async |commands, _| command.query_async(commands).await)
             .await
+    }
+
+    fn note_if_full(&self, error: &RedisError) {
+        if is_out_of_memory(error) {
+            self.was_full.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether the server has refused a command for lack of memory since the last call.
+    pub(super) fn was_full(&self) -> bool {
+        self.was_full.swap(false, Ordering::Relaxed)
+    }
+
+    /// Whether the server refuses orders now, for lack of memory.
+    pub(super) async fn is_full(&self) -> bool {
+        // This changes nothing, because no request has an empty id.
+        let mut probe = redis::cmd("ZADD");
+        probe.arg(REQUESTS).arg(&["XX", "0", ""]);
+        match self.ask::<()>(&probe).await {
+            Err(RepositoryError::ResidentUnavailable { source }) => is_out_of_memory(&source),
+            _ => false,
+        }
     }
 
     /// Places an order, or does nothing.
@@ -190,6 +173,7 @@ impl ResidentRedis {
             call.invoke_async(&mut connection.link.commands).await;
         let (word, rows) = answer.map_err(|error| {
             connection.report(&error);
+            self.note_if_full(&error);
             // The script writes only at its end, so a server that refuses it has done nothing.
             if error.code().is_some() {
                 return unavailable(error);
@@ -231,15 +215,10 @@ impl ResidentRedis {
         &self,
         key: StockKey,
     ) -> Result<(CachedRow, u64), RepositoryError> {
-        let mut both = redis::pipe();
-        both.atomic()
-            .cmd("HMGET")
-            .arg(hash(key))
-            .arg(&EXTRA)
-            .arg(&FIELDS);
-        both.cmd("XRANGE").arg(ORDERS).arg("-").arg("+");
+        let mut call = self.snapshot.key(hash(key));
+        call.key(ORDERS).arg(&EXTRA).arg(&FIELDS);
         self.run(async |commands, run_id| {
-            let (fields, orders): (Vec<_>, Vec<Entry>) = both.query_async(commands).await?;
+            let (fields, orders): (Vec<_>, Vec<Entry>) = call.invoke_async(commands).await?;
             let row = CachedRow::parse(key, run_id, &fields);
             let share = format!("{} {}", hash(key), row.epoch.unwrap_or_default());
             let units = orders
@@ -257,8 +236,7 @@ impl ResidentRedis {
         keys: &[StockKey],
     ) -> Result<(Option<Place>, Vec<StockKey>), RepositoryError> {
         let mut all = redis::pipe();
-        all.atomic()
-            .cmd("XREVRANGE")
+        all.cmd("XREVRANGE")
             .arg(ORDERS)
             .arg("+")
             .arg("-")
@@ -381,25 +359,15 @@ impl ResidentRedis {
 
     /// Ends the sale of a record that is about to be released.
     pub(super) async fn close(&self, key: StockKey) -> Result<(), RepositoryError> {
-        let mut both = redis::pipe();
-        both.atomic()
-            .hset(hash(key), "run_id", LEAVING)
-            .ignore()
-            .pexpire(hash(key), RELEASE_MS)
-            .ignore();
-        self.run(async |commands, _| both.query_async(commands).await)
+        let mut call = self.close.key(hash(key));
+        call.arg(LEAVING).arg(RELEASE_MS);
+        self.run(async |commands, _| call.invoke_async(commands).await)
             .await
     }
 
     /// Removes a record. Its orders stay in the stream.
     pub(super) async fn remove(&self, key: StockKey) -> Result<(), RepositoryError> {
         self.ask(redis::cmd("DEL").arg(hash(key))).await
-    }
-
-    /// Forgets a request id, so that the request can be carried out.
-    pub(super) async fn forget(&self, id: &RequestId) -> Result<(), RepositoryError> {
-        self.ask(redis::cmd("ZREM").arg(REQUESTS).arg(id.as_str()))
-            .await
     }
 }
 
@@ -417,6 +385,11 @@ fn hash(key: StockKey) -> String {
 fn json<T, U: serde::Serialize>(items: &[T], item: impl Fn(&T) -> U) -> String {
     // Only texts and numbers.
     serde_json::to_string(&items.iter().map(item).collect::<Vec<_>>()).unwrap_or_default()
+}
+
+/// In an error of a script, Redis 6 has the code OOM only somewhere in the text.
+fn is_out_of_memory(error: &RedisError) -> bool {
+    error.to_string().contains("when used memory >")
 }
 
 pub(super) fn unavailable(error: RedisError) -> RepositoryError {

@@ -5,10 +5,12 @@ use std::time::{Duration, Instant};
 
 use super::Resident;
 use super::redis::{CachedRow, Share, Taken};
+use super::request_ids::IdUse;
 use super::route::Route;
+use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Request, ResidentAccess};
+use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
@@ -60,16 +62,51 @@ impl Resident {
     }
 
     async fn attempt(&self, request: &Request) -> Result<Answer, RepositoryError> {
+        let id = &request.request_id;
+        // No order can have the id of an expiry.
+        let is_expiry = request
+            .changes
+            .iter()
+            .any(|change| change.ended_at.is_some());
         match Route::of(request, self.store()).await? {
             Route::Redis => self.order(request).await,
-            Route::Database => self.change(request).await,
-            Route::Released => self.change_released(request).await,
-            Route::Logged => self.writer.apply(request.clone()).await,
+            Route::Database if is_expiry => self.change(request).await,
+            Route::Database => self.with_claim(id, self.change(request)).await,
+            Route::Released => self.with_claim(id, self.change_released(request)).await,
+            Route::Logged => self.answer_from_log(request).await,
         }
+    }
+
+    /// Carries out a request in the database, while no order can take its id.
+    async fn with_claim(
+        &self,
+        id: &RequestId,
+        work: impl Future<Output = Result<Answer, RepositoryError>>,
+    ) -> Result<Answer, RepositoryError> {
+        let claim = loop {
+            match self.redis.claim(id).await? {
+                Some(claim) => break claim,
+                // The order came first. Once it is written, the log refuses this request.
+                None => self.settle(self.patience).await?,
+            }
+        };
+        let outcome = work.await;
+        let may_be_logged = [Code::OutcomeUnknown, Code::RequestConflict];
+        if let Err(error) = &outcome
+            && !may_be_logged.contains(&error.code())
+        {
+            // If Redis does not answer, the claim ends by itself.
+            let _ = self.redis.unclaim(id, claim).await;
+        }
+        outcome
     }
 
     /// Places an order in Redis.
     async fn order(&self, request: &Request) -> Result<Answer, RepositoryError> {
+        // The log also has ids that Redis has lost, and those of other repositories.
+        if self.log.finds(&request.request_id).await {
+            return self.answer_from_log(request).await;
+        }
         let mut shares = Vec::with_capacity(1);
         for key in request.keys() {
             let changes = request.changes.iter().filter(|change| change.key == key);
@@ -97,8 +134,8 @@ impl Resident {
                 })
             }
             // The units may be missing because this very order has them.
-            Taken::Short(_) if self.is_logged(request).await? => {
-                self.writer.apply(request.clone()).await
+            Taken::Short(_) if self.log.has(&request.request_id).await? => {
+                self.answer_from_log(request).await
             }
             Taken::Short(rows) => records_after(request, &rows).and(Err(again())),
             Taken::Known => self.first_answer(request).await,
@@ -135,27 +172,30 @@ impl Resident {
         Ok(true)
     }
 
-    async fn is_logged(&self, request: &Request) -> Result<bool, RepositoryError> {
-        Ok(!self
-            .store()
-            .find_requests(std::slice::from_ref(&request.request_id))
-            .await?
-            .is_empty())
+    /// The answer to an order whose id Redis knows. Frees the id if its request was refused.
+    async fn first_answer(&self, request: &Request) -> Result<Answer, RepositoryError> {
+        let id = &request.request_id;
+        // NOTE: Redis must be asked before the log, or a request that commits in between is missed.
+        let id_use = self.redis.id_use(id).await?;
+        if id_use == IdUse::Waiting {
+            self.settle(self.patience).await?;
+        }
+        if self.log.has(id).await? {
+            return self.answer_from_log(request).await;
+        }
+        if let IdUse::Idle { score } = id_use {
+            self.redis.forget(id, score).await?;
+        }
+        Err(again())
     }
 
-    /// The answer to a request that Redis knows, from the log.
-    async fn first_answer(&self, request: &Request) -> Result<Answer, RepositoryError> {
-        self.settle(self.patience).await?;
-        // Without leave to change resident records: the log has the request, or it is refused.
-        let answer = self.writer.apply(request.clone()).await;
-        if matches!(
-            answer,
-            Err(RepositoryError::Rejected(Rejection::Resident { .. }))
-        ) {
-            // The database has refused it, or its log was pruned.
-            self.redis.forget(&request.request_id).await?;
-        }
-        answer
+    /// The first answer to a request that the log has, or a conflict. Changes no resident record.
+    async fn answer_from_log(&self, request: &Request) -> Result<Answer, RepositoryError> {
+        let request = Request {
+            resident_access: ResidentAccess::InEpochs(Vec::new()),
+            ..request.clone()
+        };
+        self.writer.apply(request).await
     }
 
     /// Changes records in the database, and tells Redis.

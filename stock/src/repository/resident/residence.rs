@@ -178,6 +178,15 @@ impl Resident {
         }
     }
 
+    /// Whether the record is resident in another Redis than this one, or this one has lost it.
+    /// Orders that wait there would be lost by a release.
+    pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
+        let Some(epoch) = self.row(key).await?.resident_epoch else {
+            return Ok(false);
+        };
+        Ok(self.redis.read(key).await?.epoch != Some(epoch))
+    }
+
     /// Writes the orders of a record, and gives it back to the database. False if it was not resident. No instance can
     /// load it again for two seconds, or until Redis has [removed](super::redis::ResidentRedis::remove) it.
     pub(super) async fn close_record(&self, key: StockKey) -> Result<bool, RepositoryError> {

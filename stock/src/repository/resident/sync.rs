@@ -15,9 +15,10 @@ use tokio_util::sync::CancellationToken;
 use super::order::{Place, PlacedOrder};
 use super::redis::{ResidentRedis, Settled};
 use super::request::is_decision;
+use crate::domain::code::Code;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Request, ResidentAccess};
+use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::Rejection;
 use crate::failpoint::planted;
 use crate::metrics::Meters;
@@ -188,7 +189,13 @@ impl SyncTask {
     /// Writes the oldest orders, if it is time and no other instance does so. False if there was nothing to do.
     async fn round(&self, state: &mut State) -> Result<bool, RepositoryError> {
         let at = Instant::now();
-        if !self.is_due(self.redis.backlog().await?, &mut state.waiting_since) {
+        state.is_draining |= self.redis.was_full();
+        let waiting = self.redis.backlog().await?;
+        if state.is_draining {
+            self.redis.shed_ids().await?;
+            state.is_draining = waiting > 0;
+        }
+        if !self.is_due(waiting, &mut state.waiting_since) && !state.is_draining {
             if !self.lag.is_zero() {
                 // Another instance may be asked for orders sooner.
                 state.release().await;
@@ -252,7 +259,7 @@ impl SyncTask {
         let reason = match order.request {
             _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (place, None))),
             None => "the entry cannot be read".to_owned(),
-            Some(request) => match self.apply(place, request).await {
+            Some(request) => match self.apply_under_free_id(place, request).await {
                 Ok(records) => return Ok((records, (place, None))),
                 Err(error) if is_decision(&error) => error.to_string(),
                 Err(error) => return Err(error),
@@ -261,6 +268,27 @@ impl SyncTask {
         tracing::error!(%place, reason, "the database refuses an accepted order; see `stock reconcile`");
         self.meters.diverged.increment(1);
         Ok((Vec::new(), (place, Some(reason))))
+    }
+
+    /// Applies an order. If another request has its id by now, the order gets an id made of its
+    /// place. It was answered, so it must keep its units.
+    async fn apply_under_free_id(
+        &self,
+        place: Place,
+        request: Request,
+    ) -> Result<Vec<StockRecord>, RepositoryError> {
+        match self.apply(place, request.clone()).await {
+            Err(error) if error.code() == Code::RequestConflict => {
+                let logged_as = RequestId::stored(format!("resident:{place}"));
+                tracing::warn!(
+                    request_id = %request.request_id,
+                    %logged_as,
+                    "an accepted order has the id of another request, and is written under a new one"
+                );
+                self.apply(place, request.id(logged_as)).await
+            }
+            outcome => outcome,
+        }
     }
 
     /// Applies an order, and returns its records. Drops the order if the stream no longer has it and one of its records
@@ -303,6 +331,8 @@ struct State {
     tried_at: Option<Instant>,
     /// Since when the stream has not been empty.
     waiting_since: Option<Instant>,
+    /// Whether Redis has run out of memory since the stream was last empty. Orders have no lag then.
+    is_draining: bool,
 }
 
 impl State {

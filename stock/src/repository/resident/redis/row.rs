@@ -1,0 +1,62 @@
+//! A resident record as its hash in Redis has it.
+
+use redis::Value;
+
+use crate::domain::levels::StockLevels;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
+use crate::redis::record;
+
+/// The `run_id` of a record that is being released.
+pub(super) const LEAVING: &str = "leaving";
+
+/// The fields that a hash has before those of the record, in the order in which `take` returns them.
+pub(super) const EXTRA: [&str; 3] = ["run_id", "epoch", "pending"];
+
+/// The state of a record in Redis.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct CachedRow {
+    pub(crate) epoch: Option<u64>,
+    /// Whether this run of the server may promise its units.
+    pub(crate) is_open: bool,
+    /// Whether an instance is about to release it.
+    pub(crate) is_leaving: bool,
+    /// The newest row that Redis got from the database.
+    pub(crate) record: Option<StockRecord>,
+    /// Units of orders in the stream.
+    pub(crate) pending: u64,
+}
+
+impl CachedRow {
+    pub(super) fn parse(key: StockKey, run_id: &str, fields: &[Value]) -> Self {
+        let [holder, epoch, pending, record @ ..] = fields else {
+            return Self::default();
+        };
+        let number = |value| redis::from_redis_value_ref(value).ok();
+        let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
+        // Release cbd55d1 stored records without `pending`. They have to be loaded again.
+        let counts_pending = *pending != Value::Nil;
+        Self {
+            epoch: number(epoch),
+            is_open: holder.as_deref() == Some(run_id) && counts_pending,
+            is_leaving: holder.as_deref() == Some(LEAVING),
+            record: record::record(key, record),
+            pending: number(pending).unwrap_or_default(),
+        }
+    }
+
+    /// The record as callers see it: pending units are locked. The version is the one that was written last.
+    pub(crate) fn promised(&self) -> Option<StockRecord> {
+        let record = self.record?;
+        let levels = record.levels;
+        // Redis may have got the new row a moment before the stream loses its orders.
+        let taken = self.pending.min(levels.available());
+        let levels = StockLevels::new(
+            levels.available() - taken,
+            levels.locked() + taken,
+            levels.reserved(),
+        )
+        .ok()?;
+        Some(StockRecord { levels, ..record })
+    }
+}

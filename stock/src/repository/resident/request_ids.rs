@@ -1,0 +1,88 @@
+//! The request ids that Redis knows: those of orders, and those that other requests have claimed.
+//!
+//! `take.lua` places no order under a known id. A request that runs in the database claims its id
+//! first. So of two requests with one id, Redis decides which comes first.
+
+use std::sync::LazyLock;
+
+use redis::{FromRedisValue, Script, ToRedisArgs};
+
+use super::redis::{ORDERS, REQUESTS, ResidentRedis};
+use crate::domain::request::RequestId;
+use crate::repository::error::RepositoryError;
+
+static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("request_ids.lua")));
+
+/// The score of an id that Redis does not know.
+const UNKNOWN: u64 = 0;
+
+/// What uses a request id now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IdUse {
+    /// An order in the stream.
+    Waiting,
+    /// A request that may be running in the database.
+    Claimed,
+    /// Nothing. Only the log knows whether an earlier request was carried out.
+    Idle { score: u64 },
+}
+
+/// Keeps orders from using a request id. It ends by itself after a minute.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Claim {
+    score_before: u64,
+    score: u64,
+}
+
+impl ResidentRedis {
+    /// What uses this id now.
+    pub(super) async fn id_use(&self, id: &RequestId) -> Result<IdUse, RepositoryError> {
+        let (word, score): (String, u64) = self.call_on_ids(("look", id.as_str())).await?;
+        Ok(match word.as_str() {
+            "waiting" => IdUse::Waiting,
+            "claimed" => IdUse::Claimed,
+            _ => IdUse::Idle { score },
+        })
+    }
+
+    /// Claims an id. `None` if an order in the stream has it. Claims do not exclude each other,
+    /// because the log decides between their requests.
+    pub(super) async fn claim(&self, id: &RequestId) -> Result<Option<Claim>, RepositoryError> {
+        let scores: Option<(u64, u64)> = self.call_on_ids(("claim", id.as_str())).await?;
+        Ok(scores.map(|(score_before, score)| Claim {
+            score_before,
+            score,
+        }))
+    }
+
+    /// Takes back the claim of a request that was not carried out.
+    pub(super) async fn unclaim(
+        &self,
+        id: &RequestId,
+        claim: Claim,
+    ) -> Result<(), RepositoryError> {
+        self.call_on_ids(("replace", id.as_str(), claim.score, claim.score_before))
+            .await
+    }
+
+    /// Frees an idle id for an order, unless another request has used it since it had this score.
+    pub(super) async fn forget(&self, id: &RequestId, score: u64) -> Result<(), RepositoryError> {
+        self.call_on_ids(("replace", id.as_str(), score, UNKNOWN))
+            .await
+    }
+
+    /// Frees the memory of old ids. The log has those whose requests were carried out.
+    pub(super) async fn shed_ids(&self) -> Result<(), RepositoryError> {
+        self.call_on_ids("shed").await
+    }
+
+    async fn call_on_ids<T: FromRedisValue>(
+        &self,
+        arguments: impl ToRedisArgs,
+    ) -> Result<T, RepositoryError> {
+        let mut call = SCRIPT.key(ORDERS);
+        call.key(REQUESTS).arg(arguments);
+        self.run(async |commands, _| call.invoke_async(commands).await)
+            .await
+    }
+}

@@ -1,0 +1,58 @@
+//! `stock residents release` with another Redis than that of the instances.
+
+use stock::repository::StockRepository;
+use testkit::RedisServer;
+
+use crate::support::backends::Backend;
+use crate::support::program::run;
+use crate::support::records::{self, lock};
+use crate::support::resident::open_lagging;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_with_a_wrong_redis_db_is_refused_without_force() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let (kept, lost) = (
+        records::make(&resident, 1).await,
+        records::make(&resident, 1).await,
+    );
+    for key in [kept, lost] {
+        resident.change(lock(key, 1)).await.unwrap();
+    }
+    drop(resident);
+    let port = redis.port().to_string();
+    let release = async |db: &str, more: &[&str]| {
+        let settings = [
+            ("DATABASE_URL", &*backend.url),
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &*port),
+            ("REDIS_DB", db),
+        ];
+        run(&[&["residents", "release"], more].concat(), &settings).await
+    };
+    let row = async |key| backend.store.read(key).await.unwrap().unwrap();
+    let named = format!("{}/0", lost.variant_id);
+
+    for records in [&[][..], &[&*named]] {
+        let refused = release("1", records).await;
+        let said = String::from_utf8_lossy(&refused.stderr);
+        assert_eq!(refused.status.code(), Some(1), "{refused:?}");
+        assert!(
+            said.contains("REDIS_DB") && said.contains("--force"),
+            "{said}"
+        );
+        assert!(row(lost).await.resident_epoch.is_some());
+    }
+
+    let forced = release("1", &["--force", &named]).await;
+    assert!(forced.status.success(), "{forced:?}");
+    assert_eq!(row(lost).await.resident_epoch, None);
+
+    let released = release("0", &[]).await;
+    assert!(released.status.success(), "{released:?}");
+    let kept = row(kept).await;
+    assert_eq!(
+        (kept.resident_epoch, kept.record.levels.locked()),
+        (None, 1)
+    );
+}

@@ -44,8 +44,8 @@ pub(crate) struct Warm {
 pub(crate) enum Locks {
     /// Accepts a new list of lock nodes, from REDLOCK_NODES.
     ///
-    /// Instances with different lock nodes do not exclude each other. So stop all instances (or run them with row-lock), wait
-    /// 10 seconds until all leases are over, run this command, and start the instances with the new nodes.
+    /// From then on, instances start only with this list. Running instances keep their old one, so restart them one
+    /// after another. The database checks every change, so both lists may be in use meanwhile.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redlock-nodes"]))]
     Adopt(Settings),
 }
@@ -176,7 +176,7 @@ impl Locks {
             nodes => println!("{nodes} lock nodes adopted for {url}"),
         }
         println!(
-            "running instances keep their old lock nodes: stop them before you start new ones"
+            "running instances keep their old lock nodes: restart them one after another with the new list"
         );
         Ok(())
     }

@@ -5,7 +5,7 @@ use anyhow::Context;
 
 use super::lock_nodes::{Locks, lock_nodes};
 use super::mode::Mode;
-use crate::settings::{LEASE, RepositoryKind, Settings, SettingsError};
+use crate::settings::{RepositoryKind, Settings, SettingsError};
 use crate::store::{DatabaseUrl, Store};
 
 /// Checks settings that depend on each other.
@@ -74,8 +74,8 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes. Use their list. To change the list, stop all \
-         instances, wait {LEASE:?}, and run `stock locks adopt` with the new REDLOCK_NODES"
+        "the instances on {database} have agreed on other lock nodes. Use their list. To change the list, run \
+         `stock locks adopt` with the new REDLOCK_NODES, and restart the instances one after another"
     );
     Err(match nodes {
         [] => SettingsError::NotSet {

@@ -1,4 +1,5 @@
-//! The lock nodes that all instances on a database share. Instances with different nodes would not exclude each other.
+//! The lock nodes that all instances on a database share. Instances with different nodes do not take turns,
+//! and only the database keeps their changes apart.
 
 use std::time::Duration;
 

@@ -5,6 +5,7 @@ pub(crate) mod clock;
 pub(crate) mod database;
 pub(crate) mod link;
 pub(crate) mod node;
+pub(crate) mod node_list;
 #[cfg(test)]
 mod tests;
 

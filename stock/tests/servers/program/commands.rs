@@ -221,3 +221,28 @@ async fn lock_nodes_are_adopted_by_hand() {
         .await
         .ok();
 }
+
+#[tokio::test]
+async fn instances_sell_on_while_the_list_of_lock_nodes_changes() {
+    let folder = TempDir::new().unwrap();
+    let nodes = RedisServer::fleet(2).await.unwrap();
+    let urls = [nodes[0].url(), nodes[1].url()];
+    let [old, new] = urls
+        .each_ref()
+        .map(|url| [("REDLOCK_NODES", &**url), ("REDLOCK_RESTART_GUARD", "off")]);
+    let first = Program::start(&folder, &old).await;
+    first.client.make(1, 6).await;
+    let adopted = run(&folder, &["locks", "adopt"], &new).await;
+    assert!(adopted.status.success(), "{adopted:?}");
+    let second = Program::start(&folder, &new).await;
+
+    let one = || json!({"quantity": 1});
+    for program in [&first, &second].repeat(3) {
+        program.client.until_readyz_contains(READY).await;
+        program.client.change(1, "lock", one()).await.ok();
+    }
+    for program in [&first, &second] {
+        let late = program.client.change(1, "lock", one()).await;
+        late.is_problem(409, "insufficient_stock");
+    }
+}

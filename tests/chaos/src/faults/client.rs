@@ -66,6 +66,9 @@ impl Member {
 const HEARD: Duration = Duration::from_millis(600);
 const LOOKS: u32 = 12;
 
+/// How long a graceful shutdown may take.
+const SHUTDOWN: Duration = Duration::from_secs(30);
+
 /// The kind of fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum How {
@@ -75,6 +78,8 @@ pub(crate) enum How {
     PauseAt(&'static str),
     /// It is killed, and started again.
     Kill,
+    /// It is shut down gracefully, and started again.
+    Restart,
     /// Every future that waits for a lock is dropped.
     DropFutures,
 }
@@ -101,6 +106,7 @@ impl Fault for MemberFault {
             How::Pause => "paused".to_owned(),
             How::PauseAt(moment) => format!("paused at {moment}"),
             How::Kill => "killed".to_owned(),
+            How::Restart => "restarted".to_owned(),
             How::DropFutures => "drops what it waits for".to_owned(),
         };
         format!("{} {what}", self.member.name)
@@ -123,6 +129,11 @@ impl Fault for MemberFault {
                     self.member.kill().await;
                     Ok(())
                 }
+                How::Restart => {
+                    self.living().await?.finish(SHUTDOWN).await?;
+                    self.member.kill().await;
+                    Ok(())
+                }
                 How::DropFutures => self.living().await?.say("drop").await,
             }
         })
@@ -137,7 +148,7 @@ impl Fault for MemberFault {
                     .child()
                     .await
                     .is_some_and(|child| child.is_stopped()),
-                How::Pause | How::Kill | How::DropFutures => true,
+                How::Pause | How::Kill | How::Restart | How::DropFutures => true,
             }
         })
     }
@@ -163,7 +174,7 @@ impl Fault for MemberFault {
                     }
                     Ok(())
                 }
-                How::Kill => self.member.revive().await,
+                How::Kill | How::Restart => self.member.revive().await,
                 How::DropFutures => Ok(()),
             }
         })

@@ -68,6 +68,8 @@ pub(crate) enum Instance {
     Bare(Kind),
     /// `stock serve` with this repository, over HTTP. Its leases last ten seconds, as in production.
     Service(&'static str),
+    /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
+    Moving,
 }
 
 /// The processes and the faults.
@@ -280,6 +282,19 @@ pub(super) async fn build(
                     name,
                     program: settings.service(),
                     settings: variables,
+                    later: Vec::new(),
+                };
+                starting.push(tokio::spawn(serve(service, record)));
+            }
+            Instance::Moving => {
+                let (old, new) = urls.split_at(urls.len() / 2);
+                let mut variables = variables(stage, settings, &world, old);
+                variables.push(("DATABASE_URL", database.clone()));
+                let service = Service {
+                    name,
+                    program: settings.service(),
+                    settings: variables,
+                    later: vec![("REDLOCK_NODES", new.join(","))],
                 };
                 starting.push(tokio::spawn(serve(service, record)));
             }

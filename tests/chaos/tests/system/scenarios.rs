@@ -25,6 +25,7 @@ scenarios! {
     stock_holds: "stock-holds",
     stock_resident: "stock-resident",
     stock_forgetful: "stock-forgetful",
+    stock_new_nodes: "stock-new-nodes",
     stock_paused: "stock-paused",
     stock_stale: "stock-stale",
     stock_mixed: "stock-mixed",

@@ -1,5 +1,6 @@
 //! The scenarios of stock.
 
+mod new_nodes;
 mod plans;
 
 use std::time::Duration;
@@ -192,6 +193,18 @@ pub(super) fn all() -> Vec<Scenario> {
                 },
             )
         },
+        scenario(
+            "stock-new-nodes",
+            "two `stock serve` move to three other lock nodes one after another, so that both hold the same locks for a while",
+            10,
+            StockStage {
+                nodes: 6,
+                servers: Servers::Forgetful,
+                instances: &[Instance::Moving, Instance::Moving],
+                work: Work::Changes,
+                ..services(new_nodes::plan)
+            },
+        ),
         scenario(
             "stock-paused",
             "instances stop at the worst moments for longer than a lease, and die",

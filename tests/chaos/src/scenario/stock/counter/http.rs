@@ -33,6 +33,8 @@ pub(crate) struct Service {
     pub(crate) program: PathBuf,
     /// Its settings, as variables.
     pub(crate) settings: Vec<(&'static str, String)>,
+    /// The settings that differ after its first process.
+    pub(crate) later: Vec<(&'static str, String)>,
 }
 
 /// The client of a service, with all its successive processes.
@@ -129,8 +131,11 @@ impl Http {
         record: Arc<Record>,
     ) -> anyhow::Result<Arc<Member>> {
         let name = service.name.clone();
-        let start = move |_| {
-            let (way, service, record) = (self.clone(), service.clone(), record.clone());
+        let start = move |life| {
+            let (way, mut service, record) = (self.clone(), service.clone(), record.clone());
+            if life > 0 {
+                service.settings.append(&mut service.later);
+            }
             Box::pin(async move { way.one_life(&service, record).await }) as _
         };
         Member::start(name, Box::new(start)).await

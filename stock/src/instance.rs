@@ -24,6 +24,7 @@ use self::requirements::{check, prepare};
 use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
 use crate::domain::log::LogEntry;
+use crate::domain::operation::StockKey;
 use crate::domain::request::RequestId;
 use crate::expiry::HoldExpiry;
 use crate::repository::{RepositoryError, Resident, StockRepository};
@@ -161,6 +162,15 @@ impl Instance {
         match &self.inner {
             Inner::Resident(resident) => Some(resident),
             _ => None,
+        }
+    }
+
+    /// Notes records that a caller gets from the database, so that the cache has no older ones.
+    pub(crate) fn saw(&self, versions: impl IntoIterator<Item = (StockKey, u64)>) {
+        if let Some(cache) = &self.cache {
+            for (key, version) in versions {
+                cache.saw(key, version);
+            }
         }
     }
 

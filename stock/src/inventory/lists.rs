@@ -105,7 +105,11 @@ impl Inventory {
         let page = self
             .store()
             .list_with_skus(&filter, warehouse_id, cursor, size);
-        Ok(page.await?)
+        let page = page.await?;
+        let records = page.items.iter().map(|listed| listed.item);
+        self.instance
+            .saw(records.map(|record| (record.key, record.version)));
+        Ok(page)
     }
 
     /// Returns a page of the changes of a record, newest first.
@@ -122,6 +126,8 @@ impl Inventory {
             // The log is empty if it was pruned, or if there is no such record.
             self.repository().get(key).await?;
         }
+        self.instance
+            .saw(page.items.first().map(|newest| (key, newest.entry.version)));
         self.page_with_skus(page, |logged| logged.entry.key).await
     }
 

@@ -50,6 +50,8 @@ impl Inventory {
         if entries.is_empty() {
             return Ok(None);
         }
+        self.instance
+            .saw(entries.iter().map(|entry| (entry.key, entry.version)));
         let keys: Vec<_> = entries.iter().map(|entry| entry.key).collect();
         let rows = self.store().read_many(&keys).await?;
         let products: HashMap<_, _> = rows

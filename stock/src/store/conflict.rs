@@ -23,6 +23,8 @@ pub(crate) enum Cause {
     CommitLost,
     #[error("a resident record is being loaded or released")]
     ResidenceChanged,
+    #[error("another request with this id may still be running")]
+    IdInUse,
 }
 
 impl From<Cause> for StoreError {

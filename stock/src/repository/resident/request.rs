@@ -186,7 +186,7 @@ impl Resident {
         if let IdUse::Idle { score } = id_use {
             self.redis.forget(id, score).await?;
         }
-        Err(again())
+        Err(Cause::IdInUse.into())
     }
 
     /// The first answer to a request that the log has, or a conflict. Changes no resident record.

@@ -2,13 +2,14 @@
 
 use stock::cache::Settings;
 use stock::operation::{Id, Operation, StockKey};
-use stock::repository::{Level, StockRepository};
+use stock::repository::{Level, RowLock, StockRepository};
 use stock::request::{Change, Request};
 use testkit::{Mode, Proxy, RedisServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::cache::{Instance, SOON, settings};
 use crate::support::records::{fresh_order, lock, make, quantity};
+use crate::support::service::Running;
 
 struct Scene {
     backend: Backend,
@@ -85,6 +86,33 @@ async fn an_instance_reads_nothing_older_than_a_repeated_answer() {
         .await
         .unwrap();
     assert_eq!(available(reader, key).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
+    let redis = RedisServer::start().await.unwrap();
+    let running = Running::with(|settings| {
+        settings.redis_host = Some("127.0.0.1".to_owned().into());
+        settings.redis_port = redis.port();
+    });
+    let running = running.await;
+    let (client, cache) = (&running.client, running.instance.cache().unwrap());
+    assert!(cache.connected(SOON).await);
+    let silent = RowLock::new(running.instance.store().clone());
+    for variant in 1..=3 {
+        client.make(variant, 1).await;
+        assert!(cache.flush(SOON).await);
+        let sale = Request::one(lock(StockKey::new(variant, 0).unwrap(), 1));
+        let shown = match variant {
+            1 => "/v1/stocks?variant_id=1".to_owned(),
+            2 => "/v1/stocks/2/0/logs".to_owned(),
+            _ => format!("/v1/requests/{}", sale.request_id),
+        };
+        silent.apply(sale).await.unwrap();
+        client.get(&shown).await.ok();
+        let record = client.get(&format!("/v1/stocks/{variant}/0")).await.ok();
+        assert_eq!(record["available_stock"], 0, "after {shown}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

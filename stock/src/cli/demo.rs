@@ -33,7 +33,7 @@ use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::{BoundListener, Service};
-use crate::settings::{RepositoryKind, Secret, Settings};
+use crate::settings::{RepositoryKind, Secret, Settings, Tokens};
 
 /// How many seconds visitors have to open the control room.
 const OPENING: u64 = 5;
@@ -298,7 +298,8 @@ impl Stage {
 /// Listens on the given address, or else on this machine only, where the page needs no token.
 async fn listen(mut settings: Settings, bind: Option<SocketAddr>) -> anyhow::Result<BoundListener> {
     if let Some(bind) = bind {
-        return BoundListener::take(&Settings { bind, ..settings }).await;
+        let settings = Settings { bind, ..settings };
+        return BoundListener::with_tokens(&settings, &Tokens::from_env()).await;
     }
     settings.api_token = None;
     settings.bind = ([127, 0, 0, 1], 8080).into();

@@ -56,6 +56,12 @@ impl Tokens {
         }
     }
 
+    /// The list from the environment.
+    pub fn from_env() -> Self {
+        let list = std::env::var_os(VARIABLE).unwrap_or_default();
+        Self::new(list.to_string_lossy())
+    }
+
     /// All tokens that the service accepts: these, and `STOCK_API_TOKEN` with the scope `admin`.
     pub(crate) fn accepted(&self, settings: &Settings) -> Result<Vec<Token>, SettingsError> {
         let admin = settings.api_token.clone().map(|secret| Token {

@@ -9,6 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::support::backends::Backend;
+use crate::support::own_process::own_process;
 use crate::support::program::Service;
 use crate::support::service::Client;
 
@@ -100,18 +101,21 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn probes_answer_and_holds_expire_among_idle_connections() {
+    own_process!();
     let log = outlast(SMALL, |_| b"").await;
     assert!(log.contains(WARNING), "{log}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn probes_answer_and_holds_expire_among_unfinished_heads() {
+    own_process!();
     let head = format!("GET / HTTP/1.1\r\nx: {}", "y".repeat(32_000));
     outlast(SMALL, |_| head.as_bytes()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn probes_answer_and_holds_expire_among_large_slow_bodies() {
+    own_process!();
     let request = head_of_lock(1_000_000) + &" ".repeat(900_000);
     // The first ones send more than the memory has. The others find no place anyway.
     let length = |number| if number < 700 { request.len() } else { 1_000 };
@@ -120,6 +124,7 @@ async fn probes_answer_and_holds_expire_among_large_slow_bodies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_low_soft_limit_of_files_is_raised_and_the_heads_of_all_clients_fit() {
+    own_process!();
     let head = format!("GET / HTTP/1.1\r\nx: {}", "y".repeat(32_000));
     let log = outlast(USUAL, |_| head.as_bytes()).await;
     assert!(!log.contains(WARNING), "{log}");

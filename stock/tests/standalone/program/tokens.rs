@@ -66,3 +66,14 @@ async fn a_wrong_list_of_tokens_names_its_entry_and_shows_no_token() {
         assert!(!said.contains("hush"), "{said}");
     }
 }
+
+#[tokio::test]
+async fn the_demo_takes_scoped_tokens_for_its_address() {
+    let args = ["demo", "--seconds", "1", "--bind", "0.0.0.0:0"];
+    let output = run(&args, &[("STOCK_TOKENS", "monitor:short")]).await;
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(
+        said.contains("entry 1 has a token of 5 characters"),
+        "{said}"
+    );
+}

@@ -62,7 +62,7 @@ spec:
                 redis://:$(NODE_PASSWORD)@lock-node-4.lock-node"
           ports:
             - { name: http, containerPort: 8080 }
-          # An instance listens only after migrations and after the waiting orders of an earlier release.
+          # /healthz also answers during migrations, while /readyz keeps requests away.
           startupProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 2

@@ -34,7 +34,9 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("GET /healthz", OPEN),
     ("GET /readyz", OPEN),
     ("GET /v1/stocks", READ),
+    ("GET /v1/stocks?sku=A", READ),
     ("GET /v1/stocks/1/1", READ),
+    ("GET /v1/stocks/1/1/holds", READ_ORDERS),
     ("GET /v1/orders/1/holds", READ_ORDERS),
     ("GET /v1/requests/1", READ_ORDERS),
     ("GET /v1/stocks/1/1/logs", MONITOR),
@@ -53,6 +55,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("POST /v1/stocks/1/1/reset", ADMIN),
     ("POST /v1/stocks/1/1/remove", ADMIN),
     ("PUT /v1/stocks/1/1", ADMIN),
+    ("POST /v1/stocks", ADMIN),
     ("POST /v1/room/nodes/1/unfreeze", ADMIN),
 ];
 

@@ -1,7 +1,7 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
-//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `requests` (changes),
-//! `lists`, `error`.
+//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `order`, `goods` and
+//! `requests` (changes), `lists`, `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -9,10 +9,14 @@
 )]
 
 mod builder;
+mod call;
 mod create;
 mod error;
+mod goods;
+mod line;
 mod lists;
 mod name;
+mod order;
 mod requests;
 mod skus;
 
@@ -20,10 +24,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::builder::InventoryBuilder;
+pub use self::call::Call;
 pub use self::create::{Created, MAX_NEW_RECORDS, NewRecord};
 pub use self::error::{Error, ErrorKind};
+pub use self::goods::Adjustment;
+pub use self::line::Line;
 pub use self::lists::Selection;
 pub use self::name::RecordName;
+pub use self::order::{LockOrder, MoveOrder, Order};
 pub use self::requests::EarlierAnswer;
 
 use self::skus::SkuCache;

@@ -32,7 +32,7 @@ pub mod settings;
 pub mod store;
 
 pub use self::domain::*;
-pub use self::inventory::{Error, ErrorKind, Inventory, NewRecord, RecordName, Selection};
+pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};
 pub use self::repository::error;
 
 /// Runs the example of the README.

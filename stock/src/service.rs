@@ -19,7 +19,9 @@ mod lines;
 mod listen;
 mod memory;
 mod numbers;
+mod operation_name;
 mod operations;
+mod orders;
 mod page;
 mod problem;
 mod scope;
@@ -227,6 +229,7 @@ fn described(description: OpenApi, is_demo: bool) -> OpenApiRouter<App> {
     OpenApiRouter::with_openapi(description)
         .merge(stocks::router())
         .merge(operations::router())
+        .merge(orders::router())
         .merge(control_room::router(is_demo))
         .merge(health::router())
 }

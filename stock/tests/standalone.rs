@@ -7,6 +7,7 @@ mod domain;
 mod every_database;
 mod expiry;
 mod inventory;
+mod orders;
 mod program;
 mod repository;
 mod service;

@@ -101,6 +101,30 @@ pub struct LoggedEntry {
     pub entry: LogEntry,
 }
 
+/// An entry from the log, with the reason and the reference of its change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NotedEntry {
+    /// The number in the database.
+    pub id: u64,
+    /// When it was written, by the database's clock.
+    pub created_at: SystemTime,
+    /// The content.
+    pub entry: LogEntry,
+    /// The reason and the reference.
+    pub note: Note,
+}
+
+impl From<NotedEntry> for LoggedEntry {
+    fn from(noted: NotedEntry) -> Self {
+        Self {
+            id: noted.id,
+            created_at: noted.created_at,
+            entry: noted.entry,
+        }
+    }
+}
+
 /// The sum of a record's log. Entries are added in the order of their versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogSummary {

@@ -131,6 +131,16 @@ impl OrderRequest {
         self
     }
 
+    /// The index of the first line that may lock this record.
+    pub(crate) fn line_of(&self, key: StockKey) -> Option<usize> {
+        let Verb::Lock { lines, .. } = &self.verb else {
+            return None;
+        };
+        lines.iter().position(|line| {
+            line.variant_id == key.variant_id && line.warehouse_ids.contains(&key.warehouse_id)
+        })
+    }
+
     /// The request for a repository. It names the records of lines, but not yet those of holds.
     pub(crate) fn request(&self) -> Result<Request, InvalidRequest> {
         let step = |operation, expires_in| Step {

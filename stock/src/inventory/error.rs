@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::domain::code::Code;
+use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::{InvalidRequest, RefusedLine};
@@ -178,4 +179,5 @@ convert! {
     Rejection => RepositoryError,
     InvalidRequest => RepositoryError,
     InvalidQuantity => InvalidRequest,
+    InvalidText => InvalidRequest,
 }

@@ -4,7 +4,7 @@ use super::Inventory;
 use super::error::Error;
 use super::name::RecordName;
 use crate::domain::hold::Hold;
-use crate::domain::log::LoggedEntry;
+use crate::domain::log::NotedEntry;
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
@@ -118,10 +118,10 @@ impl Inventory {
         name: impl Into<RecordName>,
         cursor: Option<u64>,
         size: PageSize,
-    ) -> Result<Page<WithSku<LoggedEntry>>, Error> {
+    ) -> Result<Page<WithSku<NotedEntry>>, Error> {
         let key = self.key(name).await?;
         self.repository().write_back(&[key]).await?;
-        let page = self.store().logs(key, cursor, size).await?;
+        let page = self.store().noted_logs(key, cursor, size).await?;
         if page.items.is_empty() {
             // The log is empty if it was pruned, or if there is no such record.
             self.repository().get(key).await?;

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::domain::hold::Hold;
 use crate::domain::levels::StockLevels;
-use crate::domain::log::LoggedEntry;
+use crate::domain::log::NotedEntry;
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
 use crate::inventory::EarlierAnswer;
@@ -174,9 +174,18 @@ pub(super) struct LogItem {
     request_id: String,
     /// The order, if the change was for one.
     order_id: Option<String>,
-    /// lock, unlock, reserve, release, deduct, add or reset.
+    /// lock, unlock, reserve, release, deduct, add or reset. A `remove` is a reset to the lower stock, and an `extend`
+    /// is a lock of quantity 0.
     action: &'static str,
     quantity: u64,
+    /// Why the change was made, if the request said so. The default of `remove` is `removed`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    reason: Option<String>,
+    /// The number of a document, if the request had one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    reference: Option<String>,
     before: Levels,
     after: Levels,
     /// The fencing token of the lock.
@@ -188,8 +197,8 @@ pub(super) struct LogItem {
     created_at: String,
 }
 
-impl From<WithSku<LoggedEntry>> for LogItem {
-    fn from(WithSku { item: logged, sku }: WithSku<LoggedEntry>) -> Self {
+impl From<WithSku<NotedEntry>> for LogItem {
+    fn from(WithSku { item: logged, sku }: WithSku<NotedEntry>) -> Self {
         let entry = logged.entry;
         Self {
             id: logged.id,
@@ -200,6 +209,8 @@ impl From<WithSku<LoggedEntry>> for LogItem {
             order_id: entry.order_id.as_ref().map(ToString::to_string),
             action: entry.action.name(),
             quantity: entry.quantity.get(),
+            reason: logged.note.reason.as_ref().map(ToString::to_string),
+            reference: logged.note.reference.as_ref().map(ToString::to_string),
             before: entry.before.into(),
             after: entry.after.into(),
             fence: entry.fence,

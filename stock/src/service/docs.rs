@@ -28,7 +28,7 @@ const TOKEN: &str = "`STOCK_API_TOKEN`, or a token of `STOCK_TOKENS`. The scope 
     tags(
         (name = "stocks", description = "Records, and their change log"),
         (name = "operations", description = "Changes of records"),
-        (name = "orders", description = "Units that are locked or reserved for an order"),
+        (name = "orders", description = "Whole orders, and the units that are locked or reserved for them"),
         (name = "changes", description = "All changes, for other programs to follow"),
         (name = "room", description = "What the control room shows"),
         (name = "service", description = "Health checks and metrics"),

@@ -33,6 +33,12 @@ impl Number {
         quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, refused()))
     }
 
+    /// The number as the units that must stay available.
+    pub(super) fn keep(&self) -> Result<Quantity, Problem> {
+        let units = self.whole().and_then(|units| Quantity::new(units).ok());
+        units.ok_or_else(|| Problem::invalid(self.refusal("keep", MAX_INTEGER)))
+    }
+
     /// The number as an id.
     pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
         let id = self.whole().and_then(|number| Id::new(number).ok());

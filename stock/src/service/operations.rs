@@ -13,8 +13,10 @@ use super::answer::{Changed, Records};
 use super::input::{Body, IdempotencyKey, InPath, RecordPath};
 use super::lines::{NamedSkus, each_line, record_name, resolve};
 use super::numbers::{IdInput, Number, OrderIdInput};
+use super::operation_name::OperationName;
 use super::problem::{Code, Problem};
-use crate::domain::operation::{Operation, StockKey};
+use crate::domain::note::{Reason, Reference};
+use crate::domain::operation::StockKey;
 use crate::domain::request::{
     Change, ExpiresIn, InvalidRequest, MAX_CHANGES, OrderId, Request, RequestId,
 };
@@ -57,17 +59,27 @@ macro_rules! operation {
             /// Only for `reset`: change the record only if it still has this stock. For articles that sell while they are
             /// counted.
             expected_stock: Option<Number>,
+            /// Only for `lock`: refuse it if fewer units would stay available.
+            keep: Option<Number>,
+            /// Why the change is made. The log keeps it.
+            #[schema(min_length = 1, max_length = 32)]
+            reason: Option<String>,
+            /// The number of a document. The log keeps it.
+            #[schema(min_length = 1, max_length = 64)]
+            reference: Option<String>,
         }
 
         impl $name {
             fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
-                let operation: Operation = operation.parse().map_err(InvalidRequest::from)?;
-                let mut change = Change::new(key, operation, self.quantity.quantity()?);
+                let mut change = OperationName::parse(operation)?.change(key, self.quantity.quantity()?);
                 let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.get(name)).transpose();
                 change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
                 change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
                 change.version = number(&self.version, "version")?;
                 change.expected_stock = number(&self.expected_stock, "expected_stock")?;
+                change.keep = self.keep.as_ref().map(Number::keep).transpose()?;
+                change.reason = self.reason.as_deref().map(Reason::new).transpose()?;
+                change.reference = self.reference.as_deref().map(Reference::new).transpose()?;
                 Ok(change)
             }
         }
@@ -94,7 +106,7 @@ operation! {
         /// The default is 0.
         #[schema(value_type = Option<IdInput>)]
         warehouse_id: Option<Number>,
-        #[schema(value_type = Operation, example = "lock")]
+        #[schema(value_type = OperationName, example = "lock")]
         operation: String,
     }
 }
@@ -113,7 +125,7 @@ impl Part {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 pub(super) struct OperationPath {
-    #[param(value_type = Operation, example = "lock")]
+    #[param(value_type = OperationName, example = "lock")]
     operation: String,
 }
 
@@ -139,7 +151,7 @@ pub(super) struct Batch {
 /// Change a record
 ///
 /// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it was refunded. `deduct`: it
-/// was shipped. `add`: goods were received. `reset`: the stock was counted.
+/// was shipped. `add`: goods were received. `remove`: available units are gone. `reset`: the stock was counted.
 ///
 /// The change is on disk before the answer is sent. The exception is `STOCK_REPOSITORY=resident`,
 /// which answers a `lock` as soon as Redis has accepted it.
@@ -262,7 +274,7 @@ pub(super) async fn respond(
 
 /// The request id, from the body or the header. It is required, because many clients repeat a request automatically
 /// after a 503, and would change the stock twice.
-fn request_id(body: Option<&str>, headers: &HeaderMap) -> Result<RequestId, Problem> {
+pub(super) fn request_id(body: Option<&str>, headers: &HeaderMap) -> Result<RequestId, Problem> {
     let mut keys = headers.get_all(IDEMPOTENCY_KEY).iter();
     let header = keys.next().map(|key| key.to_str().unwrap_or_default());
     if keys.next().is_some()

@@ -17,6 +17,7 @@ use super::answer::Record;
 use super::code::ProblemCode;
 use super::guard::HEALTH;
 pub(super) use crate::domain::code::Code;
+use crate::domain::note::InvalidText;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
@@ -214,6 +215,12 @@ fn without_middle(text: &str, most: usize) -> Cow<'_, str> {
     match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {
         (Some(from), Some(to)) => format!("{}…{}", &text[..from], &text[to..]).into(),
         _ => text.into(),
+    }
+}
+
+impl From<InvalidText> for Problem {
+    fn from(error: InvalidText) -> Self {
+        InvalidRequest::from(error).into()
     }
 }
 

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use super::statement::Statement;
 use super::{Store, StoreError, rows, statements};
-use crate::domain::log::LoggedEntry;
+use crate::domain::log::NotedEntry;
 use crate::domain::operation::MAX_INTEGER;
 use crate::failpoint::planted;
 
@@ -83,7 +83,7 @@ impl fmt::Display for ChangeCursor {
 pub(crate) struct Changes {
     pub(crate) after: ChangeCursor,
     /// Sorted by number, and so those of a record by version.
-    pub(crate) entries: Vec<LoggedEntry>,
+    pub(crate) entries: Vec<NotedEntry>,
     pub(crate) next: ChangeCursor,
 }
 

@@ -7,7 +7,7 @@ use super::connection::Row;
 use super::statement::Statement;
 use super::{Page, PageSize, Store, StoreError, rows, statements};
 use crate::domain::hold::Hold;
-use crate::domain::log::LoggedEntry;
+use crate::domain::log::{LoggedEntry, NotedEntry};
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::domain::record::StockRow;
 
@@ -19,6 +19,20 @@ impl Store {
         before: Option<u64>,
         size: PageSize,
     ) -> Result<Page<LoggedEntry>, StoreError> {
+        let page = self.noted_logs(key, before, size).await?;
+        Ok(Page {
+            items: page.items.into_iter().map(Into::into).collect(),
+            next: page.next,
+        })
+    }
+
+    /// Like [`logs`](Self::logs), with the notes of the entries.
+    pub(crate) async fn noted_logs(
+        &self,
+        key: StockKey,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<NotedEntry>, StoreError> {
         let Some(row) = self.read(key).await? else {
             return Ok(Page {
                 items: Vec::new(),

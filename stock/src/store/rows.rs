@@ -7,7 +7,7 @@ use super::statement::Value;
 use super::{LockNodes, StoreError};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
 use crate::domain::levels::StockLevels;
-use crate::domain::log::{LogEntry, LoggedEntry, Notes};
+use crate::domain::log::{LogEntry, NotedEntry, Notes};
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
@@ -162,15 +162,16 @@ pub(super) fn entry(row: &Row) -> Result<LogEntry, StoreError> {
     })
 }
 
-/// A row of `product_stock_logs`, with its number and its time.
-pub(super) fn logged(row: &Row) -> Result<LoggedEntry, StoreError> {
+/// A row of `product_stock_logs`, with its number, its time and its note.
+pub(super) fn logged(row: &Row) -> Result<NotedEntry, StoreError> {
     let created_at = row
         .time("created_at")?
         .ok_or_else(|| damaged("created_at", &"NULL"))?;
-    Ok(LoggedEntry {
+    Ok(NotedEntry {
         id: id(row)?,
         created_at,
         entry: entry(row)?,
+        note: note(row)?.unwrap_or_default(),
     })
 }
 

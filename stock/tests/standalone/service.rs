@@ -9,6 +9,7 @@ mod http2;
 mod input;
 mod limits;
 mod operations;
+mod orders;
 mod proxies;
 mod scopes;
 mod settings;

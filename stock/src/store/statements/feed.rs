@@ -7,7 +7,7 @@ use crate::store::statement::Sql;
 pub(in crate::store) const CHANGES: Sql = Sql {
     mysql: "SELECT stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
-            after_stock, after_available, after_locked, after_reserved, fence, version, id,
+            after_stock, after_available, after_locked, after_reserved, fence, version, id, reason, reference, asked,
             TIMESTAMPDIFF(MICROSECOND, '1970-01-01', created_at) AS created_at,
             created_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE AS settled
         FROM ((SELECT * FROM product_stock_logs WHERE id >= ? ORDER BY id LIMIT ?)
@@ -16,7 +16,7 @@ pub(in crate::store) const CHANGES: Sql = Sql {
         ORDER BY id LIMIT ?",
     sqlite: "SELECT stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
-            after_stock, after_available, after_locked, after_reserved, fence, version, id,
+            after_stock, after_available, after_locked, after_reserved, fence, version, id, reason, reference, asked,
             CAST(ROUND((julianday(created_at) - 2440587.5) * 86400000) AS INTEGER) * 1000 AS created_at, 1 AS settled
         FROM product_stock_logs WHERE id >= ? ORDER BY id LIMIT ?",
 };

@@ -1,0 +1,68 @@
+//! A request that is being put together. It is sent when it is awaited.
+
+use super::Inventory;
+use super::error::Error;
+use crate::domain::note::{Reason, Reference};
+use crate::domain::request::RequestId;
+
+/// A request that is sent when it is awaited. It is carried out completely or not at all.
+///
+/// # Cancel safety
+///
+/// The request may still be carried out. Repeat it with the same [id](Self::request_id) to learn the outcome.
+#[derive(Debug, Clone)]
+#[must_use = "a request is sent only when it is awaited"]
+pub struct Call<'a, Action> {
+    pub(super) inventory: &'a Inventory,
+    pub(super) action: Action,
+    request_id: Option<String>,
+    reason: Option<String>,
+    reference: Option<String>,
+}
+
+/// The options of a [`Call`], checked.
+pub(super) struct Options {
+    pub(super) request_id: RequestId,
+    pub(super) reason: Option<Reason>,
+    pub(super) reference: Option<Reference>,
+}
+
+impl<'a, Action> Call<'a, Action> {
+    pub(super) fn new(inventory: &'a Inventory, action: Action) -> Self {
+        Self {
+            inventory,
+            action,
+            request_id: None,
+            reason: None,
+            reference: None,
+        }
+    }
+
+    /// Sets the id, which makes it safe to repeat the request: it is carried out only once, and a repeat gets the first
+    /// answer. 1 to 64 visible ASCII characters. By default each call has a new id.
+    pub fn request_id(mut self, request_id: impl Into<String>) -> Self {
+        self.request_id = Some(request_id.into());
+        self
+    }
+
+    /// Sets why the change is made, in up to 32 characters. The log keeps it.
+    pub fn reason(mut self, reason: impl Into<String>) -> Self {
+        self.reason = Some(reason.into());
+        self
+    }
+
+    /// Sets the number of a document, in up to 64 characters. The log keeps it.
+    pub fn reference(mut self, reference: impl Into<String>) -> Self {
+        self.reference = Some(reference.into());
+        self
+    }
+
+    pub(super) fn options(&self) -> Result<Options, Error> {
+        let request_id = self.request_id.as_deref().map(RequestId::new).transpose()?;
+        Ok(Options {
+            request_id: request_id.unwrap_or_else(RequestId::make),
+            reason: self.reason.as_deref().map(Reason::new).transpose()?,
+            reference: self.reference.as_deref().map(Reference::new).transpose()?,
+        })
+    }
+}

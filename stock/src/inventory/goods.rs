@@ -1,0 +1,69 @@
+//! Goods that are received or written off.
+
+use super::Inventory;
+use super::call::Call;
+use super::error::Error;
+use super::name::RecordName;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::record::StockRecord;
+use crate::domain::request::{Change, Request};
+use crate::domain::unit_of_work::Rejection;
+use crate::repository::BoxFuture;
+
+/// The action of [`Inventory::add`] and [`Inventory::remove`]. Its call returns the record after the change.
+#[derive(Debug, Clone)]
+pub struct Adjustment {
+    name: RecordName,
+    quantity: u64,
+    change: fn(StockKey, Quantity) -> Change,
+}
+
+impl Inventory {
+    /// Adds units that were received.
+    pub fn add(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
+        let change = |key, quantity| Change::new(key, Operation::Add, quantity);
+        let name = name.into();
+        Call::new(
+            self,
+            Adjustment {
+                name,
+                quantity,
+                change,
+            },
+        )
+    }
+
+    /// Writes off available units, or fails with `insufficient_stock`. It never takes units of orders.
+    ///
+    /// The log has it as a reset to the lower stock, with the reason `removed` unless another one is set.
+    pub fn remove(&self, name: impl Into<RecordName>, quantity: u64) -> Call<'_, Adjustment> {
+        let (name, change) = (name.into(), Change::remove);
+        Call::new(
+            self,
+            Adjustment {
+                name,
+                quantity,
+                change,
+            },
+        )
+    }
+}
+
+impl<'a> IntoFuture for Call<'a, Adjustment> {
+    type Output = Result<StockRecord, Error>;
+    type IntoFuture = BoxFuture<'a, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let options = self.options()?;
+            let key = self.inventory.key(self.action.name).await?;
+            let mut change = (self.action.change)(key, Quantity::new(self.action.quantity)?);
+            change.reason = options.reason;
+            change.reference = options.reference;
+            let request = Request::one(change).id(options.request_id);
+            let answer = self.inventory.apply(request).await;
+            let record = answer.map_err(Error::without_line)?.records.pop();
+            Ok(record.ok_or(Rejection::NotFound { key })?)
+        })
+    }
+}

@@ -1,0 +1,77 @@
+//! A line of an order, as callers write it.
+
+use super::Inventory;
+use super::error::Error;
+use super::name::RecordName;
+use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::domain::order::OrderLine;
+
+/// Units that an order locks. The call that takes the line checks it.
+///
+/// ```
+/// use stock::Line;
+///
+/// assert_eq!(Line::from(("TEE-M", 2)), Line::new("TEE-M", 2));
+/// let from_the_nearest = Line::new("TEE-M", 2).warehouses([3, 1, 0]).keep(5);
+/// ```
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[must_use]
+pub struct Line {
+    name: RecordName,
+    quantity: u64,
+    warehouse_ids: Option<Vec<u64>>,
+    keep: Option<u64>,
+}
+
+impl Line {
+    /// This many units of a record.
+    pub fn new(name: impl Into<RecordName>, quantity: u64) -> Self {
+        Self {
+            name: name.into(),
+            quantity,
+            warehouse_ids: None,
+            keep: None,
+        }
+    }
+
+    /// Replaces the warehouse of the record by 1 to 16 others. The first one that has the whole quantity gets the hold.
+    pub fn warehouses(mut self, warehouse_ids: impl IntoIterator<Item = u64>) -> Self {
+        self.warehouse_ids = Some(warehouse_ids.into_iter().collect());
+        self
+    }
+
+    /// Passes a warehouse over if fewer units would stay available there. The default is 0.
+    pub fn keep(mut self, units: u64) -> Self {
+        self.keep = Some(units);
+        self
+    }
+
+    /// Looks up the SKUs, and checks the lines. An error names its line.
+    pub(super) async fn resolve(
+        lines: &[Self],
+        inventory: &Inventory,
+    ) -> Result<Vec<OrderLine>, Error> {
+        let names: Vec<_> = lines.iter().map(|line| line.name.clone()).collect();
+        let keys = inventory.keys(&names).await?;
+        let lines = lines.iter().zip(keys).enumerate();
+        lines
+            .map(|(index, (line, key))| line.checked(key).map_err(|error| error.at(index)))
+            .collect()
+    }
+
+    fn checked(&self, key: StockKey) -> Result<OrderLine, Error> {
+        let mut line = OrderLine::new(key, Quantity::new(self.quantity)?);
+        if let Some(ids) = &self.warehouse_ids {
+            line.warehouse_ids = ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?;
+        }
+        line.keep = self.keep.map(Quantity::new).transpose()?;
+        line.change()?;
+        Ok(line)
+    }
+}
+
+impl<Name: Into<RecordName>> From<(Name, u64)> for Line {
+    fn from((name, quantity): (Name, u64)) -> Self {
+        Self::new(name, quantity)
+    }
+}

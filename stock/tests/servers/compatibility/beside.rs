@@ -4,9 +4,10 @@
 use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
-use releases::script::{create, get, order, with};
+use releases::script::{change, create, get, order, with};
 use releases::site::{Instance, Servers, Site};
 use releases::{PATIENCE, programs};
+use serde_json::{Value, json};
 use testkit::eventually;
 
 use super::stock;
@@ -114,4 +115,108 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
     assert_eq!(record["available_stock"], 0);
     assert_eq!(record["locked_stock"], 10);
     Ok(())
+}
+
+fn post(path: &str, body: impl Into<Value>) -> Value {
+    json!({"method": "POST", "path": path, "body": body.into()})
+}
+
+/// One request of each kind that the release does not know. Only the order `unpaid` keeps locked units.
+fn requests_that_the_release_lacks() -> Vec<Value> {
+    let verb = |order: &str, verb: &str| {
+        let body = json!({"request_id": format!("{order}-{verb}"), "reason": "für 📦"});
+        post(&format!("/v1/orders/{order}/{verb}"), body)
+    };
+    let lines = json!([
+        {"variant_id": 1, "quantity": 2, "keep": 1},
+        {"variant_id": 1, "quantity": 11, "warehouse_ids": [7, 0, 1]},
+    ]);
+    let mut requests = vec![with(change("broken", "1/0/remove", 1), "reference", "D-7")];
+    for (order, verbs) in [
+        ("cancelled", &["unlock"][..]),
+        ("refunded", &["reserve", "release"]),
+        ("shipped", &["reserve", "deduct"]),
+        ("unpaid", &[]),
+    ] {
+        requests.push(with(verb(order, "lock"), "lines", lines.clone()));
+        requests.push(with(verb(order, "extend"), "expires_in", 600));
+        requests.extend(verbs.iter().map(|name| verb(order, name)));
+    }
+    requests
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    old.expect(&create("1/0", 1, 10)).await?;
+    old.expect(&create("1/1", 1, 30)).await?;
+    for request in requests_that_the_release_lacks() {
+        let answer = new.expect(&request).await?;
+        let id = request["body"]["request_id"].as_str().unwrap();
+        let earlier = old.expect(&get(&format!("/v1/requests/{id}"))).await?;
+        let records = answer
+            .get("records")
+            .cloned()
+            .unwrap_or_else(|| json!([answer]));
+        assert_knows(&earlier["records"], &records);
+    }
+    // The two creations, the removal, and 13 requests with two records each.
+    let changes = get("/v1/changes?after=0");
+    assert_eq!(
+        old.expect(&changes).await?["items"]
+            .as_array()
+            .unwrap()
+            .len(),
+        3 + 13 * 2
+    );
+    for list in [
+        changes,
+        get("/v1/stocks/1/0/logs"),
+        get("/v1/stocks/1/1/logs"),
+        get("/v1/orders/unpaid/holds"),
+    ] {
+        assert_knows(
+            &old.expect(&list).await?["items"],
+            &new.expect(&list).await?["items"],
+        );
+    }
+    for id in ["broken", "unpaid-extend"] {
+        let other = old.ask(&change(id, "1/0/lock", 1)).await?;
+        assert_eq!(other["body"]["code"], "request_conflict", "{other}");
+    }
+
+    let soon = json!({"request_id": "soon", "expires_in": 2});
+    new.expect(&post("/v1/orders/unpaid/extend", soon)).await?;
+    drop(new);
+    site.forget_leases().await?;
+    eventually(PATIENCE, async || {
+        let holds = old.expect(&get("/v1/orders/unpaid/holds")).await.unwrap();
+        holds["items"][0]["state"] == "expired" && holds["items"][1]["state"] == "expired"
+    })
+    .await;
+    let new = site.serve(stock(), &[]).await?;
+    let late = new
+        .ask(&post(
+            "/v1/orders/unpaid/reserve",
+            json!({"request_id": "late"}),
+        ))
+        .await?;
+    assert_eq!(late["body"]["code"], "hold_expired", "{late}");
+    Ok(())
+}
+
+/// Checks that the release lists the same items, with the same value in each field that it knows.
+fn assert_knows(old: &Value, new: &Value) {
+    let (old, new) = (old.as_array().unwrap(), new.as_array().unwrap());
+    assert!(
+        !old.is_empty() && old.len() == new.len(),
+        "{old:?} and {new:?}"
+    );
+    for (old, new) in old.iter().zip(new) {
+        for (field, value) in old.as_object().unwrap() {
+            assert_eq!(value, &new[field], "{field} of {new}");
+        }
+    }
 }

@@ -29,12 +29,13 @@ struct Arguments {
     #[arg(long, value_name = "URL", conflicts_with = "engine")]
     database: Option<String>,
     /// The contenders.
-    #[arg(long, value_delimiter = ',', default_values = ["row-lock", "redlock", "conditional-update", "unit-rows", "resident"])]
+    #[arg(long, value_delimiter = ',', default_values = ["row-lock", "redlock", "conditional-update", "unit-rows", "resident", "whole-orders"])]
     repository: Vec<Contender>,
     /// The scenes: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-2 and hot-4 (one record,
     /// two or four instances), alone (one client), burst (ten seconds, redlock and resident), burst-behind (the same,
     /// written back afterwards), http (one record, clients over HTTP), baskets (three records a request, one of them in
-    /// all), baskets-http (the same over HTTP), baskets-2 and baskets-4 (two or four instances), baskets-cold (three of
+    /// all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against whole orders by SKU),
+    /// baskets-2 and baskets-4 (two or four instances), baskets-cold (three of
     /// 10,000 records), arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what is possible).
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_values = Scene::ALL.map(|(name, _)| name))]
     scene: Vec<Scene>,

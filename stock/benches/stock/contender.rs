@@ -29,11 +29,14 @@ pub(crate) enum Contender {
     Conditional,
     /// One row for each unit, claimed with `SKIP LOCKED`.
     UnitRows,
+    /// The repository `redlock` over HTTP, with `/v1/orders/{id}/lock` and SKUs instead of baskets by ids.
+    WholeOrders,
 }
 
-/// The names of the contenders with plain SQL.
+/// The names of the contenders that are no repository.
 const CONDITIONAL: &str = "conditional-update";
 const UNIT_ROWS: &str = "unit-rows";
+const WHOLE_ORDERS: &str = "whole-orders";
 
 impl Contender {
     /// Opens the contender with the servers in `orders`.
@@ -45,9 +48,8 @@ impl Contender {
         let url: DatabaseUrl = orders.database.parse()?;
         // The same setting as in production.
         let writers = match self {
-            Self::Repository(RepositoryKind::Redlock | RepositoryKind::Resident) => {
-                Writers::HoldLeases
-            }
+            Self::Repository(RepositoryKind::Redlock | RepositoryKind::Resident)
+            | Self::WholeOrders => Writers::HoldLeases,
             _ => Writers::Queue,
         };
         let access = Access {
@@ -59,6 +61,7 @@ impl Contender {
             .with_context(|| format!("{url} cannot be opened"))?;
         let kind = match self {
             Self::Repository(kind) => kind,
+            Self::WholeOrders => RepositoryKind::Redlock,
             Self::Conditional => {
                 return Ok(Opened::Plain(Arc::new(Conditional::new(&url, store)?)));
             }
@@ -151,6 +154,7 @@ impl fmt::Display for Contender {
             Self::Repository(kind) => kind.fmt(f),
             Self::Conditional => f.write_str(CONDITIONAL),
             Self::UnitRows => f.write_str(UNIT_ROWS),
+            Self::WholeOrders => f.write_str(WHOLE_ORDERS),
         }
     }
 }
@@ -162,6 +166,7 @@ impl FromStr for Contender {
         match name {
             CONDITIONAL => Ok(Self::Conditional),
             UNIT_ROWS => Ok(Self::UnitRows),
+            WHOLE_ORDERS => Ok(Self::WholeOrders),
             _ => clap::ValueEnum::from_str(name, false)
                 .map(Self::Repository)
                 .map_err(|_| InvalidContender),
@@ -185,5 +190,5 @@ impl TryFrom<String> for Contender {
 
 /// The error for an unknown contender.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("expected {CONDITIONAL}, {UNIT_ROWS} or a kind of repository")]
+#[error("expected {CONDITIONAL}, {UNIT_ROWS}, {WHOLE_ORDERS} or a kind of repository")]
 pub(crate) struct InvalidContender;

@@ -14,7 +14,7 @@ use stock::store::{self, DatabaseUrl, Store};
 pub(super) const AT_ONCE: usize = 16;
 
 /// Units of a new record: more than any turn can sell.
-const PLENTY: u64 = 1 << 50;
+pub(super) const PLENTY: u64 = 1 << 50;
 
 /// A MySQL or MariaDB server.
 pub(super) struct Database {

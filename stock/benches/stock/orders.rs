@@ -34,6 +34,8 @@ pub(crate) struct Scene {
     pub(crate) load: u64,
     /// The number of consumers of the change feed.
     pub(crate) consumers: usize,
+    /// Whether each request is an order of its own, which gets holds.
+    pub(crate) holds: bool,
 }
 
 /// The usual number of clients.
@@ -52,6 +54,7 @@ impl Scene {
         has_hot: false,
         load: 0,
         consumers: 0,
+        holds: false,
     };
     /// The same with more clients.
     pub(crate) const HOT_CROWD: Self = Self {
@@ -112,7 +115,12 @@ impl Scene {
         http: true,
         ..Self::BASKETS
     };
-    /// The same in two instances.
+    /// The same with holds: as baskets by ids, or as whole orders by SKU.
+    pub(crate) const ORDERS_HTTP: Self = Self {
+        holds: true,
+        ..Self::BASKETS_HTTP
+    };
+    /// Baskets in two instances.
     pub(crate) const BASKETS_TWO: Self = Self {
         instances: 2,
         ..Self::BASKETS
@@ -141,7 +149,7 @@ impl Scene {
     };
 
     /// Every scene, with its name on the command line.
-    pub(crate) const ALL: [(&str, Self); 17] = [
+    pub(crate) const ALL: [(&str, Self); 18] = [
         ("hot", Self::HOT),
         ("hot-512", Self::HOT_CROWD),
         ("many", Self::MANY),
@@ -154,6 +162,7 @@ impl Scene {
         ("http-changes", Self::HTTP_CHANGES),
         ("baskets", Self::BASKETS),
         ("baskets-http", Self::BASKETS_HTTP),
+        ("orders-http", Self::ORDERS_HTTP),
         ("baskets-2", Self::BASKETS_TWO),
         ("baskets-4", Self::BASKETS_FOUR),
         ("baskets-cold", Self::BASKETS_COLD),
@@ -171,6 +180,12 @@ impl Scene {
     pub(super) fn has(self, contender: Contender) -> bool {
         let is = |kinds: [RepositoryKind; 2]| kinds.map(Contender::Repository).contains(&contender);
         match self {
+            Self { holds: true, .. } => [
+                Contender::Repository(RepositoryKind::Redlock),
+                Contender::WholeOrders,
+            ]
+            .contains(&contender),
+            _ if contender == Contender::WholeOrders => false,
             Self::HOT => true,
             _ if contender == Contender::UnitRows => false,
             Self { burst: true, .. } => is([RepositoryKind::Redlock, RepositoryKind::Resident]),
@@ -209,6 +224,9 @@ impl fmt::Display for Scene {
         }
         if self.behind {
             f.write_str(", written back afterwards")?;
+        }
+        if self.holds {
+            f.write_str(", with holds")?;
         }
         if self.http {
             f.write_str(", over HTTP")?;
@@ -260,6 +278,8 @@ pub(super) struct Orders {
     pub(super) http: bool,
     /// How many consumers follow the change feed.
     pub(super) consumers: usize,
+    /// Whether each request is an order of its own.
+    pub(super) holds: bool,
     /// How far the database may lag behind with resident records.
     pub(super) lag_ms: u64,
     /// The variants, all in warehouse 0.

@@ -10,8 +10,10 @@ use futures_util::TryStreamExt as _;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::contender::Contender;
+use super::database::PLENTY;
 use super::orders::Orders;
 use stock::error::RepositoryError;
 use stock::instance::{Instance, Mode};
@@ -24,7 +26,7 @@ use stock::store::{Store, StoreError};
 use stock::unit_of_work::Answer;
 
 /// The longest answer that is read.
-const MOST_BYTES: usize = 64 * 1024;
+const MOST_BYTES: usize = 256 * 1024;
 
 /// A service, and a client of it. Clones share both.
 #[derive(Debug, Clone)]
@@ -34,6 +36,18 @@ pub(super) struct OverHttp {
     url: String,
     service: Arc<Mutex<Option<Service>>>,
     instance: Arc<Instance>,
+    form: Form,
+}
+
+/// How a request is written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    /// By ids, without an order.
+    Plain,
+    /// By ids, and each line names the order.
+    Held,
+    /// By SKU, as the lock of a whole order.
+    WholeOrder,
 }
 
 impl OverHttp {
@@ -65,13 +79,30 @@ impl OverHttp {
         for _ in 0..orders.consumers {
             tokio::spawn(follow(client.clone(), url.clone()));
         }
-        Ok(Self {
+        let form = match orders.contender {
+            Contender::WholeOrders => Form::WholeOrder,
+            _ if orders.holds => Form::Held,
+            _ => Form::Plain,
+        };
+        let opened = Self {
             store,
             client,
             url,
             service: Arc::new(Mutex::new(Some(service))),
             instance,
-        })
+            form,
+        };
+        if form == Form::WholeOrder {
+            opened.give_skus(&orders.variants).await?;
+        }
+        Ok(opened)
+    }
+
+    async fn give_skus(&self, variants: &[u64]) -> anyhow::Result<()> {
+        let record =
+            |variant: &u64| json!({"sku": sku(*variant), "variant_id": variant, "stock": PLENTY});
+        let records: Vec<_> = variants.iter().map(record).collect();
+        self.send("stocks", &json!({"records": records})).await
     }
 
     /// Closes the service and its instance.
@@ -87,10 +118,19 @@ impl OverHttp {
         self.instance.close(within).await;
     }
 
-    /// Sends a single change as an operation on its record, and several changes as a basket.
+    /// Sends a single change as an operation on its record, and several changes as a basket. The id of the request is
+    /// also that of its order.
     async fn post(&self, request: &Request) -> anyhow::Result<()> {
         let id = request.request_id.as_str();
         let (path, body) = match &request.changes[..] {
+            changes if self.form == Form::WholeOrder => {
+                let line = |change: &Change| json!({"sku": sku(change.key.variant_id.get()), "quantity": change.quantity.get()});
+                let lines: Vec<_> = changes.iter().map(line).collect();
+                (
+                    format!("orders/{id}/lock"),
+                    json!({"request_id": id, "lines": lines}),
+                )
+            }
             [change] => {
                 let (
                     StockKey {
@@ -110,7 +150,11 @@ impl OverHttp {
                     let (variant, warehouse) =
                         (change.key.variant_id.get(), change.key.warehouse_id.get());
                     let (operation, quantity) = (change.operation.name(), change.quantity.get());
-                    json!({"variant_id": variant, "warehouse_id": warehouse, "operation": operation, "quantity": quantity})
+                    let mut line = json!({"variant_id": variant, "warehouse_id": warehouse, "operation": operation, "quantity": quantity});
+                    if self.form == Form::Held {
+                        line["order_id"] = id.into();
+                    }
+                    line
                 };
                 let operations: Vec<_> = changes.iter().map(operation).collect();
                 (
@@ -119,6 +163,10 @@ impl OverHttp {
                 )
             }
         };
+        self.send(&path, &body).await
+    }
+
+    async fn send(&self, path: &str, body: &Value) -> anyhow::Result<()> {
         let request = HttpRequest::post(format!("{}/v1/{path}", self.url));
         let request = request
             .header(header::CONTENT_TYPE, "application/json")
@@ -137,6 +185,10 @@ impl OverHttp {
         );
         Ok(())
     }
+}
+
+fn sku(variant: u64) -> String {
+    format!("SKU-{variant}")
 }
 
 /// Reads all changes until the service ends.

@@ -101,20 +101,24 @@ impl Sheet {
         table
     }
 
-    /// Compares `redlock` with each other contender of the same scene.
+    /// Compares `redlock` with each other contender of the same scene. Whole orders are compared with its baskets.
     fn ratios(&self) -> Table {
         let mut table = table(["", "ratio", "requests/s", "in the rounds", "p99"]);
         let redlock = Contender::Repository(RepositoryKind::Redlock);
         for other in self.rows.iter().filter(|row| row.contender != redlock) {
-            let ours = self.rounds_of(other.scene, redlock);
-            let rate = Ratio::new(ours, &other.rounds, |one| one.rate);
-            let p99 = Ratio::new(ours, &other.rounds, |one| one.p99);
+            let [ours, theirs] = match other.contender {
+                Contender::WholeOrders => [other.contender, redlock],
+                _ => [redlock, other.contender],
+            };
+            let [of, to] = [ours, theirs].map(|contender| self.rounds_of(other.scene, contender));
+            let rate = Ratio::new(of, to, |one| one.rate);
+            let p99 = Ratio::new(of, to, |one| one.p99);
             let Some((rate, p99)) = rate.zip(p99) else {
                 continue;
             };
             table.add_row([
                 other.scene.to_string(),
-                format!("{redlock} / {}", other.contender),
+                format!("{ours} / {theirs}"),
                 format!("{:.2}", rate.median),
                 format!("{:.2} … {:.2}", rate.least, rate.most),
                 format!("{:.2}", p99.median),

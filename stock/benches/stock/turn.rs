@@ -84,6 +84,7 @@ impl Turn<'_> {
             contender: self.contender,
             http: self.scene.http,
             consumers: self.scene.consumers,
+            holds: self.scene.holds,
             lag_ms: if self.scene.behind {
                 millis(WARM_UP + self.scene.measured(self.plan))
             } else {

@@ -49,6 +49,7 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
         "resident",
         "conditional-update",
         "unit-rows",
+        "whole-orders",
     ];
     let nodes = nodes.iter().map(RedisServer::url).collect();
     let plan = Plan {
@@ -130,14 +131,19 @@ async fn scenes_of_some_contenders_are_measured_too() {
 /// Scenes with four instances or 10,000 records take too long for a test.
 #[tokio::test(flavor = "multi_thread")]
 async fn baskets_and_arrivals_are_measured() {
-    let said = measure(&["baskets", "baskets-http", "arrivals-50"], 3 * 2).await;
+    let said = measure(
+        &["baskets", "baskets-http", "orders-http", "arrivals-50"],
+        4 * 2,
+    )
+    .await;
     for part in [
         "baskets of 3, one record in all of them, 200 others",
         "arrivals at 50 %",
+        "whole-orders / redlock",
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
-    assert_eq!(Scene::ALL.len(), 4 + 5 + 8, "a new scene needs a test");
+    assert_eq!(Scene::ALL.len(), 4 + 5 + 9, "a new scene needs a test");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub use self::config::ConfigError;
 pub use self::node::{Cause, NodeError, NodeFailure};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::InvalidName;
+use crate::protocol::resource::{InvalidName, MAX_NAME};
 
 /// Why a lock was not acquired.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -82,6 +82,33 @@ pub enum LockError {
         resource: String,
         /// What is wrong with it, and what is allowed.
         reason: String,
+    },
+    /// The request's owner would make the lock's value hard to read. No I/O was done.
+    #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]
+    #[non_exhaustive]
+    InvalidOwner {
+        /// The owner given, shortened.
+        owner: String,
+    },
+}
+
+/// Why [`Redlock::list`](crate::Redlock::list) has no list.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ListError {
+    /// No quorum of nodes could scan its keys, so a held lock might be missed.
+    #[error("no quorum of lock nodes could scan: {}", list(nodes))]
+    #[non_exhaustive]
+    Unavailable {
+        /// Each node that failed, with its own cause.
+        nodes: Vec<NodeFailure>,
+    },
+    /// The prefix is longer than any name. No I/O was done.
+    #[error("prefix `{prefix}` is invalid: at most {} bytes are allowed", MAX_NAME)]
+    #[non_exhaustive]
+    InvalidPrefix {
+        /// The prefix given, shortened.
+        prefix: String,
     },
 }
 
@@ -190,6 +217,34 @@ impl LockError {
     }
 }
 
+impl RunError {
+    /// Whether the work never started because another client holds the lock. False for a lease
+    /// that was lost.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let guard = redlock.lock("report").await?;
+    /// let error = redlock.try_lock("report").run(async |_lease| ()).await.unwrap_err();
+    /// assert!(error.is_contended());
+    /// assert!(error.retry_after().is_some());
+    /// # guard.release().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn is_contended(&self) -> bool {
+        matches!(self, Self::Lock(error) if error.is_contended())
+    }
+
+    /// Returns [`LockError::retry_after`] if the work never started. `None` for a lease that was
+    /// lost, because a part of the work may be done.
+    pub fn retry_after(&self) -> Option<Duration> {
+        match self {
+            Self::Lock(error) => error.retry_after(),
+            Self::Lost(_) => None,
+        }
+    }
+}
+
 impl From<InvalidName> for LockError {
     fn from(InvalidName { name, reason }: InvalidName) -> Self {
         Self::InvalidResource {
@@ -220,7 +275,7 @@ fn shown(time: Duration) -> String {
     format!("{} s", time.as_millis().div_ceil(1000))
 }
 
-fn list(nodes: &[NodeFailure]) -> String {
+pub(crate) fn list(nodes: &[NodeFailure]) -> String {
     nodes
         .iter()
         .map(ToString::to_string)

@@ -7,8 +7,8 @@ mod grant;
 pub(crate) mod renewals;
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -25,7 +25,7 @@ use crate::metrics;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
-use crate::protocol::resource::Claim;
+use crate::protocol::resource::{Claim, Resource};
 use crate::round::nodes::Nodes;
 
 /// A held lock, as [`run`](crate::LockRequest::run) lends it to the work. It can be watched and extended, but only its
@@ -44,6 +44,9 @@ struct Inner {
     grant: Grant,
     /// How long the keys stay on the nodes, also if the lease is released sooner.
     at_least: Duration,
+    has_own_owner: bool,
+    /// Made on demand, because few callers ask and a process may hold many leases.
+    resource: OnceLock<Box<Resource>>,
     state: Mutex<State>,
     /// Held while an extension or a heal is sent and while the lease ends, so that on every connection the release is last.
     /// Separate from the lock of `state`, because sending may run callbacks.
@@ -101,6 +104,8 @@ impl Lease {
             renewals: Arc::clone(renewals),
             grant,
             at_least: options.at_least,
+            has_own_owner: options.has_own_owner,
+            resource: OnceLock::new(),
             state: Mutex::new(state),
             sending: Mutex::default(),
             over: Notify::new(),
@@ -116,6 +121,25 @@ impl Lease {
     /// lock may have the token of other readers.
     pub fn fence(&self) -> FencingToken {
         self.inner.grant.token
+    }
+
+    /// Returns what is locked. After [`lock_any`](crate::Redlock::lock_any), this is the one name
+    /// that was free.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let repairs = redlock.lock("gpu:0").await?;
+    /// let guard = redlock.lock_any(["gpu:0", "gpu:1"]).await?;
+    /// assert_eq!(guard.resource().names(), ["gpu:1"]);
+    /// # drop(repairs);
+    /// # Ok(()) }
+    /// ```
+    pub fn resource(&self) -> &Resource {
+        let Inner {
+            grant, resource, ..
+        } = &*self.inner;
+        resource.get_or_init(|| Box::new(Resource::of_keys(grant.claim.keys(), grant.prefix_len)))
     }
 
     /// Returns the remaining validity. Zero once the lease is lost or released.
@@ -267,6 +291,7 @@ impl Lease {
             range: grant.range,
             ttl: state.ttl,
             at_least: *at_least,
+            has_own_owner: self.inner.has_own_owner,
             deadline: state.deadline,
             first_validity: (!was_extended).then(|| grant.deadline.since(grant.start)),
         };

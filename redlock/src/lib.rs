@@ -42,7 +42,8 @@
 //!
 //! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are compatible with
 //! Redlock clients in other languages: their locks block ours, and ours theirs. See [`Builder::key_prefix`]. Programs
-//! without async use [`Redlock::blocking_lock`].
+//! without async use [`Redlock::blocking_lock`]. [`Redlock::lock_any`] admits several clients at a time.
+//! [`Redlock::watch`] follows a leader, and [`Redlock::list`] shows the locks that are held.
 //!
 //! Crate features: `redis` (default) for real servers, `tls` for `rediss://` URLs, `sim` for in-process nodes,
 //! `metrics` for counters and histograms (names in the module `metrics`), `cli` for the `redlock` command.
@@ -93,13 +94,17 @@ pub mod guide {}
 pub mod reference {}
 
 pub use error::{
-    Cause, ConfigError, ExtendError, LockError, LossReason, NodeFailure, ReleaseError, RunError,
+    Cause, ConfigError, ExtendError, ListError, LockError, LossReason, NodeFailure, ReleaseError,
+    RunError,
 };
 pub use lease::Lease;
 pub use lock::{Guard, LockRequest};
 pub use manager::builder::Builder;
 pub use manager::inspect::{Inspection, NodeInspection, NodeState};
+pub use manager::list::{ListedLock, Listing};
+pub use manager::lock_state::LockState;
 pub use manager::preflight::{NodePreflight, Preflight};
+pub use manager::watch::Watch;
 pub use manager::{HeldLease, Redlock};
 pub use node::Node;
 #[cfg(feature = "redis")]
@@ -108,7 +113,8 @@ pub use node::redis::RedisNode;
 pub use node::sim::{SimCounts, SimLink, SimNetwork, SimNode};
 #[doc(hidden)]
 pub use node::{Claim, KeyState, NodeError, NodeInfo, Reply, Request, Responder, Role};
-pub use protocol::fencing::{FencingToken, MAX_FENCE_FLOOR};
+pub use protocol::alternatives::MAX_ANY_NAMES;
+pub use protocol::fencing::{FencingToken, InvalidToken, MAX_FENCE_FLOOR};
 pub use protocol::limits::TtlProblem;
 pub use protocol::resource::Resource;
 pub use protocol::restart::RestartGuard;

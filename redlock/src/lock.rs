@@ -1,10 +1,11 @@
 //! A lock request: its options, and the ways to run it.
 
 mod acquire;
+mod any;
 mod attempt;
-mod backoff;
 pub(crate) mod guard;
 mod mark;
+mod terms;
 
 use std::fmt;
 use std::pin::Pin;
@@ -14,13 +15,17 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use tracing::Instrument as _;
 
 pub use self::guard::Guard;
+pub(crate) use self::terms::Patience;
+use self::terms::Terms;
 use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure, ReleaseError, RunError};
 use crate::lease::Lease;
-use crate::protocol::limits::{Access, LockOptions};
-use crate::protocol::resource::Resource;
+use crate::metrics;
+use crate::protocol::limits::Access;
+use crate::protocol::resource::{Resource, shorten};
 use crate::shared::Shared;
 
 /// A request for a lock. Set its options, then await it for the guard, or [`run`](Self::run) work under the lock.
@@ -44,71 +49,59 @@ use crate::shared::Shared;
 #[must_use = "nothing is locked until the request is awaited"]
 pub struct LockRequest {
     shared: Arc<Shared>,
-    resource: Resource,
-    options: LockOptions,
-    patience: Patience,
+    wanted: Wanted,
+    terms: Terms,
     /// The acquisition, from the first poll on.
     acquiring: Option<BoxFuture<'static, Result<Guard, LockError>>>,
 }
 
-/// How long a request tries.
-#[derive(Clone, Copy)]
-pub(crate) enum Patience {
-    /// One attempt.
-    Once,
-    /// Retries for this long; `None` retries forever.
-    Wait(Option<Duration>),
+/// The names of a request.
+#[derive(Clone, Debug)]
+pub(crate) enum Wanted {
+    /// All of them, or none.
+    All(Resource),
+    /// Any one of them.
+    Any(Vec<String>),
 }
 
 impl LockRequest {
-    pub(crate) fn new(shared: &Arc<Shared>, resource: Resource, patience: Patience) -> Self {
-        let ttl = shared.nodes.limits.ttl;
-        let at_least = Duration::ZERO;
-        let options = LockOptions {
-            ttl,
-            floor: 0,
-            renew: true,
-            max_hold: None,
-            at_least,
-            access: Access::Exclusive,
-        };
+    pub(crate) fn new(shared: &Arc<Shared>, wanted: Wanted, patience: Patience) -> Self {
         Self {
             shared: Arc::clone(shared),
-            resource,
-            options,
-            patience,
+            wanted,
+            terms: Terms::new(&shared.nodes.limits, patience),
             acquiring: None,
         }
     }
 
     pub(crate) fn shared(mut self) -> Self {
-        self.options.access = Access::Shared;
+        self.terms.options.access = Access::Shared;
         self
     }
 
     /// Sets the lease time. Default: the builder's.
     pub fn ttl(mut self, ttl: Duration) -> Self {
-        self.options.ttl = ttl;
+        self.terms.options.ttl = ttl;
         self
     }
 
     /// Sets how long to wait for the lock; `None` waits forever. A round in progress is finished, which takes the node
     /// timeout at most. Default: the builder's. With this, a [`try_lock`](crate::Redlock::try_lock) waits too.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
-        self.patience = Patience::Wait(wait.into());
+        self.terms.patience = Patience::Wait(wait.into());
         self
     }
 
     /// Sets whether the lease is renewed while the guard lives. Default: true.
     pub fn renew(mut self, renew: bool) -> Self {
-        self.options.renew = renew;
+        self.terms.options.renew = renew;
         self
     }
 
     /// Limits how long the lock may be held, renewals included. Then the lease is lost, with [`MaxHold`](crate::LossReason::MaxHold).
     /// Default: no limit.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
-        self.options.max_hold = Some(max_hold);
+        self.terms.options.max_hold = Some(max_hold);
         self
     }
 
@@ -130,15 +123,43 @@ impl LockRequest {
     /// # Ok(()) }
     /// ```
     pub fn hold_at_least(mut self, time: Duration) -> Self {
-        self.options.at_least = time;
+        self.terms.options.at_least = time;
         self
     }
 
     /// Asks for a token above `stored`, the largest that the protected data has seen. At most
     /// [`MAX_FENCE_FLOOR`](crate::MAX_FENCE_FLOOR). Needed only if the data refuses a new token: a client's clock once
-    /// ran ahead, and the nodes have lost their counters since.
+    /// ran ahead, and the nodes have lost their counters since. The `i64` of an SQL column converts into a token:
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// use redlock::FencingToken;
+    ///
+    /// let column: i64 = 8_000_000_000_000_000;
+    /// let guard = redlock.lock("order:42").fence_floor(FencingToken::try_from(column)?).await?;
+    /// assert!(i64::from(guard.fence()) > column);
+    /// # Ok(()) }
+    /// ```
     pub fn fence_floor(mut self, stored: impl Into<u64>) -> Self {
-        self.options.floor = stored.into();
+        self.terms.options.floor = stored.into();
+        self
+    }
+
+    /// Sets what other clients see as the holder of this lock: at most 128 printable ASCII
+    /// characters. The owner never changes during a lease, so such a lease is neither handed to
+    /// another task nor taken over from one. Default: the builder's.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let guard = redlock.lock("import").owner("job 17").await?;
+    /// assert_eq!(redlock.inspect("import").await.holder().as_deref(), Some("job 17"));
+    /// # guard.release().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn owner(mut self, owner: impl Into<String>) -> Self {
+        self.terms.owner = Some(owner.into());
         self
     }
 
@@ -197,7 +218,7 @@ impl LockRequest {
                     .map(|node| NodeFailure::new(node, &error))
                     .collect();
                 Err(LockError::Unavailable {
-                    resource: self.resource.to_string(),
+                    resource: self.wanted.label(),
                     nodes,
                     is_lasting: false,
                 })
@@ -212,21 +233,46 @@ impl Future for LockRequest {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Self {
             shared,
-            resource,
-            options,
-            patience,
+            wanted,
+            terms,
             acquiring,
         } = self.get_mut();
-        let acquire =
-            || acquire::acquire(Arc::clone(shared), resource.clone(), *options, *patience).boxed();
-        acquiring.get_or_insert_with(acquire).poll_unpin(cx)
+        let start = || acquire(Arc::clone(shared), wanted.clone(), terms.clone()).boxed();
+        acquiring.get_or_insert_with(start).poll_unpin(cx)
     }
 }
 
 impl fmt::Debug for LockRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LockRequest")
-            .field("resource", &self.resource)
+            .field("wanted", &self.wanted)
             .finish_non_exhaustive()
     }
+}
+
+impl Wanted {
+    /// Returns the names as errors and logs show them.
+    fn label(&self) -> String {
+        match self {
+            Self::All(resource) => resource.to_string(),
+            Self::Any(names) => shorten(&names.join(" or ")),
+        }
+    }
+}
+
+async fn acquire(shared: Arc<Shared>, wanted: Wanted, terms: Terms) -> Result<Guard, LockError> {
+    let terms = terms.checked(&shared.nodes.limits)?;
+    let label = wanted.label();
+    let span = tracing::debug_span!("lock", resource = label, ttl = ?terms.options.ttl);
+    let start = shared.nodes.clock.now();
+    let acquiring = async {
+        match &wanted {
+            Wanted::All(resource) => acquire::acquire(&shared, resource, &label, &terms).await,
+            Wanted::Any(names) => any::acquire(&shared, names, &label, &terms).await,
+        }
+    };
+    let guard = acquiring.instrument(span).await?;
+    let waited = shared.nodes.clock.now().since(start);
+    metrics::time("redlock_wait_seconds", None, waited);
+    Ok(guard)
 }

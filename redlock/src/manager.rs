@@ -1,16 +1,20 @@
 //! The lock manager and its operations.
 
+mod any;
 pub(crate) mod builder;
 mod former_names;
 pub(crate) mod inspect;
+pub(crate) mod list;
+pub(crate) mod lock_state;
 pub(crate) mod preflight;
+pub(crate) mod watch;
 
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::error::{Cause, LockError, NodeFailure};
-use crate::lock::{Guard, LockRequest, Patience};
+use crate::lock::{Guard, LockRequest, Patience, Wanted};
 use crate::node::Request;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Resource;
@@ -67,7 +71,7 @@ impl Redlock {
     pub fn lock(&self, resource: impl Into<Resource>) -> LockRequest {
         LockRequest::new(
             &self.shared,
-            resource.into(),
+            Wanted::All(resource.into()),
             Patience::Wait(self.shared.wait),
         )
     }
@@ -88,11 +92,11 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        LockRequest::new(&self.shared, resource.into(), Patience::Once)
+        LockRequest::new(&self.shared, Wanted::All(resource.into()), Patience::Once)
     }
 
     /// Requests a shared lock: many readers hold it together, or one writer holds it with [`lock`](Self::lock). It has the
-    /// same options. `wait(Duration::ZERO)` makes one attempt.
+    /// same options.
     ///
     /// New readers wait behind a waiting writer, and the writer waits until the present readers are done. So a task that
     /// has the shared lock and asks for the same name again may wait for itself.
@@ -115,6 +119,20 @@ impl Redlock {
     /// ```
     pub fn lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
         self.lock(resource).shared()
+    }
+
+    /// Requests a [shared lock](Self::lock_shared) in one attempt, without waiting.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let writer = redlock.lock("catalog").await?;
+    /// assert!(redlock.try_lock_shared("catalog").await.unwrap_err().is_contended());
+    /// # writer.release().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn try_lock_shared(&self, resource: impl Into<Resource>) -> LockRequest {
+        self.try_lock(resource).shared()
     }
 
     /// Acquires a lock like [`lock`](Self::lock), for programs without async. Blocks the thread at

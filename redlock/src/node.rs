@@ -14,6 +14,9 @@ pub mod suite;
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
 
 pub use self::eligibility::Peers;
 pub(crate) use self::info::UNVERIFIED;
@@ -60,6 +63,18 @@ pub trait Node: fmt::Debug + Send + Sync + 'static {
     #[must_use = "the subscription ends when this value is dropped"]
     fn subscribe(&self, _keys: &Arc<[String]>, _subscriber: Subscriber) -> Box<dyn Send + Sync> {
         Box::new(())
+    }
+
+    /// Returns the lock keys that begin with `prefix`, exist and have a token counter, in any order.
+    /// Fails if one step of the search takes longer than `patience`. This is optional: without it,
+    /// [`Redlock::list`](crate::Redlock::list) reports that the node cannot scan.
+    fn held_keys(
+        &self,
+        _prefix: &str,
+        _patience: Duration,
+    ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
+        let error = NodeError::unsent(Cause::Protocol, "this kind of node cannot scan its keys");
+        Box::pin(std::future::ready(Err(error.into_lasting())))
     }
 
     /// Returns what the handle knows about its node, without a request.

@@ -3,8 +3,10 @@
 //! Only the first task in a queue asks the nodes. If this process holds the lock itself, its lease is handed from task
 //! to task without asking them (see [`TokenRange`](crate::protocol::fencing::TokenRange)).
 
+mod backoff;
 mod fairness;
 mod pauses;
+mod retry;
 mod ticket;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -12,11 +14,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+pub(crate) use self::backoff::{Backoff, Refusal};
 use self::fairness::Fairness;
 use self::pauses::Pauses;
-pub(crate) use self::pauses::poll_interval;
+use self::retry::Retry;
 use self::ticket::Waiter;
-pub(crate) use self::ticket::{Ticket, Turn};
+pub(crate) use self::ticket::{Ticket, Tickets, Turn};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
@@ -57,6 +60,8 @@ struct Waiting {
     notices: BTreeMap<usize, Option<Vec<u8>>>,
     /// Why the last attempt failed.
     last_error: Option<LockError>,
+    /// When a task that waits for any of several names asks for this one.
+    retry: Retry,
 }
 
 impl WaitQueue {
@@ -92,6 +97,7 @@ impl WaitQueue {
                 let waiting = queue.waiting.get_or_insert_default();
                 (waiting.released, waiting.releasing_since) =
                     (Some(Arc::clone(lease.claim())), Some(now));
+                waiting.retry = Retry::default();
             }
             next
         });
@@ -144,6 +150,9 @@ impl WaitQueue {
                     .for_each(|notice| *notice = Some(Vec::new()));
             }
             let is_next = is_free && self.fairness.notified(keys, value.is_some(), now);
+            if is_free {
+                waiting.retry.notified(value.is_some(), is_next, now);
+            }
             waiting.first(now).filter(|_| is_next).cloned()
         });
         wake(first);
@@ -197,11 +206,11 @@ impl Queue {
 }
 
 impl Waiting {
-    /// Returns the first waiter whose future is polled. Otherwise the first of all, which may be polled once woken.
+    /// Returns the first waiter that is ready for its turn. Otherwise the first of all, which may be polled once woken.
     fn first(&self, now: Moment) -> Option<&Arc<Waiter>> {
         self.waiters
             .iter()
-            .find(|waiter| waiter.is_polled(now))
+            .find(|waiter| waiter.is_ready(now))
             .or_else(|| self.waiters.front())
     }
 

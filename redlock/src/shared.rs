@@ -59,9 +59,9 @@ impl Shared {
             .ok()
     }
 
-    /// Returns a claim on `keys` with a unique value.
-    pub(crate) fn claim(&self, keys: &Keys, access: Access) -> Arc<Claim> {
-        let value = owner_value(&self.owner, self.nodes.rng.bytes());
+    /// Returns a claim on `keys` with a unique value, which names `owner` or else the manager's.
+    pub(crate) fn claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
+        let value = owner_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
         let claim = Claim::new(Arc::clone(keys), value).remembered_for(self.nodes.limits.remember);
         Arc::new(match access {
             Access::Exclusive => claim,

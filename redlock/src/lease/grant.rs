@@ -13,6 +13,8 @@ use crate::protocol::resource::Claim;
 #[derive(Clone)]
 pub(crate) struct Grant {
     pub(crate) claim: Arc<Claim>,
+    /// The length of the key prefix in the claim's keys.
+    pub(crate) prefix_len: usize,
     /// When the client began to send the request for the claim.
     pub(crate) claimed_at: Moment,
     /// The same, or when the lease was handed over.

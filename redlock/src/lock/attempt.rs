@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::guard::Guard;
+use super::terms::Terms;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::failpoint::planted;
@@ -10,10 +12,10 @@ use crate::lease::{Gaps, Grant, Holders, Lease};
 use crate::metrics;
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
-use crate::protocol::limits::{LockOptions, TtlProblem};
+use crate::protocol::limits::{Access, LockOptions, TtlProblem};
 use crate::protocol::quorum::{Outcome, on_quorum};
 use crate::protocol::resource::{Claim, SHARED, owner_of};
-use crate::queue::Keys;
+use crate::queue::{Keys, Refusal};
 use crate::round::nodes::CONNECTING;
 use crate::round::{Round, Until, Verdict};
 use crate::shared::Shared;
@@ -25,6 +27,8 @@ pub(super) struct Acquisition<'a> {
     pub(super) name: &'a str,
     pub(super) keys: &'a Keys,
     pub(super) options: LockOptions,
+    /// The owner, if it is not the manager's.
+    owner: Option<&'a str>,
 }
 
 /// How one attempt differs from the others of its request.
@@ -42,25 +46,38 @@ pub(super) struct Plan {
 
 impl Plan {
     /// The only attempt of a request that does not wait.
-    pub(super) const ONCE: Self = Self {
+    const ONCE: Self = Self {
         tokens: 1,
         left: None,
         is_contended: false,
         is_only: true,
     };
+
+    /// Returns an attempt of a waiting task. It reserves tokens if its lease can be handed to the tasks behind it.
+    pub(super) fn of_waiter(
+        options: LockOptions,
+        has_followers: bool,
+        is_contended: bool,
+        left: Option<Duration>,
+    ) -> Self {
+        let can_hand_over = options.access == Access::Exclusive && !options.has_own_owner;
+        Self {
+            tokens: TokenRange::size(has_followers && can_hand_over),
+            left,
+            is_contended,
+            is_only: false,
+        }
+    }
 }
 
 /// Why an attempt failed.
 pub(super) struct Failure {
     pub(super) error: LockError,
-    /// Whether some nodes granted the lock, but no quorum.
-    pub(super) was_split: bool,
+    pub(super) refusal: Refusal,
     /// Whether no retry can succeed, because settings are wrong.
     pub(super) is_hopeless: bool,
     /// Whether readers have a lock that is asked for exclusively.
     pub(super) by_readers: bool,
-    /// The value that holds the lock instead, on the first node that reports one.
-    pub(super) holder: Option<Vec<u8>>,
 }
 
 /// One attempt. If it is dropped before it has won, it sends a release to every node that may hold a key. On each
@@ -76,17 +93,44 @@ struct Attempt<'a> {
 impl Failure {
     fn new(error: LockError, verdict: &Verdict) -> Self {
         let holders = || verdict.held().map(|(holder, _)| holder);
+        let refusal = Refusal {
+            free_in: error.retry_after().filter(|_| error.is_contended()),
+            was_split: verdict.tokens().next().is_some(),
+            holder: holders().next().map(<[u8]>::to_vec),
+        };
         Self {
             error,
-            was_split: verdict.tokens().next().is_some(),
+            refusal,
             is_hopeless: verdict.is_hopeless(),
             by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
-            holder: holders().next().map(<[u8]>::to_vec),
         }
     }
 }
 
-impl Acquisition<'_> {
+impl<'a> Acquisition<'a> {
+    pub(super) fn new(
+        shared: &'a Arc<Shared>,
+        name: &'a str,
+        keys: &'a Keys,
+        terms: &'a Terms,
+    ) -> Self {
+        Self {
+            shared,
+            name,
+            keys,
+            options: terms.options,
+            owner: terms.owner.as_deref(),
+        }
+    }
+
+    /// Makes the only attempt of a request that does not wait.
+    pub(super) async fn once(&self) -> Result<Guard, LockError> {
+        let attempt = self.attempt(Plan::ONCE).await;
+        let lease = attempt.map_err(|failure| failure.error)?;
+        self.shared.queue.hold(&lease);
+        Ok(Guard::new(self.shared, lease))
+    }
+
     /// Tries once.
     pub(super) async fn attempt(&self, plan: Plan) -> Result<Lease, Failure> {
         let Self {
@@ -98,7 +142,7 @@ impl Acquisition<'_> {
         let _permit = shared.permit(plan.left).await;
         // Taken before the first byte is sent, so that the keys on the nodes cannot expire before the lease.
         let start = shared.nodes.clock.now();
-        let claim = shared.claim(keys, options.access);
+        let claim = shared.claim(keys, options.access, self.owner);
         let proposal = shared.proposal(keys, options.floor, plan.tokens);
         let round = shared.nodes.ask(|_| {
             Some(Request::Acquire {
@@ -176,6 +220,7 @@ impl Attempt<'_> {
         let now = nodes.clock.now();
         let grant = Grant {
             claim: Arc::clone(&self.claim),
+            prefix_len: shared.prefix.len(),
             claimed_at: self.start,
             start: self.start,
             deadline: self.start.after(elapsed + validity),

@@ -23,7 +23,7 @@ impl<'a> Mark<'a> {
     pub(super) fn new(shared: &'a Arc<Shared>, keys: &Keys) -> Self {
         Self {
             shared,
-            claim: shared.claim(&marks(keys), Access::Exclusive),
+            claim: shared.claim(&marks(keys), Access::Exclusive, None),
         }
     }
 

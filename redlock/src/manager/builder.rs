@@ -10,7 +10,7 @@ use crate::manager::Redlock;
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
 use crate::protocol::limits::{Limits, REMEMBER_TOKENS};
-use crate::protocol::resource::{MAX_NAME, reserved, shorten};
+use crate::protocol::resource::{MAX_NAME, invalid_owner, reserved, shorten};
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
 use crate::round::nodes::Nodes;
@@ -147,7 +147,8 @@ impl Builder {
         self
     }
 
-    /// Sets the readable start of every lock value, shown by [`inspect`](Redlock::inspect). Default: `host:pid`.
+    /// Sets the readable start of every lock value, shown by [`inspect`](Redlock::inspect). A request can have
+    /// [its own](crate::LockRequest::owner). Default: `host:pid`.
     pub fn owner(mut self, owner: impl Into<String>) -> Self {
         self.owner = Some(owner.into());
         self
@@ -189,7 +190,9 @@ impl Builder {
         limits.validate()?;
         check_prefix(&self.key_prefix)?;
         let owner = self.owner.unwrap_or_else(default_owner);
-        check_owner(&owner)?;
+        if let Some(owner) = invalid_owner(&owner) {
+            return Err(ConfigError::InvalidOwner { owner });
+        }
         let quarantine = limits.quarantine(guard, Duration::ZERO).unwrap_or_default();
         let wait = self
             .wait
@@ -282,18 +285,6 @@ fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
         ));
     }
     reserved(prefix).map_or(Ok(()), refuse)
-}
-
-fn check_owner(owner: &str) -> Result<(), ConfigError> {
-    let printable = owner
-        .bytes()
-        .all(|byte| byte.is_ascii_graphic() || byte == b' ');
-    if owner.len() <= 128 && printable {
-        return Ok(());
-    }
-    Err(ConfigError::InvalidOwner {
-        owner: shorten(owner).escape_debug().to_string(),
-    })
 }
 
 /// `host:pid`.

@@ -108,8 +108,11 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Opens a further connection, which the worker does not use.
     #[cfg(feature = "redis")]
-    pub(crate) async fn open_another(&self) -> Result<S, NodeError> {
-        (self.transport.connect)(Progress::new()).await
+    pub(crate) fn open_another(
+        &self,
+    ) -> impl Future<Output = Result<S, NodeError>> + Send + use<S> {
+        let transport = Arc::clone(&self.transport);
+        async move { (transport.connect)(Progress::new()).await }
     }
 
     /// Queues `request`, or refuses it at once if too many wait.

@@ -4,6 +4,7 @@ mod dial;
 mod dialect;
 mod permissions;
 mod reply;
+mod scan;
 mod script;
 mod session;
 mod threads;
@@ -13,6 +14,7 @@ mod url;
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
@@ -161,7 +163,8 @@ impl RedisNode {
     /// Sends `command` over a connection of its own, without a time limit. For the `redlock` command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
-        self.connection.open_another().await?.query(command).await
+        let session = self.connection.open_another().await?;
+        session.query(command).await
     }
 
     fn new(
@@ -224,6 +227,14 @@ impl Node for RedisNode {
 
     fn subscribe(&self, keys: &Arc<[String]>, subscriber: Subscriber) -> Box<dyn Send + Sync> {
         self.connection.subscribe(keys, subscriber)
+    }
+
+    fn held_keys(
+        &self,
+        prefix: &str,
+        patience: Duration,
+    ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
+        scan::held_keys(self.connection.open_another(), prefix.to_owned(), patience).boxed()
     }
 
     fn status(&self) -> NodeStatus {

@@ -12,6 +12,7 @@ use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 pub use self::network::SimNetwork;
@@ -302,6 +303,21 @@ impl Node for SimNode {
             server: Arc::clone(&self.server),
             released,
         })
+    }
+
+    /// Answers at once, also over a simulated network.
+    fn held_keys(
+        &self,
+        prefix: &str,
+        _patience: Duration,
+    ) -> BoxFuture<'static, Result<Vec<String>, NodeError>> {
+        let mut server = self.server.lock();
+        let keys = if server.up {
+            Ok(server.held_keys(prefix))
+        } else {
+            Err(NodeError::unsent(Cause::Refused, "the node is stopped"))
+        };
+        Box::pin(std::future::ready(keys))
     }
 
     fn status(&self) -> NodeStatus {

@@ -85,6 +85,25 @@ impl From<FencingToken> for i64 {
     }
 }
 
+impl TryFrom<i64> for FencingToken {
+    type Error = InvalidToken;
+
+    /// Reads a token from an SQL column, for [`fence_floor`](crate::LockRequest::fence_floor).
+    fn try_from(number: i64) -> Result<Self, InvalidToken> {
+        let token = u64::try_from(number).ok().and_then(Self::new);
+        token.ok_or(InvalidToken { number })
+    }
+}
+
+/// A number that is no fencing token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{number} is no fencing token: expected 0 to {}", MAX_TOKEN)]
+#[non_exhaustive]
+pub struct InvalidToken {
+    /// The number given.
+    pub number: i64,
+}
+
 /// Returns the token that a node grants when its counter is at `counter`: the top of `span` tokens that are larger than
 /// all granted before, and at least `proposal`. `None` if no such token is left.
 pub fn granted(
@@ -182,6 +201,19 @@ impl TokenRange {
 /// The key of the token counter of lock key `key`, in the same Redis Cluster slot if possible.
 pub(crate) fn counter_key(key: &str) -> String {
     companion("fence", key)
+}
+
+/// The start of the key of every counter.
+pub(crate) const COUNTERS: &str = "redlock:fence:";
+
+/// Returns the lock keys that have this `counter`. There can be two: `a` and `{a}` share theirs.
+pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
+    let tagged = counter.strip_prefix(COUNTERS);
+    let plain = tagged.and_then(|rest| rest.strip_prefix('{')?.strip_suffix('}'));
+    let tagged = tagged.filter(|key| has_hash_tag(key));
+    tagged
+        .into_iter()
+        .chain(plain.filter(|key| !has_hash_tag(key)))
 }
 
 /// A key of the crate's own beside lock key `key`, in the same slot if possible.

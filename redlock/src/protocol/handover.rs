@@ -17,6 +17,8 @@ pub(crate) struct Predecessor {
     pub(crate) ttl: Duration,
     /// How long its keys must stay on the nodes.
     pub(crate) at_least: Duration,
+    /// Whether its value names another owner than the manager's.
+    pub(crate) has_own_owner: bool,
     pub(crate) deadline: Moment,
     /// The validity that it began with. `None` if it was extended since.
     pub(crate) first_validity: Option<Duration>,
@@ -31,7 +33,9 @@ impl Predecessor {
             .first_validity
             .is_some_and(|validity| validity <= options.ttl / 2);
         let fits = options.ttl == self.ttl && options.at_least.is_zero();
-        if is_stuck || !fits || now >= self.deadline {
+        // The value on the nodes stays the same, so it would name the wrong owner.
+        let changes_owner = self.has_own_owner || options.has_own_owner;
+        if is_stuck || !fits || changes_owner || now >= self.deadline {
             return None;
         }
         let shared = (self.range.is_open(now) && self.at_least.is_zero()).then_some(self.token);
@@ -59,6 +63,7 @@ mod tests {
             range: TokenRange::new(FencingToken::new(9).unwrap(), now, false),
             ttl: TTL,
             at_least: Duration::ZERO,
+            has_own_owner: false,
             deadline: now.after(TTL),
             first_validity: Some(TTL),
         };
@@ -69,6 +74,7 @@ mod tests {
             max_hold: None,
             at_least: Duration::ZERO,
             access: wanted,
+            has_own_owner: false,
         };
         (predecessor, options)
     }
@@ -95,7 +101,9 @@ mod tests {
     #[test]
     fn a_lease_that_does_not_fit_the_request_is_not_handed_over() {
         let now = Clock::System.now();
-        let changes: [fn(&mut Predecessor, &mut LockOptions, Moment); 5] = [
+        let changes: [fn(&mut Predecessor, &mut LockOptions, Moment); 7] = [
+            |_, options, _| options.has_own_owner = true,
+            |predecessor, _, _| predecessor.has_own_owner = true,
             |_, options, _| options.ttl = TTL / 2,
             |_, options, _| options.at_least = TTL,
             |_, options, _| options.floor = 8,

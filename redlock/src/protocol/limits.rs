@@ -58,6 +58,8 @@ pub(crate) struct LockOptions {
     /// How long the resource stays locked, also if it is released sooner.
     pub(crate) at_least: Duration,
     pub(crate) access: Access,
+    /// Whether the lock's value names another owner than the manager's.
+    pub(crate) has_own_owner: bool,
 }
 
 /// Whether a lease may have others beside it.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
 
-use crate::protocol::fencing::{companion, counter_key};
+use crate::protocol::fencing::{COUNTERS, companion, counter_key};
 use crate::protocol::limits::REMEMBER_TOKENS;
 
 /// Longest resource name, in bytes.
@@ -18,7 +18,7 @@ pub(crate) const MAX_KEYS: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
 pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 /// Starts of further keys of the crate: fencing counters, and writers that wait for a shared lock.
-const OWN_KEYS: [&str; 2] = ["redlock:fence:", "redlock:wanted:"];
+const OWN_KEYS: [&str; 2] = [COUNTERS, "redlock:wanted:"];
 /// The value of a shared lock begins with this. Then come its readers.
 pub(crate) const SHARED: &str = "redlock:shared";
 /// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
@@ -64,6 +64,15 @@ impl Resource {
         names.sort_unstable();
         names.dedup();
         Self { names }
+    }
+
+    /// Returns the resource of lock `keys`, which begin with a prefix of this many bytes.
+    pub(crate) fn of_keys(keys: &[String], prefix_len: usize) -> Self {
+        Self::new(
+            keys.iter()
+                .map(|key| key[prefix_len..].to_owned())
+                .collect(),
+        )
     }
 
     /// The names, sorted and each once.
@@ -239,6 +248,13 @@ const RANDOM: usize = 27;
 /// the 44 bytes that Redis keeps in one piece.
 pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
     format!("{owner}:{}", URL_SAFE_NO_PAD.encode(random))
+}
+
+/// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
+pub(crate) fn invalid_owner(owner: &str) -> Option<String> {
+    let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
+    let is_valid = owner.len() <= 128 && owner.bytes().all(is_printable);
+    (!is_valid).then(|| shorten(owner).escape_debug().to_string())
 }
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.

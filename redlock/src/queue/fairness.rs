@@ -7,7 +7,7 @@ use crate::clock::Moment;
 use crate::key_cache::KeyCache;
 
 /// Longest time that a process lets others go first. Then it asks again, even without release notices.
-const YIELD: Duration = Duration::from_millis(100);
+pub(super) const YIELD: Duration = Duration::from_millis(100);
 /// How long a lock counts as contended after another process held it or waited for it.
 const MEMORY: Duration = Duration::from_secs(1);
 

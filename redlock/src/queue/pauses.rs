@@ -16,7 +16,7 @@ const LONGEST_POLL: Duration = Duration::from_millis(100);
 
 /// Returns the longest time between the attempts of a waiting process that has seen the same holder
 /// for the time `held`.
-pub(crate) fn poll_interval(held: Duration) -> Duration {
+pub(super) fn poll_interval(held: Duration) -> Duration {
     (held / 16).clamp(SHORTEST_POLL, LONGEST_POLL)
 }
 

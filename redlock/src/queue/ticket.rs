@@ -1,11 +1,16 @@
 //! A place in a queue, and its turn.
 
+mod any;
+
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+pub(crate) use self::any::Tickets;
+use super::backoff::Notices;
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -58,9 +63,30 @@ pub(super) struct Waiter {
     /// When the task checks its turn again, if its future is polled. A future that is kept but not polled must not
     /// block other waiters.
     back_by: Mutex<Moment>,
+    /// Whether the task waits in several queues, for any one of their names.
+    has_alternatives: bool,
+    /// Whether it asks the nodes for one of these names, and leaves the others to the tasks behind it.
+    is_passable: AtomicBool,
 }
 
 impl Waiter {
+    fn new(options: LockOptions, now: Moment) -> Self {
+        Self {
+            options,
+            wake: Notify::new(),
+            lease: Mutex::default(),
+            back_by: Mutex::new(now),
+            has_alternatives: false,
+            is_passable: AtomicBool::new(false),
+        }
+    }
+
+    /// Whether the task can use a turn: its future is polled, and it is not about to get another name.
+    pub(super) fn is_ready(&self, now: Moment) -> bool {
+        let is_busy = || self.is_passable.load(Ordering::Relaxed) || self.lease.lock().is_some();
+        self.is_polled(now) && !(self.has_alternatives && is_busy())
+    }
+
     pub(super) fn is_reader(&self) -> bool {
         self.options.access == Access::Shared
     }
@@ -88,13 +114,16 @@ impl<'a> Ticket<'a> {
         options: LockOptions,
         until: Option<Moment>,
     ) -> Self {
-        let back_by = Mutex::new(queue.nodes.clock.now());
-        let waiter = Arc::new(Waiter {
-            options,
-            wake: Notify::new(),
-            lease: Mutex::default(),
-            back_by,
-        });
+        let waiter = Waiter::new(options, queue.nodes.clock.now());
+        Self::join(queue, keys, Arc::new(waiter), until)
+    }
+
+    fn join(
+        queue: &'a Arc<WaitQueue>,
+        keys: &'a Keys,
+        waiter: Arc<Waiter>,
+        until: Option<Moment>,
+    ) -> Self {
         queue.with(keys, |queue| {
             queue
                 .waiting
@@ -150,9 +179,7 @@ impl<'a> Ticket<'a> {
         if let Some(lease) = self.waiter.lease.lock().take() {
             return Look::Turn(Turn::Take(lease));
         }
-        let node_timeout = self.queue.nodes.limits.node_timeout;
-        *self.waiter.back_by.lock() =
-            now.after(node_timeout.saturating_mul(2).saturating_add(ATTEMPT));
+        self.allow_for_attempt(now);
         let is_contended = self.queue.fairness.is_contended(self.keys, now);
         let look = self.queue.with(self.keys, |queue| {
             self.look_in(queue, chance, is_contended, now)
@@ -164,6 +191,12 @@ impl<'a> Ticket<'a> {
             return Look::Wait(pause);
         }
         look
+    }
+
+    /// Lets the task count as polled for as long as an attempt can take.
+    fn allow_for_attempt(&self, now: Moment) {
+        let rounds = self.queue.nodes.limits.node_timeout.saturating_mul(2);
+        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(ATTEMPT));
     }
 
     /// Returns whether the other tasks of this process let this one ask the nodes.
@@ -262,8 +295,19 @@ impl<'a> Ticket<'a> {
         }
     }
 
+    /// Returns whether the nodes tell this queue of releases.
+    pub(crate) fn notices(&self) -> Notices {
+        if !self.queue.nodes.publish() {
+            Notices::Missing
+        } else if self.is_subscribed() {
+            Notices::Subscribed
+        } else {
+            Notices::Expected
+        }
+    }
+
     /// Whether a quorum of nodes sends release notices.
-    pub(crate) fn is_subscribed(&self) -> bool {
+    fn is_subscribed(&self) -> bool {
         let quorum = self.queue.nodes.quorum();
         self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.as_ref();
@@ -308,10 +352,10 @@ impl<'a> Ticket<'a> {
         let now = self.now();
         let next = self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
-            let was_first = waiting
-                .waiters
-                .front()
-                .is_some_and(|first| Arc::ptr_eq(first, &self.waiter));
+            let is_own = |waiter: &Arc<Waiter>| Arc::ptr_eq(waiter, &self.waiter);
+            let mut waiters = waiting.waiters.iter();
+            let first = waiters.find(|waiter| is_own(waiter) || waiter.is_ready(now));
+            let was_first = first.is_some_and(is_own);
             waiting.remove(&self.waiter);
             waiting.first(now).filter(|_| was_first).cloned()
         });

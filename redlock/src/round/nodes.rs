@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
@@ -166,6 +168,13 @@ impl Nodes {
             .enumerate()
             .map(|(number, node)| node.subscribe(keys, subscriber(number)))
             .collect()
+    }
+
+    /// Returns for each node its lock keys that begin with `prefix`.
+    pub(crate) async fn held_keys(&self, prefix: &str) -> Vec<Result<Vec<String>, NodeError>> {
+        let patience = self.limits.node_timeout.saturating_add(CONNECTING);
+        let scans = self.nodes.iter().map(|it| it.held_keys(prefix, patience));
+        join_all(scans).await
     }
 
     /// Whether every reachable node has answered all releases, and a quorum has carried them out.

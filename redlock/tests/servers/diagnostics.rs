@@ -2,6 +2,7 @@
 
 mod errors;
 mod inspect;
+mod list;
 mod memory;
 mod metrics;
 mod preflight;

@@ -1,5 +1,6 @@
 //! Taking a lock, and waiting for it.
 
+mod any;
 mod blocking;
 mod exclusion;
 mod fairness;

@@ -3,6 +3,7 @@
 mod access;
 mod agreement;
 mod backlog;
+mod changing;
 mod conformance;
 mod connection_loss;
 mod crypto_provider;
@@ -13,6 +14,7 @@ mod missing_commands;
 mod outage;
 mod partial_answers;
 mod quarantine;
+mod recipes;
 mod refusals;
 mod replicas;
 mod scripts;

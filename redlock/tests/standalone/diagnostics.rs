@@ -3,3 +3,4 @@
 #[cfg(feature = "metrics")]
 mod metrics;
 mod observer;
+mod watch;

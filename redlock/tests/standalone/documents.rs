@@ -2,13 +2,34 @@
 
 use testkit::documents::Document;
 
-#[test]
-fn the_guide_shows_the_tested_tls_example() {
-    let tested = include_str!("../support/guide.rs").replace("pub(crate) ", "");
+/// Checks that a block of the document at `path` is `source` without its header.
+fn assert_shown(path: &str, source: &str) {
+    let tested = source.replace("pub(crate) ", "");
     let (_header, tested) = tested.split_once("\n\n").unwrap();
-    let guide = Document::read("redlock/docs/guide.md");
+    let page = Document::read(path);
     assert!(
-        guide.in_language("rust").any(|block| block.text == tested),
-        "the guide lacks\n{tested}"
+        page.in_language("rust").any(|block| block.text == tested),
+        "{path} lacks\n{tested}"
     );
+}
+
+#[test]
+fn the_guide_shows_the_tested_recipes() {
+    for source in [
+        include_str!("../support/recipes/tls.rs"),
+        include_str!("../support/recipes/sentinel.rs"),
+        include_str!("../support/recipes/passwords.rs"),
+    ] {
+        assert_shown("redlock/docs/guide.md", source);
+    }
+}
+
+#[test]
+fn the_comparison_shows_the_tested_programs() {
+    for source in [
+        include_str!("../support/recipes/with_rslock.rs"),
+        include_str!("../support/recipes/with_redlock.rs"),
+    ] {
+        assert_shown("redlock/docs/comparison.md", source);
+    }
 }

@@ -1,6 +1,8 @@
 //! Taking a lock, and waiting for it.
 
+mod any;
 mod futures;
 mod handover;
+mod options;
 mod shared;
 mod without_notices;

@@ -80,6 +80,10 @@ impl Sentinel {
         }
     }
 
+    pub(crate) async fn command(&self, command: &[&str]) -> Reply {
+        testkit::cli(([127, 0, 0, 1], self.port.number()).into(), command).await
+    }
+
     pub(crate) fn url(&self) -> String {
         format!("redis://127.0.0.1:{}", self.port.number())
     }

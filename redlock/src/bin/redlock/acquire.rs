@@ -3,12 +3,14 @@
 use std::future::pending;
 use std::time::{Duration, Instant};
 
-use redlock::{Cause, Guard, LockError, LockRequest, NodeFailure, Redlock};
+use futures_util::future::join_all;
+use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use tokio::time::sleep;
 
 use crate::data;
 use crate::options::{IfHeld, Patience, Run};
 use crate::output::{Failure, Output};
+use crate::target::Target;
 
 /// A longer wait for the lock is explained.
 const MOMENT: Duration = Duration::from_secs(1);
@@ -16,19 +18,19 @@ const MOMENT: Duration = Duration::from_secs(1);
 /// Acquires the lock, and explains a long wait. `None` if another client holds it and the command is to be skipped.
 pub(crate) async fn acquire(
     redlock: &Redlock,
+    target: &Target<'_>,
     options: &Run,
     output: Output,
 ) -> Result<Option<Guard>, Failure> {
     let acquiring = async {
-        let names = options.resources();
         let request = match options.wait {
             _ if options.if_held == IfHeld::Skip => {
-                return acquire_unless_held(redlock, options).await;
+                return acquire_unless_held(redlock, target, options).await;
             }
-            None => redlock.lock(names),
-            Some(Patience::Once) => redlock.try_lock(names),
-            Some(Patience::For(wait)) => redlock.lock(names).wait(wait),
-            Some(Patience::Forever) => redlock.lock(names).wait(None),
+            None => target.lock(redlock),
+            Some(Patience::Once) => target.try_lock(redlock),
+            Some(Patience::For(wait)) => target.lock(redlock).wait(wait),
+            Some(Patience::Forever) => target.lock(redlock).wait(None),
         };
         Ok(Some(with_limits(request, options).await?))
     };
@@ -38,15 +40,13 @@ pub(crate) async fn acquire(
             output.warn(&reason);
             return pending().await;
         }
-        let resource = options.resources().join(", ");
-        let inspection = redlock.inspect(options.resources()).await;
-        if data::blocks_quorum(&inspection) {
-            return Failure::data(&resource);
-        }
-        if let Some(holder) = inspection.holder()
-            && options.if_held == IfHeld::Wait
-        {
-            output.warn(&format!("waiting for `{resource}`, held by {holder}"));
+        match holders(redlock, target).await {
+            Err(failure) => return failure,
+            Ok(Some(holders)) if options.if_held == IfHeld::Wait => {
+                let label = target.label();
+                output.warn(&format!("waiting for `{label}`, held by {holders}"));
+            }
+            Ok(_) => {}
         }
         pending().await
     };
@@ -55,6 +55,19 @@ pub(crate) async fn acquire(
         acquired = acquiring => acquired,
         failure = explaining => Err(failure),
     }
+}
+
+/// Returns the holder of the lock, or those of all slots. `None` if one may be free. Fails if every
+/// choice is blocked by a key that never expires.
+async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String>, Failure> {
+    let choices = target.choices();
+    let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it.clone()))).await;
+    inspections.retain(|inspection| !data::blocks_quorum(inspection));
+    if inspections.is_empty() {
+        return Err(Failure::data(&choices[0].names().join(", ")));
+    }
+    let holders: Option<Vec<_>> = inspections.iter().map(Inspection::holder).collect();
+    Ok(holders.map(|holders| holders.join(", ")))
 }
 
 /// Warns if two URLs lead to one server. That is only known once both are connected, which may be
@@ -73,7 +86,11 @@ fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
 
 /// Acquires the lock unless another client holds it. Waits for nodes, but not for the holder: a short command would
 /// then run again on each host.
-async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<Guard>, Failure> {
+async fn acquire_unless_held(
+    redlock: &Redlock,
+    target: &Target<'_>,
+    options: &Run,
+) -> Result<Option<Guard>, Failure> {
     let limit = match options.wait {
         None => Duration::from_secs(15),
         // Clients that ask at the same moment may take the nodes from each other. One of them wins soon.
@@ -83,7 +100,7 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
     };
     let (started, mut contended_since) = (Instant::now(), None);
     loop {
-        let error = match with_limits(redlock.try_lock(options.resources()), options).await {
+        let error = match with_limits(target.try_lock(redlock), options).await {
             Ok(guard) => return Ok(Some(guard)),
             Err(error) => error,
         };
@@ -99,11 +116,7 @@ async fn acquire_unless_held(redlock: &Redlock, options: &Run) -> Result<Option<
                     return Ok(None);
                 }
                 // With an even number of nodes a failed attempt does not tell.
-                let inspection = redlock.inspect(options.resources()).await;
-                if data::blocks_quorum(&inspection) {
-                    return Err(Failure::data(&options.resources().join(", ")));
-                }
-                if is_over || inspection.holder().is_some() {
+                if holders(redlock, target).await?.is_some() || is_over {
                     return Ok(None);
                 }
             }

@@ -7,6 +7,7 @@ mod child;
 mod data;
 mod family;
 mod inspect;
+mod list;
 mod options;
 mod output;
 mod preflight;
@@ -16,7 +17,9 @@ mod settings;
 mod signals;
 mod status;
 mod supervisor;
+mod target;
 mod terminal;
+mod watch;
 mod watchdog;
 
 use std::io::Write as _;
@@ -69,6 +72,8 @@ fn execute(command: &Command, output: Output) -> Result<u8, Failure> {
         match command {
             Command::Run(options) => run::run(options, output).await,
             Command::Inspect(options) => inspect::inspect(options, output).await,
+            Command::List(options) => list::list(options, output).await,
+            Command::Watch(options) => watch::watch(options).await,
             Command::Release(options) => release::release(options, output).await,
             Command::Preflight(options) => preflight::preflight(options, output).await,
             Command::Completions { .. } => Ok(OK),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use redlock::RestartGuard;
+use redlock::{MAX_ANY_NAMES, RestartGuard};
 
 const ALLOWED_TIMES: &str =
     "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
@@ -26,6 +26,8 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     Run(Run),
     Inspect(Inspect),
+    List(List),
+    Watch(Watch),
     Release(Release),
     Preflight(Preflight),
     /// Print the completion script for a shell.
@@ -41,6 +43,8 @@ impl Command {
         match self {
             Self::Run(run) => run.nodes.json,
             Self::Inspect(inspect) => inspect.nodes.json,
+            Self::List(list) => list.nodes.json,
+            Self::Watch(watch) => watch.nodes.json,
             Self::Release(release) => release.nodes.json,
             Self::Preflight(preflight) => preflight.nodes.json,
             Self::Completions { .. } => false,
@@ -51,7 +55,8 @@ impl Command {
 /// Run a command under a lock.
 ///
 /// The lock is renewed while the command runs, and released when it ends. The command finds the fencing token in
-/// REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line).
+/// REDLOCK_FENCE and the resource in REDLOCK_RESOURCE (several: one per line). With --slots, it finds the number of its
+/// slot in REDLOCK_SLOT.
 ///
 /// If the lock cannot be renewed, the command and all its descendants get SIGTERM before it ends,
 /// and SIGKILL at its end. If the command ends by itself, its background processes continue without
@@ -82,6 +87,13 @@ pub(crate) struct Run {
         required_unless_present = "names"
     )]
     resources: Vec<String>,
+    /// Lock any one of NAME:0, NAME:1 and so on, so that this many commands run at a time: 1 to 64.
+    /// The lock counts as held if all slots are.
+    #[arg(long, value_parser = slots, value_name = "COUNT", allow_negative_numbers = true)]
+    pub(crate) slots: Option<usize>,
+    /// Lock as a reader, beside other readers. A run without this flag is the writer, and comes before new readers.
+    #[arg(long, short, conflicts_with = "slots")]
+    pub(crate) shared: bool,
     /// Lease time: how long the lock remains if redlock is killed.
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
@@ -137,6 +149,34 @@ pub(crate) struct Inspect {
     /// Also show the value of a key that never expires. Such a key is no lease, and may be data.
     #[arg(long)]
     pub(crate) include_data: bool,
+    #[command(flatten)]
+    pub(crate) nodes: NodeOptions,
+}
+
+/// Show the locks that are held, and their owners.
+///
+/// Names are found by their token counters, with SCAN. So the list is no snapshot, and misses the locks of clients in
+/// other languages. Nodes that cannot scan are reported.
+///
+/// Exit status: 0 if a quorum of nodes was scanned, else 69.
+#[derive(Debug, Args)]
+pub(crate) struct List {
+    /// The start of the names, taken literally. Default: all names.
+    #[arg(value_name = "PREFIX")]
+    pub(crate) prefix: Option<String>,
+    #[command(flatten)]
+    pub(crate) nodes: NodeOptions,
+}
+
+/// Print the state of a lock, and then each change: held by an owner, free, or unknown.
+///
+/// It looks five times a second, so it can miss a shorter lock. It runs until a signal ends it, or until a line cannot
+/// be printed because its reader is gone.
+#[derive(Debug, Args)]
+pub(crate) struct Watch {
+    /// The resource.
+    #[arg(value_name = "NAME")]
+    pub(crate) resource: String,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
@@ -248,6 +288,13 @@ fn patience(text: &str) -> Result<Patience, String> {
             Ok(time) => Ok(Patience::For(time)),
             Err(error) => Err(format!("{error}, or 0, or forever")),
         },
+    }
+}
+
+fn slots(text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(count @ 1..=MAX_ANY_NAMES) => Ok(count),
+        _ => Err(format!("expected a number from 1 to {MAX_ANY_NAMES}")),
     }
 }
 

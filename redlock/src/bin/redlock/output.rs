@@ -128,6 +128,19 @@ pub(crate) fn value(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
+/// Returns a name for one line of a terminal: its control characters are escaped.
+pub(crate) fn name(name: &str) -> String {
+    let mut shown = String::new();
+    for character in name.chars() {
+        if character.is_control() {
+            shown.extend(character.escape_default());
+        } else {
+            shown.push(character);
+        }
+    }
+    shown
+}
+
 /// Returns a time for people, with one decimal.
 pub(crate) fn shown(time: Duration) -> String {
     format!("{:.1} s", time.as_secs_f64())
@@ -224,7 +237,8 @@ impl Failure {
         self
     }
 
-    fn with_nodes(self, nodes: &[NodeFailure]) -> Self {
+    /// Adds the nodes that failed.
+    pub(crate) fn with_nodes(self, nodes: &[NodeFailure]) -> Self {
         self.with("nodes", nodes.iter().map(node_failure).collect())
     }
 }

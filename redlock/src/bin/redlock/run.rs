@@ -13,6 +13,7 @@ use crate::settings::Urls;
 use crate::signals::{self, Signals};
 use crate::status::{Exit, OK};
 use crate::supervisor::{Outcome, Supervisor, Timing};
+use crate::target::Target;
 use crate::watchdog::Watchdog;
 
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
@@ -67,27 +68,30 @@ async fn under_the_lock(
     signals: &mut Signals,
     output: Output,
 ) -> Result<Exit, Failure> {
+    let target = Target::of(options)?;
     let guard = tokio::select! {
         biased;
         // A dropped attempt releases what it has acquired.
         signal = signals.next_ending() => return Ok(Exit::Signal(signal as i32)),
-        acquired = acquire(redlock, options, output) => acquired?,
+        acquired = acquire(redlock, &target, options, output) => acquired?,
     };
     let Some(guard) = guard else {
         output.event("skipped", json!({ "resources": options.resources() }));
         return Ok(Exit::Status(OK));
     };
-    output.event(
-        "acquired",
-        json!({ "resources": options.resources(), "fence": guard.fence().get() }),
-    );
-    let watchdog = Watchdog::start(&options.command, &environment(options, &guard))
+    let names = target.locked(&guard);
+    let mut acquired = json!({ "resources": names, "fence": guard.fence().get() });
+    if let Some(slot) = target.slot(&guard) {
+        acquired["slot"] = json!(slot);
+    }
+    output.event("acquired", acquired);
+    let watchdog = Watchdog::start(&options.command, &environment(&target, &guard))
         .await
         .map_err(|error| Failure::system("the command cannot be watched", &error))?;
     let supervisor = Supervisor::new(&guard, signals, watchdog, Timing::of(options), output);
     match supervisor.run().await? {
         Outcome::Ended(exit) => {
-            release(guard, options, exit.status(), output).await?;
+            release(guard, &names, exit.status(), output).await?;
             Ok(exit)
         }
         Outcome::Lost { reason, is_gone } => {
@@ -96,25 +100,34 @@ async fn under_the_lock(
             } else {
                 "the command was killed and is not gone yet"
             };
-            Err(Failure::lost(&options.resources().join(", "), reason, what))
+            Err(Failure::lost(&names.join(", "), reason, what))
         }
     }
 }
 
-fn environment(options: &Run, guard: &Guard) -> [(&'static str, String); 2] {
-    [
+fn environment(target: &Target<'_>, guard: &Guard) -> Vec<(&'static str, String)> {
+    let mut variables = vec![
         ("REDLOCK_FENCE", guard.fence().to_string()),
-        ("REDLOCK_RESOURCE", options.resources().join("\n")),
-    ]
+        ("REDLOCK_RESOURCE", target.locked(guard).join("\n")),
+    ];
+    if let Some(slot) = target.slot(guard) {
+        variables.push(("REDLOCK_SLOT", slot.to_string()));
+    }
+    variables
 }
 
 /// Releases the lock. Fails if it was lost before the command ended with `status`.
-async fn release(guard: Guard, options: &Run, status: u8, output: Output) -> Result<(), Failure> {
+async fn release(
+    guard: Guard,
+    names: &[String],
+    status: u8,
+    output: Output,
+) -> Result<(), Failure> {
     match guard.release().await {
         Ok(()) => {}
         Err(ReleaseError::Expired(reason)) => {
             let what = format!("the command had ended by itself, with status {status}");
-            let failure = Failure::lost(&options.resources().join(", "), reason, &what);
+            let failure = Failure::lost(&names.join(", "), reason, &what);
             return Err(failure.with("command_status", json!(status)));
         }
         Err(error) => output.warn(&format!("the release failed: {error}")),

@@ -56,7 +56,7 @@ impl Trial<'_> {
         };
         let mut trial = Trial {
             shared,
-            claim: shared.claim(&Arc::from([key]), Access::Exclusive),
+            claim: shared.claim(&Arc::from([key]), Access::Exclusive, None),
             outcomes: reports.iter().map(first).collect(),
         };
         trial.find_shards(reports).await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use futures_util::future::{OptionFuture, join, join3, join4};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::{AsyncConnectionConfig, Cmd, ConnectionInfo, PushInfo, PushKind, Value};
@@ -93,14 +94,18 @@ impl RedisSession {
     }
 
     /// Sends one command, and returns its answer.
-    pub(super) async fn query(self, command: Cmd) -> Result<Value, NodeError> {
-        (self.send)(command).await.map_err(|error| match error {
+    pub(super) fn query(
+        &self,
+        command: Cmd,
+    ) -> impl Future<Output = Result<Value, NodeError>> + Send + use<> {
+        (self.send)(command).map_err(|error| match error {
             CallError::UnknownScript => NodeError::new(Cause::Protocol, "the script is unknown"),
             CallError::Refused(error) | CallError::Broken(error) => error,
         })
     }
 
-    fn is_routed(&self) -> bool {
+    /// Whether the connection leads to a whole cluster.
+    pub(super) fn is_routed(&self) -> bool {
         self.limits.calls == 1
     }
 }

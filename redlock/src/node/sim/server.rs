@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::error::{Cause, NodeError};
 use crate::node::{KeyState, NodeInfo, Reply, Request};
-use crate::protocol::fencing::{FencingToken, granted, raised};
+use crate::protocol::fencing::{FencingToken, counter_key, granted, raised};
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::Claim;
 
@@ -175,6 +175,14 @@ impl Server {
     pub(super) fn held(&mut self) -> usize {
         self.expire();
         self.keys.len()
+    }
+
+    /// Returns the keys with `prefix` that are held now, and have a counter.
+    pub(super) fn held_keys(&mut self, prefix: &str) -> Vec<String> {
+        self.expire();
+        let keys = self.keys.keys().filter(|key| key.starts_with(prefix));
+        let counted = keys.filter(|key| self.counters.contains_key(&counter_key(key)));
+        counted.cloned().collect()
     }
 
     fn expire(&mut self) -> Duration {

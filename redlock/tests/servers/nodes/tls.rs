@@ -5,7 +5,7 @@ use redlock::redis::{Client, TlsCertificates};
 use tracing::Level;
 
 use crate::support::tls::TlsServer;
-use crate::support::{SECOND, failures, guide, logs, unguarded};
+use crate::support::{SECOND, failures, logs, recipes, unguarded};
 
 #[tokio::test]
 async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
@@ -21,7 +21,7 @@ async fn tls_takes_ones_own_certificates_and_refuses_strangers() {
     };
     let client = Client::build_with_tls(tls.url.as_str(), certificates).unwrap();
     for node in [
-        guide::tls_node(&tls.url, &tls.cert).unwrap(),
+        recipes::tls::tls_node(&tls.url, &tls.cert).unwrap(),
         RedisNode::from_client(client),
     ] {
         let redlock = unguarded().node(node).build().unwrap();

@@ -1,12 +1,10 @@
 //! Sentinel and Cluster: a short test of each.
 
-use std::sync::Arc;
-
 use redis::cluster::ClusterClientBuilder;
-use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
 use testkit::{Port, RedisServer, Reply, Restart};
 
+use crate::support::recipes::sentinel::sentinel_node;
 use crate::support::topologies::{Sentinel, cluster, meet};
 use crate::support::{SECOND, command, over, status, unguarded};
 
@@ -28,14 +26,7 @@ async fn a_node_behind_sentinel() {
     let master = RedisServer::start().await.unwrap();
     let watched = format!("sentinel monitor locks 127.0.0.1 {} 1", master.port());
     let sentinel = Sentinel::start(&watched).await;
-    let url = sentinel.url();
-    let client =
-        SentinelClient::build(vec![url], "locks", None, SentinelServerType::Master).unwrap();
-    let client = Arc::new(tokio::sync::Mutex::new(client));
-    let node = RedisNode::from_client_factory("locks", move || {
-        let client = Arc::clone(&client);
-        async move { client.lock().await.async_get_client().await }
-    });
+    let node = sentinel_node(vec![sentinel.url()], "locks").unwrap();
     let redlock = unguarded().node(node).build().unwrap();
     smoke(&redlock, "order:42").await;
     assert!(
@@ -98,6 +89,11 @@ async fn a_node_that_is_a_cluster() {
         };
         assert!(nodes[0].detail.to_lowercase().contains("slot"), "{error}");
     }
+    let error = redlock.list("").await.unwrap_err().to_string();
+    assert!(
+        error.contains("a whole cluster cannot be scanned"),
+        "{error}"
+    );
     // These nodes cannot have granted anything, so they need no release.
     smoke(&redlock, "order:42").await;
     assert!(redlock.close(5 * SECOND).await);

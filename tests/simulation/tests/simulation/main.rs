@@ -3,6 +3,7 @@
 //!
 //! `simulation/plan.rs` chooses the settings from a seed, `world.rs` runs them, `client.rs` uses locks, `faults.rs`
 //! injects faults, and `record.rs` has the events and the invariants. `mixed.rs` runs managers with different settings.
+//! `slots.rs` runs tasks that want any of several names.
 //! `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
@@ -15,6 +16,7 @@ mod faults;
 mod mixed;
 mod plan;
 mod record;
+mod slots;
 mod world;
 
 use std::ops::Range;

@@ -23,8 +23,17 @@ const LIMIT: Duration = Duration::from_secs(300);
 /// The longest time to come to rest. Dead connections must be noticed and replaced.
 const REST: Duration = Duration::from_secs(3);
 
-/// Runs a world. It uses one thread and a paused clock, so that only the seed decides.
+/// Runs the world of `plan`.
 pub(crate) fn run(plan: &Plan) -> Report {
+    if plan.is_mixed {
+        run_with(plan, mixed::world)
+    } else {
+        run_with(plan, world)
+    }
+}
+
+/// Runs `world`. It uses one thread and a paused clock, so that only the seed decides.
+pub(crate) fn run_with(plan: &Plan, world: impl AsyncFnOnce(&Plan, &Record)) -> Report {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -33,13 +42,7 @@ pub(crate) fn run(plan: &Plan) -> Report {
     runtime.block_on(async {
         let record = Record::new();
         record.note(format!("{plan:?}"));
-        let world = async {
-            match plan.is_mixed {
-                true => mixed::world(plan, &record).await,
-                false => world(plan, &record).await,
-            }
-        };
-        if timeout(LIMIT, world).await.is_err() {
+        if timeout(LIMIT, world(plan, &record)).await.is_err() {
             record.violated("the world hangs");
         }
         record.finish()
@@ -170,7 +173,12 @@ async fn rush(plan: &Plan, record: &Record, managers: &[(Redlock, Duration)]) {
 }
 
 /// Waits until everything is at rest. Then no key may remain, long before it would expire.
-async fn rest(plan: &Plan, record: &Record, fleet: &Fleet, managers: &[(Redlock, Duration)]) {
+pub(crate) async fn rest(
+    plan: &Plan,
+    record: &Record,
+    fleet: &Fleet,
+    managers: &[(Redlock, Duration)],
+) {
     record.note("comes to rest");
     fleet
         .links

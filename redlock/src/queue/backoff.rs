@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::pauses::poll_interval;
 use crate::clock::Moment;
-use crate::queue::poll_interval;
 use crate::rng::Rng;
 
 /// Longest pause between attempts: a release is noticed within it.
@@ -16,7 +16,7 @@ const SHORTEST: Duration = Duration::from_millis(2);
 
 /// Whether the nodes tell a waiting task of releases.
 #[derive(Clone, Copy)]
-pub(super) enum Notices {
+pub(crate) enum Notices {
     /// A quorum of nodes has confirmed the subscription.
     Subscribed,
     /// The nodes send notices, but the task has no subscription yet.
@@ -25,31 +25,59 @@ pub(super) enum Notices {
     Missing,
 }
 
+/// What a failed attempt has found on the nodes.
+pub(crate) struct Refusal {
+    /// The rest of the holder's lease, if the lock is held.
+    pub(crate) free_in: Option<Duration>,
+    /// Whether some nodes granted the lock, but no quorum.
+    pub(crate) was_split: bool,
+    /// The value that holds the lock, on the first node that reports one.
+    pub(crate) holder: Option<Vec<u8>>,
+}
+
 /// Exponential backoff with jitter, so that clients which collided once do not collide again
 /// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
-pub(super) struct Backoff {
+pub(crate) struct Backoff {
     most: Duration,
     /// The value that held the lock at the last attempt, and when it was first seen.
     holder: Option<(Vec<u8>, Moment)>,
 }
 
-impl Backoff {
-    pub(super) fn new() -> Self {
+impl Default for Backoff {
+    fn default() -> Self {
         Self {
             most: SHORTEST,
             holder: None,
         }
     }
+}
+
+impl Backoff {
+    /// Returns the pause after an attempt that has met `refusal`.
+    pub(crate) fn after(
+        &mut self,
+        refusal: Refusal,
+        notices: Notices,
+        now: Moment,
+        rng: &Rng,
+    ) -> Duration {
+        if refusal.was_split {
+            // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
+            *self = Self::default();
+        }
+        self.saw(refusal.holder, now);
+        self.next(refusal.free_in, notices, now, rng)
+    }
 
     /// Notes the value that an attempt has found on the nodes, if any.
-    pub(super) fn saw(&mut self, holder: Option<Vec<u8>>, now: Moment) {
+    fn saw(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
         }
     }
 
     /// Returns the next pause. It ends soon after `free_in`, when the holder's lease is over.
-    pub(super) fn next(
+    fn next(
         &mut self,
         free_in: Option<Duration>,
         notices: Notices,
@@ -79,7 +107,7 @@ mod tests {
             (Notices::Expected, LONGEST),
             (Notices::Subscribed, LONGEST_SUBSCRIBED),
         ] {
-            let mut backoff = Backoff::new();
+            let mut backoff = Backoff::default();
             let pauses: Vec<_> = (0..200)
                 .map(|_| backoff.next(None, notices, now, &Rng::System))
                 .collect();
@@ -98,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_lease_about_to_end_is_not_slept_over() {
-        let (mut backoff, now) = (Backoff::new(), Clock::System.now());
+        let (mut backoff, now) = (Backoff::default(), Clock::System.now());
         let free_in = Some(Duration::from_millis(1));
         for _ in 0..50 {
             let pause = backoff.next(free_in, Notices::Subscribed, now, &Rng::System);

@@ -1,0 +1,68 @@
+//! The options of a request, and their checks.
+
+use std::time::Duration;
+
+use crate::error::LockError;
+use crate::protocol::fencing::MAX_FENCE_FLOOR;
+use crate::protocol::limits::{Access, Limits, LockOptions};
+use crate::protocol::resource::invalid_owner;
+
+/// How a request wants its lock.
+#[derive(Clone)]
+pub(super) struct Terms {
+    pub(super) options: LockOptions,
+    /// The owner, if it is not the manager's.
+    pub(super) owner: Option<String>,
+    pub(super) patience: Patience,
+}
+
+/// How long a request tries.
+#[derive(Clone, Copy)]
+pub(crate) enum Patience {
+    /// One attempt.
+    Once,
+    /// Retries for this long; `None` retries forever.
+    Wait(Option<Duration>),
+}
+
+impl Terms {
+    /// Returns the defaults.
+    pub(super) fn new(limits: &Limits, patience: Patience) -> Self {
+        let options = LockOptions {
+            ttl: limits.ttl,
+            floor: 0,
+            renew: true,
+            max_hold: None,
+            at_least: Duration::ZERO,
+            access: Access::Exclusive,
+            has_own_owner: false,
+        };
+        Self {
+            options,
+            owner: None,
+            patience,
+        }
+    }
+
+    /// Returns the terms that attempts use, or the first mistake.
+    pub(super) fn checked(mut self, limits: &Limits) -> Result<Self, LockError> {
+        let LockOptions { floor, .. } = self.options;
+        // The keys must outlive a process that ends early.
+        let ttl = self.options.ttl.max(self.options.at_least);
+        limits
+            .check(ttl)
+            .map_err(|problem| LockError::InvalidTtl { ttl, problem })?;
+        if floor > MAX_FENCE_FLOOR {
+            return Err(LockError::InvalidFenceFloor { floor });
+        }
+        if self.options.max_hold == Some(Duration::ZERO) {
+            return Err(LockError::InvalidMaxHold);
+        }
+        if let Some(owner) = self.owner.as_deref().and_then(invalid_owner) {
+            return Err(LockError::InvalidOwner { owner });
+        }
+        self.options.ttl = ttl;
+        self.options.has_own_owner = self.owner.is_some();
+        Ok(self)
+    }
+}

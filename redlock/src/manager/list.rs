@@ -1,0 +1,126 @@
+//! Lists the locks that are held. Each node names the keys that it has, and a quorum decides.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::Redlock;
+use super::lock_state::LockState;
+use crate::error::{ListError, NodeFailure};
+use crate::protocol::resource::{MAX_NAME, shorten};
+use crate::round::nodes::{CONNECTING, Nodes};
+
+/// How many locks are read at a time. They travel in one call, which takes a node less than a
+/// millisecond.
+const AT_ONCE: usize = 128;
+
+/// The locks that [`Redlock::list`] has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Listing {
+    /// The locks that are held, sorted by name.
+    pub locks: Vec<ListedLock>,
+    /// The names that some node has a key for, and whose state is [unknown](LockState::Unknown).
+    pub unknown: Vec<String>,
+    /// The nodes that could not scan, each with its cause. They are a minority.
+    pub failures: Vec<NodeFailure>,
+}
+
+/// One lock of a [`Listing`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ListedLock {
+    /// The name, without the key prefix. A lock of several names is listed under each.
+    pub name: String,
+    /// The [owner](crate::LockRequest::owner). For the readers of a shared lock it is
+    /// `redlock:shared`.
+    pub owner: String,
+    /// How long a quorum of nodes keeps the lock, unless it is renewed or released.
+    pub remaining: Duration,
+}
+
+impl Redlock {
+    /// Returns the locks of all clients whose names begin with `prefix`, and that are held now.
+    ///
+    /// It finds names by their token counters, with `SCAN` in small steps over a connection of its
+    /// own. So it blocks no server, and takes longer the more keys a server has. The list is no
+    /// snapshot: a lock that is taken or released meanwhile may be listed or not. It misses locks
+    /// of clients in other languages, which have no counter.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let guard = redlock.lock("order:42").owner("job 17").await?;
+    /// let held = redlock.list("order:").await?;
+    /// assert_eq!((&*held.locks[0].name, &*held.locks[0].owner), ("order:42", "job 17"));
+    ///
+    /// guard.release().await?;
+    /// assert!(redlock.list("order:").await?.locks.is_empty());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`ListError::Unavailable`] if no quorum of nodes can scan: they are down, the user lacks
+    /// `+scan`, or they are whole clusters or proxies. [`ListError::InvalidPrefix`] without I/O.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel-safe: it only reads, and dropping the future ends the scans.
+    pub async fn list(&self, prefix: &str) -> Result<Listing, ListError> {
+        if prefix.len() > MAX_NAME {
+            let prefix = shorten(prefix);
+            return Err(ListError::InvalidPrefix { prefix });
+        }
+        let (nodes, key_prefix) = (&self.shared.nodes, &self.shared.prefix);
+        let (keys, failures) = scan(nodes, &format!("{key_prefix}{prefix}")).await;
+        if nodes.len() - failures.len() < nodes.quorum() {
+            return Err(ListError::Unavailable { nodes: failures });
+        }
+        let mut listing = Listing {
+            failures,
+            ..Listing::default()
+        };
+        for keys in keys.chunks(AT_ONCE) {
+            let states = join_all(keys.iter().map(|key| read(nodes, key))).await;
+            for (key, state) in keys.iter().zip(states) {
+                listing.add(key.strip_prefix(key_prefix).unwrap_or(key), state);
+            }
+        }
+        Ok(listing)
+    }
+}
+
+impl Listing {
+    fn add(&mut self, name: &str, state: LockState) {
+        let name = name.to_owned();
+        match state {
+            LockState::Held { owner, remaining } => self.locks.push(ListedLock {
+                name,
+                owner,
+                remaining,
+            }),
+            LockState::Unknown { .. } => self.unknown.push(name),
+            LockState::Free => {}
+        }
+    }
+}
+
+/// Returns the sorted lock keys with `prefix` that any node has, and the nodes that failed.
+async fn scan(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
+    let (mut keys, mut failures) = (BTreeSet::new(), Vec::new());
+    for (node, found) in nodes.names().zip(nodes.held_keys(prefix).await) {
+        match found {
+            Ok(found) => keys.extend(found),
+            Err(error) => failures.push(NodeFailure::new(node, &error)),
+        }
+    }
+    (keys.into_iter().collect(), failures)
+}
+
+/// Reads one key in a request of its own, because a cluster refuses keys of different slots.
+async fn read(nodes: &Nodes, key: &str) -> LockState {
+    LockState::read(nodes, &Arc::from([key.to_owned()]), CONNECTING).await
+}

@@ -1,0 +1,114 @@
+//! Follows the holder of a lock.
+//!
+//! A watch polls and never subscribes, because holders take every subscriber for a waiting process,
+//! and would pause for it.
+
+use std::fmt;
+use std::mem::discriminant;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
+
+use super::Redlock;
+use super::lock_state::LockState;
+use crate::error::{Cause, LockError, NodeError, NodeFailure};
+use crate::protocol::resource::Resource;
+use crate::round::nodes::CONNECTING;
+use crate::shared::Shared;
+
+/// The pause between two looks. With a node timeout of half a second, a change shows within one.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// The states of a lock, from [`Redlock::watch`]. The stream never ends, and asks the nodes only
+/// while it is polled.
+#[must_use = "a watch does nothing until it is polled"]
+pub struct Watch {
+    states: BoxStream<'static, LockState>,
+}
+
+impl Redlock {
+    /// Follows the holder of `resource`. The stream gives the present state first, and then each
+    /// change within a second, unless the node timeout is above half a second.
+    ///
+    /// A state is a hint: only a guard proves that a client holds a lock. The watch looks five
+    /// times a second, so it can miss a shorter lease. A new lease of the same owner is no change.
+    /// An invalid resource is [unknown](LockState::Unknown), with the reason for every node.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// let mut leader = redlock.watch("leader");
+    /// assert_eq!(leader.changed().await, redlock::LockState::Free);
+    ///
+    /// let leading = redlock.lock("leader").owner("10.0.0.7:8080").await?;
+    /// assert_eq!(leader.changed().await.owner(), Some("10.0.0.7:8080"));
+    /// # leading.release().await?;
+    /// # Ok(()) }
+    /// ```
+    pub fn watch(&self, resource: impl Into<Resource>) -> Watch {
+        let shared = Arc::clone(&self.shared);
+        let states = match resource.into().keys(&shared.prefix) {
+            Ok(keys) => changes(shared, keys).boxed(),
+            Err(invalid) => {
+                let detail = LockError::from(invalid).to_string();
+                let error = NodeError::unsent(Cause::InvalidResource, detail);
+                let names = shared.nodes.names();
+                let nodes = names.map(|node| NodeFailure::new(node, &error)).collect();
+                let unknown = stream::iter([LockState::Unknown { nodes }]);
+                unknown.chain(stream::pending()).boxed()
+            }
+        };
+        Watch { states }
+    }
+}
+
+impl Watch {
+    /// Waits for the next state, as the stream does. The first call returns the present one.
+    ///
+    /// # Cancel safety
+    ///
+    /// Cancel-safe: no state is lost.
+    pub async fn changed(&mut self) -> LockState {
+        match self.states.next().await {
+            Some(state) => state,
+            None => unreachable!("the stream never ends"),
+        }
+    }
+}
+
+fn changes(shared: Arc<Shared>, keys: Arc<[String]>) -> impl Stream<Item = LockState> + Send {
+    stream::unfold((shared, keys, None), |(shared, keys, last)| async move {
+        let state = match last {
+            None => LockState::read(&shared.nodes, &keys, CONNECTING).await,
+            Some(last) => next_change(&shared, &keys, &last).await,
+        };
+        Some((state.clone(), (shared, keys, Some(state))))
+    })
+}
+
+async fn next_change(shared: &Shared, keys: &Arc<[String]>, last: &LockState) -> LockState {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let state = LockState::read(&shared.nodes, keys, Duration::ZERO).await;
+        if discriminant(&state) != discriminant(last) || state.owner() != last.owner() {
+            return state;
+        }
+    }
+}
+
+impl Stream for Watch {
+    type Item = LockState;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<LockState>> {
+        self.get_mut().states.poll_next_unpin(cx)
+    }
+}
+
+impl fmt::Debug for Watch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Watch").finish_non_exhaustive()
+    }
+}

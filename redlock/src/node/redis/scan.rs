@@ -1,0 +1,101 @@
+//! Finds the lock keys of a server by their token counters, in steps that do not block it.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use redis::{FromRedisValue, Value};
+use tokio::sync::oneshot;
+
+use super::session::RedisSession;
+use crate::background;
+use crate::clock::Clock;
+use crate::error::{Cause, NodeError};
+use crate::protocol::fencing::{COUNTERS, lock_keys_of};
+
+/// How many keys one `SCAN` looks at. That takes a server less than a millisecond.
+const STEP: usize = 500;
+
+/// Returns the lock keys with `prefix` that exist, over the connection that `opening` gives. The
+/// work runs on the crate's thread like all I/O, and ends when the future is dropped.
+pub(super) async fn held_keys(
+    opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
+    prefix: String,
+    patience: Duration,
+) -> Result<Vec<String>, NodeError> {
+    let (mut sender, receiver) = oneshot::channel();
+    let scanning = async move { scan(within(patience, opening).await?, &prefix, patience).await };
+    background::spawn(Clock::System, async move {
+        tokio::select! {
+            found = scanning => drop(sender.send(found)),
+            () = sender.closed() => {}
+        }
+    });
+    let no_thread = |_| NodeError::unsent(Cause::Refused, "the system cannot start a thread");
+    receiver.await.map_err(no_thread)?
+}
+
+async fn scan(
+    session: RedisSession,
+    prefix: &str,
+    patience: Duration,
+) -> Result<Vec<String>, NodeError> {
+    if session.is_routed() {
+        let detail = "a whole cluster cannot be scanned";
+        return Err(NodeError::unsent(Cause::Protocol, detail).into_lasting());
+    }
+    let (pattern, mut cursor, mut held) = (pattern(prefix), 0, Vec::new());
+    loop {
+        let mut step = redis::cmd("SCAN");
+        step.arg(cursor).arg("MATCH").arg(&pattern);
+        step.arg("COUNT").arg(STEP);
+        let asking = session.query(step);
+        let (next, counters): (u64, Vec<Vec<u8>>) = parse(within(patience, asking).await?)?;
+        let keys: Vec<String> = counters
+            .iter()
+            .filter_map(|counter| str::from_utf8(counter).ok())
+            .flat_map(lock_keys_of)
+            .filter(|key| key.starts_with(prefix))
+            .map(str::to_owned)
+            .collect();
+        let asking = keys.iter().map(|key| {
+            let mut time_left = redis::cmd("PTTL");
+            time_left.arg(key);
+            session.query(time_left)
+        });
+        let asking = try_join_all(asking.collect::<Vec<_>>());
+        for (key, left) in keys.into_iter().zip(within(patience, asking).await?) {
+            // Negative for a key that is gone, or that never expires and so is no lease.
+            if parse::<i64>(left)? >= 0 {
+                held.push(key);
+            }
+        }
+        if next == 0 {
+            return Ok(held);
+        }
+        cursor = next;
+    }
+}
+
+/// Returns a pattern for the counters of all keys with `prefix`, with or without a brace before it.
+fn pattern(prefix: &str) -> String {
+    let mut pattern = format!("{COUNTERS}*");
+    for character in prefix.chars() {
+        if "\\*?[]".contains(character) {
+            pattern.push('\\');
+        }
+        pattern.push(character);
+    }
+    pattern + "*"
+}
+
+async fn within<T>(
+    patience: Duration,
+    step: impl Future<Output = Result<T, NodeError>>,
+) -> Result<T, NodeError> {
+    let silent = |_| NodeError::new(Cause::Timeout, format!("no answer within {patience:?}"));
+    tokio::time::timeout(patience, step).await.map_err(silent)?
+}
+
+fn parse<T: FromRedisValue>(answer: Value) -> Result<T, NodeError> {
+    T::from_redis_value(answer).map_err(|error| NodeError::new(Cause::Protocol, error.to_string()))
+}

@@ -1,0 +1,43 @@
+//! Checks the names of a request for any one of them.
+
+use std::sync::Arc;
+
+use crate::protocol::resource::{InvalidName, Resource, shorten};
+
+/// The most names that [`lock_any`](crate::Redlock::lock_any) takes. A waiting task has a place in
+/// the queue of each name, and its process asks the nodes for each.
+pub const MAX_ANY_NAMES: usize = 64;
+
+/// One of the names.
+pub(crate) struct Alternative {
+    /// The name, shortened for errors.
+    pub(crate) label: String,
+    /// Its one lock key.
+    pub(crate) keys: Arc<[String]>,
+}
+
+/// Returns `names` with their keys, in the same order.
+pub(crate) fn alternatives(
+    names: &[String],
+    prefix: &str,
+) -> Result<Vec<Alternative>, InvalidName> {
+    let count = names.len();
+    if !(1..=MAX_ANY_NAMES).contains(&count) {
+        return Err(InvalidName {
+            name: names.first().map(|name| shorten(name)).unwrap_or_default(),
+            reason: format!("{count} names to choose from, expected 1 to {MAX_ANY_NAMES}"),
+        });
+    }
+    let alternative = |(place, name): (usize, &String)| {
+        let keys = Resource::from(name).keys(prefix)?;
+        if names[..place].contains(name) {
+            return Err(InvalidName {
+                name: shorten(name),
+                reason: "it is given twice, but the names to choose from must differ".to_owned(),
+            });
+        }
+        let label = shorten(name);
+        Ok(Alternative { label, keys })
+    };
+    names.iter().enumerate().map(alternative).collect()
+}

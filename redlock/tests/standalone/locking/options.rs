@@ -1,0 +1,123 @@
+//! The owner and the floor of a request, and the errors of `run`.
+
+use futures_util::future::join_all;
+use redlock::{FencingToken, LockError};
+use tokio::time::sleep;
+
+use crate::support::simulated::{process, three_nodes};
+use crate::support::{SECOND, millis};
+
+#[tokio::test(start_paused = true)]
+async fn others_see_the_owner_of_each_lease_although_tasks_queue() {
+    let nodes = three_nodes();
+    let (redlock, other) = (process(&nodes, 1), process(&nodes, 2));
+    let turn = async |owner: Option<&str>| {
+        let request = redlock.lock("import");
+        let guard = match owner {
+            Some(owner) => request.owner(owner).await.unwrap(),
+            None => request.await.unwrap(),
+        };
+        assert_eq!(
+            other.inspect("import").await.holder().as_deref(),
+            owner.or(Some("process 1"))
+        );
+        drop(guard);
+    };
+    let owners = [
+        None,
+        None,
+        Some("job 17"),
+        Some("job 18"),
+        None,
+        None,
+        Some("job 19"),
+        None,
+    ];
+    join_all(owners.map(turn)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_owner_stays_through_renewals_and_is_for_one_lock_alone() {
+    let redlock = process(&three_nodes(), 1);
+    let _own = redlock.lock("import").owner("job 17").await.unwrap();
+    let _plain = redlock.lock("export").await.unwrap();
+    sleep(60 * SECOND).await;
+    assert_eq!(redlock.inspect("import").await.holder().unwrap(), "job 17");
+    assert_eq!(
+        redlock.inspect("export").await.holder().unwrap(),
+        "process 1"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn readers_with_owners_of_their_own_hold_a_lock_together() {
+    let redlock = process(&three_nodes(), 1);
+    let reader = |owner: &str| redlock.lock_shared("catalog").owner(owner);
+    let readers = join_all([reader("ada"), redlock.lock_shared("catalog"), reader("ben")]).await;
+    assert!(readers.iter().all(Result::is_ok), "{readers:?}");
+    let shown = redlock.inspect("catalog").await.to_string();
+    assert!(
+        ["ada:", "ben:", "process 1:"]
+            .iter()
+            .all(|owner| shown.contains(owner)),
+        "{shown}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_bad_owner_is_refused_before_any_request() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    for (owner, shown) in [
+        ("job\n17", "`job\\n17`"),
+        ("é", "`é`"),
+        (&"x".repeat(129), "129 bytes"),
+    ] {
+        let error = redlock.lock("import").owner(owner).await.unwrap_err();
+        assert!(matches!(error, LockError::InvalidOwner { .. }), "{error}");
+        let message = error.to_string();
+        assert!(
+            message.contains(shown) && message.contains("128 printable"),
+            "{error}"
+        );
+    }
+    assert_eq!(nodes[0].counts().grants, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_from_an_sql_column_is_a_floor() {
+    let redlock = process(&three_nodes(), 1);
+    let column: i64 = 1 << 52;
+    let request = redlock
+        .lock("import")
+        .fence_floor(FencingToken::try_from(column).unwrap());
+    assert!(i64::from(request.await.unwrap().fence()) > column);
+    for number in [-1, 1_i64 << 53] {
+        let message = FencingToken::try_from(number).unwrap_err().to_string();
+        assert_eq!(
+            message,
+            format!("{number} is no fencing token: expected 0 to 9007199254740991")
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_error_of_run_tells_contention_from_a_loss() {
+    let redlock = process(&three_nodes(), 1);
+    let held = redlock.lock("report").await.unwrap();
+    let refused = redlock
+        .lock("report")
+        .wait(SECOND)
+        .run(async |_| ())
+        .await
+        .unwrap_err();
+    assert!(refused.is_contended());
+    assert!((8 * SECOND..10 * SECOND).contains(&refused.retry_after().unwrap()));
+    drop(held);
+    let request = redlock.lock("report").max_hold(millis(50));
+    let lost = request
+        .run(async |_| sleep(SECOND).await)
+        .await
+        .unwrap_err();
+    assert_eq!((lost.is_contended(), lost.retry_after()), (false, None));
+}

@@ -58,6 +58,7 @@ pub(crate) enum Workload {
     W6,
     W7,
     W8,
+    W9,
 }
 
 impl Args {
@@ -89,6 +90,7 @@ impl Workload {
             Self::W6 => "w6",
             Self::W7 => "w7",
             Self::W8 => "w8",
+            Self::W9 => "w9",
         }
     }
 
@@ -104,6 +106,7 @@ impl Workload {
             Self::W6 => "nodes behind a network with latency",
             Self::W7 => "what the nodes serve while 4 processes want one key",
             Self::W8 => "1,000 readers of one key",
+            Self::W9 => "64 tasks on 8 slots",
         }
     }
 }

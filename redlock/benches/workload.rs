@@ -13,6 +13,7 @@ mod w5;
 mod w6;
 mod w7;
 mod w8;
+mod w9;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -50,6 +51,7 @@ pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Rep
         Workload::W6 => w6::run(bench, &mut report).await?,
         Workload::W7 => w7::run(bench, &mut report).await?,
         Workload::W8 => w8::run(bench, &mut report).await?,
+        Workload::W9 => w9::run(bench, &mut report).await?,
     }
     if workload != Workload::W5 {
         let (rounds, seconds) = (bench.args.rounds, bench.args.seconds.as_secs_f64());

@@ -60,7 +60,7 @@ pub(crate) async fn contest(contender: &Contender, contest: &Contest) -> anyhow:
 }
 
 /// Works for exactly `time`. The timers of tokio have steps of a millisecond, so its sleep of 1 ms takes 2 ms.
-async fn work(time: Duration) -> anyhow::Result<()> {
+pub(super) async fn work(time: Duration) -> anyhow::Result<()> {
     Ok(tokio::task::spawn_blocking(move || std::thread::sleep(time)).await?)
 }
 

@@ -7,8 +7,7 @@
 use std::error::Error;
 use std::time::Duration;
 
-use redlock::Redlock;
-use tokio::time::sleep;
+use redlock::{LockState, Redlock, RunError};
 
 /// After a leader has died, there is no leader for this time.
 const TTL: Duration = Duration::from_secs(2);
@@ -28,13 +27,19 @@ async fn main() -> Result<(), Box<dyn Error>> {
         .build()?;
 
     tokio::spawn(follow(redlock.clone()));
-    // Waits until there is no other leader. If the lock is lost, the work stops, and this is an error.
-    redlock
-        .lock("leader")
-        .wait(None)
-        .run(async |lease| lead(&name, lease.fence().get()).await)
-        .await?;
-    Ok(())
+    loop {
+        // Waits until there is no other leader. If the lock is lost, the work stops.
+        let campaign = redlock.lock("leader").wait(None);
+        match campaign
+            .run(async |lease| lead(&name, lease.fence().get()).await)
+            .await
+        {
+            Err(RunError::Lost(reason)) => {
+                println!("I have lost the lock, and campaign again: {reason}")
+            }
+            ended => return Ok(ended?),
+        }
+    }
 }
 
 /// Does what only one process may do. Each leader has a larger token than those before it.
@@ -43,17 +48,14 @@ async fn lead(name: &str, token: u64) {
     std::future::pending().await
 }
 
-/// Prints the leader each time that it changes.
+/// Prints the leader each time that it changes. This is a hint: only the lock proves who leads.
 async fn follow(redlock: Redlock) {
-    let mut leader = None;
+    let mut leader = redlock.watch("leader");
     loop {
-        let holder = redlock.inspect("leader").await.holder();
-        if let Some(name) = &holder
-            && holder != leader
-        {
-            println!("{name} leads");
-            leader = holder;
+        match leader.changed().await {
+            LockState::Held { owner, .. } => println!("{owner} leads"),
+            LockState::Free => println!("there is no leader"),
+            unknown => println!("the leader is {unknown}"),
         }
-        sleep(Duration::from_millis(200)).await;
     }
 }

@@ -44,8 +44,10 @@ async fn elected(
                     None,
                     "two leaders"
                 );
-            } else if !line.starts_with(from) {
-                told.push(line.strip_suffix(" leads").unwrap().to_owned());
+            } else if line.starts_with("I have lost") {
+                leader.take_if(|(leader, _)| *leader == from);
+            } else if let Some(name) = line.strip_suffix(" leads").filter(|name| *name != from) {
+                told.push(name.to_owned());
             }
         }
     };
@@ -77,4 +79,25 @@ async fn when_a_leader_is_killed_the_next_one_leads_and_the_others_are_told() {
             .unwrap();
         process.kill().await.unwrap();
     }
+}
+
+/// Reads up to the next line that begins with `start`.
+async fn said(lines: &mut UnboundedReceiver<(&'static str, String)>, start: &str) {
+    let reading = async { while !lines.recv().await.unwrap().1.starts_with(start) {} };
+    let within_a_minute = tokio::time::timeout(Duration::from_secs(60), reading);
+    within_a_minute.await.expect(start);
+}
+
+#[tokio::test]
+async fn a_leader_campaigns_again_after_a_loss_and_an_outage_is_unknown() {
+    let server = RedisServer::start().await.unwrap();
+    let (sender, mut lines) = unbounded_channel();
+    let _candidate = start("ada", &server.url(), sender.clone());
+    said(&mut lines, "I am ada").await;
+    server.command(&["DEL", "leader"]).await.unwrap();
+    said(&mut lines, "I have lost").await;
+    said(&mut lines, "I am ada").await;
+    server.pause().await.unwrap();
+    let _follower = start("ben", &server.url(), sender);
+    said(&mut lines, "the leader is unknown").await;
 }

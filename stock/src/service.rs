@@ -120,6 +120,10 @@ impl BoundListener {
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = CancellationToken::new();
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
+        tokio::spawn(changes::keep_head(
+            instance.store().clone(),
+            closing.clone(),
+        ));
         let app = Arc::new(Shared::new(
             instance,
             self.settings.clone(),

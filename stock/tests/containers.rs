@@ -2,6 +2,7 @@
 
 mod compose;
 mod every_database;
+mod feed;
 mod inventory;
 mod migrations;
 mod scenarios;

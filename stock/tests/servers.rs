@@ -5,6 +5,7 @@ pub(crate) mod cache;
 mod compatibility;
 mod every_database;
 mod expiry;
+pub(crate) mod feed;
 pub(crate) mod inventory;
 mod program;
 pub(crate) mod repository;

@@ -8,7 +8,7 @@ use clap::Parser;
 use stock::settings::RestartGuard;
 use testkit::{RedisServer, SqlServer};
 
-use super::{BURST, Contender, Plan, Scene, Sheet, run};
+use super::{BURST, Contender, Plan, Scene, Sheet, feed, run};
 
 /// Databases to measure on.
 #[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -39,6 +39,9 @@ struct Arguments {
     /// 10,000 records), arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what is possible).
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_values = Scene::ALL.map(|(name, _)| name))]
     scene: Vec<Scene>,
+    /// Measures only the change feed, in under a minute for each database. A run of all scenes includes it.
+    #[arg(long, conflicts_with_all = ["scene", "repository", "clients", "rounds", "seconds", "json"])]
+    feed: bool,
     /// The number of clients over all instances, 1 to 4096, instead of the scenes' own.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=4096))]
     clients: Option<u16>,
@@ -71,7 +74,7 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     let (nodes, levels) = tokio::try_join!(RedisServer::fleet(5), RedisServer::start())?;
     let nodes: Vec<_> = nodes.iter().map(RedisServer::url).collect();
     if let Some(database) = &arguments.database {
-        sheets.push(
+        sheets.extend(
             arguments
                 .run(database.clone(), &nodes, levels.url())
                 .await?,
@@ -86,7 +89,7 @@ pub(super) async fn measure() -> anyhow::Result<()> {
                 continue;
             }
             let (_server, database) = start(engine).await?;
-            sheets.push(arguments.run(database, &nodes, levels.url()).await?);
+            sheets.extend(arguments.run(database, &nodes, levels.url()).await?);
         }
     }
     if let Some(path) = &arguments.json {
@@ -102,7 +105,16 @@ impl Arguments {
         database: String,
         nodes: &[String],
         redis: String,
-    ) -> anyhow::Result<Sheet> {
+    ) -> anyhow::Result<Option<Sheet>> {
+        if self.scene.len() == Scene::ALL.len() {
+            println!(
+                "{}",
+                feed::run(&database, nodes, 3, Duration::from_secs(3)).await?
+            );
+        }
+        if self.feed {
+            return Ok(None);
+        }
         let plan = Plan {
             database,
             nodes: nodes.to_vec(),
@@ -118,7 +130,7 @@ impl Arguments {
         };
         let sheet = run(&plan).await?;
         println!("{sheet}");
-        Ok(sheet)
+        Ok(Some(sheet))
     }
 }
 

@@ -28,6 +28,7 @@ mod conditional;
 mod contender;
 mod count;
 mod database;
+pub(crate) mod feed;
 mod instance;
 mod orders;
 mod over_http;

@@ -75,7 +75,13 @@ pub(super) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
     CorsLayer::new()
         .allow_origin(origins.to_vec())
         .allow_methods([Method::GET, Method::PUT, Method::POST])
-        .allow_headers([AUTHORIZATION, CONTENT_TYPE, id, name.clone()])
+        .allow_headers([
+            AUTHORIZATION,
+            CONTENT_TYPE,
+            id,
+            name.clone(),
+            HeaderName::from_static("last-event-id"),
+        ])
         .expose_headers([RETRY_AFTER, name, answered_id, replayed, cache])
 }
 

@@ -1,157 +1,135 @@
-//! The change feed: log entries in the order of their numbers, each one once.
+//! The change feed: every log entry once, and those of a record in the order of their versions.
 //!
 //! A transaction takes the numbers of its entries before other sessions can see them. So an entry may appear between older
-//! ones. A cursor therefore has not only the newest number, but also the gaps below it that may still be filled.
+//! ones, and the numbers of a transaction that is rolled back stay unused. The *head* is the set of numbers whose fate is
+//! known. A consumer gets the entries that are in the head and not in its cursor.
 
-use std::fmt;
-use std::ops::Range;
+mod cursor;
+mod head;
+pub(super) mod pruned;
+mod writers;
 
-use super::statement::Statement;
+use super::connection::{Pool, Session};
+use super::statement::{Sql, Statement};
 use super::{Store, StoreError, rows, statements};
 use crate::domain::log::NotedEntry;
-use crate::domain::operation::MAX_INTEGER;
-use crate::failpoint::planted;
 
-/// Most entries of one reading.
-const PAGE: u64 = 1_000;
+pub(crate) use self::cursor::ChangeCursor;
 
-/// About how many gaps a cursor may have, so that it fits into a URL. Newer entries wait until older gaps are closed.
-const MAX_GAPS: usize = 200;
+/// Most entries of one answer.
+const PAGE: usize = 1_000;
 
-/// The log entries that a consumer has received: all up to the newest one, except for gaps. As text `1200,1187-1190`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct ChangeCursor {
+/// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits are on disk before they
+/// are visible.
+const SQLITE_ENDS: Sql = Sql::same(
+    "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
+        COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest",
+);
+
+/// How far consumers can read the log.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Head {
+    /// Each of these numbers has an entry on disk, had one, or will never have one.
+    pub(crate) decided: ChangeCursor,
+    /// The numbers of the entries that were deleted, or may have been.
+    pruned: ChangeCursor,
+    /// The largest number that a cursor of this log can have.
     newest: u64,
-    gaps: Vec<Range<u64>>,
 }
 
-impl ChangeCursor {
-    /// Reads a cursor. `None` if the text is none.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let number = |text: &str| text.parse().ok().filter(|number| *number <= MAX_INTEGER);
-        let gap = |(first, last)| Some(number(first)?..number(last)? + 1);
-        let mut parts = text.split(',');
-        let newest = number(parts.next()?)?;
-        Some(Self {
-            newest,
-            gaps: parts
-                .map(|part| gap(part.split_once('-')?))
-                .collect::<Option<_>>()?,
-        })
-    }
-
-    fn missing(&self) -> impl Iterator<Item = Range<u64>> {
-        self.gaps
-            .iter()
-            .cloned()
-            .chain(std::iter::once(self.newest + 1..u64::MAX))
-    }
-
-    /// Whether the consumer has received the entry with this number.
-    pub(crate) fn contains(&self, id: u64) -> bool {
-        !self.missing().any(|missing| missing.contains(&id))
-    }
-
-    /// What at least one of two consumers has received.
-    pub(crate) fn union(&self, other: &Self) -> Self {
-        let newest = self.newest.max(other.newest);
-        let missing = self.missing().flat_map(|a| {
-            other
-                .missing()
-                .map(move |b| a.start.max(b.start)..a.end.min(b.end))
-        });
-        Self {
-            newest,
-            gaps: missing
-                .filter(|gap| !gap.is_empty() && gap.end <= newest)
-                .collect(),
-        }
-    }
-}
-
-impl fmt::Display for ChangeCursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.newest)?;
-        self.gaps
-            .iter()
-            .try_for_each(|gap| write!(f, ",{}-{}", gap.start, gap.end - 1))
+impl Head {
+    /// Whether the log had come as far as this cursor.
+    pub(crate) fn knows(&self, cursor: &ChangeCursor) -> bool {
+        cursor.newest() <= self.newest
     }
 }
 
 /// Log entries after a cursor, and the next cursor.
 #[derive(Debug)]
 pub(crate) struct Changes {
-    pub(crate) after: ChangeCursor,
     /// Sorted by number, and so those of a record by version.
     pub(crate) entries: Vec<NotedEntry>,
     pub(crate) next: ChangeCursor,
 }
 
 impl Store {
-    /// A cursor of at most a minute ago, without gaps.
-    pub(crate) async fn recent_cursor(&self) -> Result<ChangeCursor, StoreError> {
-        let settled = self
-            .find(Statement::new(&statements::SETTLED, []), rows::id)
-            .await?
-            .pop();
-        Ok(ChangeCursor {
-            newest: settled.unwrap_or_default(),
-            gaps: Vec::new(),
-        })
+    /// Whether the numbers of the log can have gaps. Then [`feed_head`](Self::feed_head) reads all numbers that are new
+    /// since its last call at any instance.
+    pub(crate) fn has_log_gaps(&self) -> bool {
+        matches!(self.readers, Pool::MySql(..))
     }
 
-    /// The number of the newest log entry, or 0.
-    pub(crate) async fn newest_change(&self) -> Result<u64, StoreError> {
-        Ok(self
-            .find(Statement::new(&statements::NEWEST_LOG, []), rows::id)
-            .await?
-            .pop()
-            .unwrap_or_default())
+    /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit if nothing is new.
+    pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
+        // One connection for everything: if the server restarts between a read and the commit, the call fails.
+        let mut session = self.readers.session().await?;
+        let head = if self.has_log_gaps() {
+            head::advance(&mut session, earlier).await?
+        } else {
+            sqlite_head(&mut session).await?
+        };
+        session.back();
+        Ok(head)
     }
 
-    /// The entries after a cursor. All of them are on the disk. `None` if the newest entry of the cursor was pruned: later
-    /// ones may be missing too.
+    /// Returns the first entries that are in the head and not in the cursor. `None` if such an entry may have been pruned.
     pub(crate) async fn changes(
         &self,
         after: &ChangeCursor,
+        head: &Head,
     ) -> Result<Option<Changes>, StoreError> {
-        // The entry above a gap tells how old the gap is.
-        let gaps = after.gaps.iter().map(|gap| [gap.start, gap.end]);
-        let statement = Statement::new(&statements::CHANGES, [after.newest, PAGE].map(Into::into))
-            .rows(gaps)
-            .bind(PAGE);
-        let change = |row: &_| Ok((rows::logged(row)?, row.unsigned("settled")? != 0));
-        let found = self.find(statement, change).await?;
-        let next = found
-            .iter()
-            .map(|(logged, _)| logged.id)
-            .find(|id| *id >= after.newest);
-        if next.map_or(after.newest > 0 && (found.len() as u64) < PAGE, |next| {
-            next > after.newest + 1
-        }) {
+        if !after.covers(&head.pruned) {
             return Ok(None);
         }
-        let (mut seen, mut entries) = (ChangeCursor::default(), Vec::new());
-        for (logged, is_settled) in found {
-            if is_settled || planted("changes-gaps-forgotten") {
-                seen.gaps.clear();
-            } else if logged.id > after.newest && seen.gaps.len() > MAX_GAPS {
-                break;
-            } else if logged.id > seen.newest + 1 {
-                seen.gaps.push(seen.newest + 1..logged.id);
-            }
-            seen.newest = logged.id;
-            if !after.contains(logged.id) {
-                entries.push(logged);
-            }
+        let mut changes = Changes {
+            entries: Vec::new(),
+            next: after.union(&head.decided),
+        };
+        if changes.next == *after {
+            return Ok(Some(changes));
         }
-        if let Some(last) = entries.last() {
-            self.rewrite(last.entry.key).await?;
+        let mut session = self.readers.session().await?;
+        changes.entries = page(&mut session, &head.decided.without(after)).await?;
+        if let Some(last) = changes.entries.get(PAGE - 1) {
+            changes.next = after.union(&head.decided.up_to(last.id));
         }
-        Ok(Some(Changes {
-            after: after.clone(),
-            entries,
-            next: after.union(&seen),
-        }))
+        // Entries may have been pruned since the head was read.
+        let pruned = if self.has_log_gaps() {
+            pruned::numbers(&mut session, &head.decided).await?
+        } else {
+            sqlite_head(&mut session).await?.pruned
+        };
+        session.back();
+        Ok(after.covers(&pruned).then_some(changes))
     }
+}
+
+/// Returns the first entries with these numbers.
+async fn page(
+    session: &mut Session,
+    numbers: &ChangeCursor,
+) -> Result<Vec<NotedEntry>, StoreError> {
+    let mut entries = Vec::new();
+    for range in numbers.ranges() {
+        let values = [range.start, range.end, (PAGE - entries.len()) as u64];
+        let statement = Statement::new(&statements::CHANGES, values.map(Into::into));
+        for row in session.all(statement).await? {
+            entries.push(rows::logged(&row)?);
+        }
+        if entries.len() == PAGE {
+            break;
+        }
+    }
+    Ok(entries)
+}
+
+async fn sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
+    let ends = session.one(Statement::new(&SQLITE_ENDS, [])).await?;
+    let newest = ends.unsigned("newest")?;
+    let oldest = ends.optional("oldest")?.unwrap_or(newest + 1);
+    Ok(Head {
+        decided: ChangeCursor::all(newest),
+        pruned: ChangeCursor::all(oldest.saturating_sub(1)),
+        newest,
+    })
 }

@@ -122,6 +122,26 @@ impl Session {
         found.map_err(|error| self.failed(error))
     }
 
+    /// The row of a statement that always finds one.
+    pub(super) async fn one(&mut self, statement: Statement<'_>) -> Result<Row, StoreError> {
+        let row = self.all(statement).await?.pop();
+        Ok(row.ok_or(sqlx::Error::RowNotFound)?)
+    }
+
+    /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain no input of a user.
+    pub(super) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
+        let text = AssertSqlSafe(text);
+        let found = match &mut self.driver {
+            Driver::MySql(connection, _) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
+                .await
+                .map(|rows| rows.into_iter().map(Row::MySql).collect()),
+            Driver::Sqlite(connection) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
+                .await
+                .map(|rows| rows.into_iter().map(Row::Sqlite).collect()),
+        };
+        found.map_err(|error| self.failed(error))
+    }
+
     /// Executes a statement. Returns how many rows it has found.
     pub(super) async fn execute(&mut self, statement: Statement<'_>) -> Result<u64, StoreError> {
         let begins = std::mem::take(&mut self.begins);

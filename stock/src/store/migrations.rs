@@ -35,6 +35,7 @@ const ALL: &[Files] = &[
     files!("0007_stock_skus"),
     files!("0008_product_stocks_warehouse"),
     files!("0009_stock_holds_open"),
+    files!("0010_stock_feed"),
 ];
 
 pub(super) static MYSQL: LazyLock<Migrator> = LazyLock::new(|| migrator(|files| files.mysql));

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use super::changes::pruned::Account;
+use super::changes::{ChangeCursor, Head};
 use super::connection::{Row, Session};
 use super::statement::Statement;
 use super::{MAX_PAGE, PageSize, Store, StoreError, rows, statements};
@@ -28,8 +30,19 @@ impl Store {
     ///
     /// These are always the oldest entries of all. So the rest of a record's log has no gap, also if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
+        let head = self.feed_head(&Head::default()).await?.decided;
         let mut session = self.writers.session().await?.begin().await?;
-        let oldest = oldest_requests(&mut session, before, size).await?;
+        // Without gaps, the oldest entry tells the change feed what was pruned.
+        let account = if self.has_log_gaps() {
+            Some(Account::lock(&mut session, &head).await?)
+        } else {
+            None
+        };
+        let oldest = oldest_requests(&mut session, before, size, &head).await?;
+        if oldest.is_empty() {
+            session.rollback().await?;
+            return Ok(0);
+        }
         // Sorted by key, like all writers lock them.
         let versions: BTreeMap<_, _> = oldest
             .iter()
@@ -38,12 +51,12 @@ impl Store {
         session
             .execute(Statement::new(&statements::NOTE_PRUNED, []).rows(versions.into_values()))
             .await?;
-        session
-            .execute(
-                Statement::new(&statements::DELETE_LOGS, [])
-                    .rows(oldest.iter().map(|old| [old.id])),
-            )
-            .await?;
+        let ids: Vec<_> = oldest.iter().map(|old| old.id).collect();
+        let delete = Statement::new(&statements::DELETE_LOGS, []).rows(ids.iter().map(|id| [id]));
+        let deleted = session.execute(delete).await?;
+        if let Some(account) = account {
+            account.note(&mut session, &head, &ids, deleted).await?;
+        }
         session.commit().await?;
         Ok(oldest.len() as u64)
     }
@@ -72,7 +85,7 @@ impl Store {
             }
             match ages.last() {
                 Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {
-                    last = newest.id
+                    last = newest.id;
                 }
                 _ => return Ok(removed),
             }
@@ -111,11 +124,12 @@ struct OldEntry {
 }
 
 /// A page of the oldest entries, and as many more as complete their requests. A transaction writes many requests, with the
-/// entries of one between those of others.
+/// entries of one between those of others. The page ends at the head of the change feed.
 async fn oldest_requests(
     session: &mut Session,
     before: SystemTime,
     size: PageSize,
+    head: &ChangeCursor,
 ) -> Result<Vec<OldEntry>, StoreError> {
     let page = u64::from(size.get());
     let mut limit = page;
@@ -136,7 +150,7 @@ async fn oldest_requests(
         }
         let old = entries
             .iter()
-            .take_while(|entry| entry.created_at < Some(before))
+            .take_while(|entry| entry.created_at < Some(before) && head.contains(entry.id))
             .count();
         entries.truncate(old);
         let whole = whole_requests(&entries, page);

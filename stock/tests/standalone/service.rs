@@ -4,6 +4,7 @@ mod access;
 mod changes;
 mod control_room;
 mod description;
+mod feed;
 mod health;
 mod http2;
 mod input;

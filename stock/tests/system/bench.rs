@@ -184,3 +184,14 @@ async fn no_instance_outlives_its_bench() {
     let status = tokio::time::timeout(Duration::from_secs(20), instance.wait()).await;
     assert!(!status.expect("it ends").unwrap().success());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_feed_is_measured_with_and_without_consumers() {
+    let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
+    let nodes = nodes.unwrap();
+    let urls: Vec<_> = nodes.iter().map(RedisServer::url).collect();
+    let table = program::feed::run(&backend.url, &urls, 1, Duration::from_millis(300));
+    let table = table.await.unwrap();
+    println!("{table}");
+    assert!(table.contains("half are repeats"), "{table}");
+}

@@ -6,9 +6,11 @@ mod consumer;
 use std::time::Duration;
 
 use serde_json::json;
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use testkit::{Proxy, RedisServer, SqlDatabase, SqlServer};
 
 use crate::support::deployment::{Balancer, Instance, settings};
+use crate::support::followed::insert;
 use crate::support::http::http_client;
 use crate::support::load::Load;
 use crate::system::deployment::consumer::Consumer;
@@ -85,7 +87,7 @@ async fn a_lock_node_that_fails_over_behind_one_address_delays_no_change() {
     answered.is_all_there(&instance.url()).await;
 }
 
-/// Makes this many changes, two in each request, while instances and the database fail.
+/// Makes this many changes, two in each request, while instances and the database fail. Each request is sent twice.
 async fn make_changes(urls: Vec<String>, changes: usize) {
     let http = http_client();
     let clients = (0..16).map(async |client| {
@@ -93,21 +95,40 @@ async fn make_changes(urls: Vec<String>, changes: usize) {
             let add = |variant| json!({"variant_id": variant, "warehouse_id": 0, "operation": "add", "quantity": 1});
             let operations = [add(1 + number % 5), add(1 + (number + 1) % 5)];
             let request = json!({"request_id": format!("request-{number}"), "operations": operations});
-            testkit::eventually(60 * SECOND, async || {
-                let url = format!("{}/v1/operations", urls[rand::random_range(0..urls.len())]);
-                let answer = http.post(url).timeout(10 * SECOND).json(&request).send().await;
-                answer.is_ok_and(|answer| answer.status() == 200)
-            })
-            .await;
+            for _ in 0..2 {
+                testkit::eventually(60 * SECOND, async || {
+                    let url = format!("{}/v1/operations", urls[rand::random_range(0..urls.len())]);
+                    let answer = http.post(url).timeout(10 * SECOND).json(&request).send().await;
+                    answer.is_ok_and(|answer| answer.status() == 200)
+                })
+                .await;
+            }
         }
     });
     futures_util::future::join_all(clients).await;
 }
 
+/// Adds log entries, and rolls each of them back a moment later.
+async fn roll_back_for_ever(url: String) {
+    let undone = format!("BEGIN; {}; DO SLEEP(0.05); ROLLBACK", insert(9, 1));
+    loop {
+        // The database is not always there.
+        if let Ok(mut connection) = MySqlConnection::connect(&url).await {
+            while connection
+                .execute(AssertSqlSafe(undone.clone()))
+                .await
+                .is_ok()
+            {}
+        }
+        tokio::time::sleep(SECOND / 10).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
-    const CHANGES: usize = 10_000;
-    let database = SqlServer::start().await.unwrap();
+    const CHANGES: usize = 3_000;
+    let database = SqlServer::builder().arg("--auto-increment-increment=3");
+    let database = database.start().await.unwrap();
     let nodes = RedisServer::fleet(3).await.unwrap();
     let settings = settings(&database.url("test"), &nodes);
     let mut instances = Vec::new();
@@ -127,6 +148,7 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
         assert_eq!(made.status(), 201);
     }
     let consumers = [false, true, false].map(|by_events| Consumer::start(urls.clone(), by_events));
+    let rollbacks = tokio::spawn(roll_back_for_ever(database.url("test")));
     let work = tokio::spawn(make_changes(urls, CHANGES));
     for number in 0..6 {
         consumers[0]
@@ -140,6 +162,7 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
         }
     }
     work.await.unwrap();
+    rollbacks.abort();
     let log = database
         .query(
             "test",

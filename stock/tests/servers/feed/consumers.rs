@@ -1,6 +1,6 @@
-//! The change feed on a database server.
+//! New and waiting consumers of the change feed.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use stock::operation::{Operation, Quantity, StockKey};
 use stock::request::Change;
@@ -63,6 +63,7 @@ async fn waiting_consumers_share_their_reads() {
             .unwrap();
         rows[0][1].as_ref().unwrap().parse::<u64>().unwrap()
     };
+    let began = Instant::now();
     let before = statements().await;
     let waiting = (0..50).map(|_| running.client.get(&path));
     for answer in futures_util::future::join_all(waiting).await {
@@ -70,5 +71,7 @@ async fn waiting_consumers_share_their_reads() {
     }
     let read = statements().await - before;
     println!("50 consumers have waited for 2 s: {read} statements");
-    assert!((5..120).contains(&read), "{read} statements");
+    // Without sharing, each consumer would cause twenty a second.
+    let most = 60 * began.elapsed().as_secs();
+    assert!((2..most).contains(&read), "{read} statements");
 }

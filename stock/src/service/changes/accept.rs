@@ -1,0 +1,31 @@
+//! Chooses between JSON and a stream, by the header `Accept`.
+
+use axum::http::HeaderMap;
+use axum::http::header::ACCEPT;
+
+/// Whether the client names the stream, and likes it better than JSON. If it names both alike, it gets JSON.
+pub(super) fn prefers_stream(headers: &HeaderMap) -> bool {
+    let Some(stream) = quality(headers, "text/event-stream").filter(|stream| *stream > 0.0) else {
+        return false;
+    };
+    if let Some(json) = quality(headers, "application/json") {
+        return stream > json;
+    }
+    let any = quality(headers, "application/*").or_else(|| quality(headers, "*/*"));
+    any.is_none_or(|any| stream >= any)
+}
+
+/// The weight that the client gives to this media range, if it names it.
+fn quality(headers: &HeaderMap, media_range: &str) -> Option<f32> {
+    let lines = headers.get_all(ACCEPT).iter();
+    let lines = lines.filter_map(|line| line.to_str().ok());
+    lines.flat_map(|line| line.split(',')).find_map(|item| {
+        let item = item.to_ascii_lowercase();
+        let mut parts = item.split(';').map(str::trim);
+        if parts.next()? != media_range {
+            return None;
+        }
+        let weight = parts.find_map(|part| part.strip_prefix("q=")?.parse().ok());
+        Some(weight.unwrap_or(1.0))
+    })
+}

@@ -1,0 +1,193 @@
+//! Moves the head of the feed on MySQL and MariaDB. All instances share it, in a row of `stock_feed`.
+//!
+//! What a head says stays true. So any instance may store its head over that of another one, without a lock.
+
+use super::{ChangeCursor, Head, pruned, writers};
+use crate::failpoint::planted;
+use crate::store::connection::{Row, Session};
+use crate::store::statement::{Sql, Statement};
+use crate::store::{StoreError, rows};
+
+/// Most gaps in the head, so that a cursor fits into a URL. Newer entries wait until older gaps are closed.
+pub(super) const MAX_GAPS: usize = 200;
+
+/// How many numbers are read at once.
+const PAGE: usize = 2_000;
+
+/// If the head is further behind, it passes over entries that are older than a minute without reading them.
+const MAX_BACKLOG: u64 = 100_000;
+
+/// How often the head is stored before a conflict is reported. Nodes of a cluster refuse one of two simultaneous writes.
+const ATTEMPTS: u32 = 3;
+
+const READ: Sql = Sql::same(
+    "SELECT COALESCE((SELECT numbers FROM stock_feed WHERE name = 'head'), '0') AS head,
+        COALESCE((SELECT numbers FROM stock_feed WHERE name = 'pruned'), '0') AS pruned,
+        COALESCE((SELECT MAX(id) FROM product_stock_logs), 0) AS newest",
+);
+
+/// Always changes the row, so that the server has something to write to disk.
+const STORE: Sql = Sql::same(
+    "INSERT INTO stock_feed (name, numbers) VALUES ('head', ?)
+    ON DUPLICATE KEY UPDATE numbers = ?, revision = revision + 1",
+);
+
+/// Moves the stored head as far as possible, and returns it when its entries are on disk.
+pub(super) async fn advance(session: &mut Session, earlier: &Head) -> Result<Head, StoreError> {
+    let row = session.one(Statement::new(&READ, [])).await?;
+    let stored = numbers_in(&row, "head")?.union(&numbers_in(&row, "pruned")?);
+    let newest = row.unsigned("newest")?.max(stored.newest());
+    let decided = decide(session, stored, newest).await?;
+    if decided != earlier.decided {
+        store(session, &decided).await?;
+    }
+    Ok(Head {
+        pruned: pruned::numbers(session, &decided).await?,
+        decided,
+        newest,
+    })
+}
+
+/// Reads a set of numbers from a column of `stock_feed`.
+pub(super) fn numbers_in(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
+    ChangeCursor::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
+        reason: format!("stock_feed, {column}: not a set of numbers"),
+    })
+}
+
+/// Adds the numbers up to `newest` that have a committed entry, and those that will never have one.
+async fn decide(
+    session: &mut Session,
+    mut head: ChangeCursor,
+    newest: u64,
+) -> Result<ChangeCursor, StoreError> {
+    if newest - head.newest() > MAX_BACKLOG {
+        let old = writers::minute_old(session, head.newest() + 1, newest).await?;
+        head = ChangeCursor::all(old).without(&head.gaps()).union(&head);
+    }
+    let mut written = None;
+    loop {
+        let found = committed(session, &ChangeCursor::all(newest).without(&head)).await?;
+        let seen = head.union(&ChangeCursor::of(&found));
+        let next = seen.union(&unused(session, seen.gaps(), newest, &mut written).await?);
+        if next.gaps().ranges().len() > MAX_GAPS {
+            return Ok(with_few_gaps(head, &next));
+        }
+        if found.len() < PAGE {
+            return Ok(next);
+        }
+        head = next;
+    }
+}
+
+/// Returns the gaps that no transaction will fill. `written` remembers up to which number all statements have ended.
+async fn unused(
+    session: &mut Session,
+    gaps: ChangeCursor,
+    newest: u64,
+    written: &mut Option<u64>,
+) -> Result<ChangeCursor, StoreError> {
+    if planted("changes-gaps-forgotten") {
+        return Ok(gaps);
+    }
+    let written = if let Some(written) = *written {
+        written
+    } else {
+        // Most gaps belong to open transactions. Then there is nothing to wait for.
+        let empty = without_rows(session, &gaps).await?;
+        let Some(first) = empty.ranges().first() else {
+            return Ok(empty);
+        };
+        *written.insert(writers::written_up_to(session, first.end, newest).await?)
+    };
+    without_rows(session, &gaps.up_to(written)).await
+}
+
+/// Moves the head towards `next` as far as [`MAX_GAPS`] allows.
+fn with_few_gaps(head: ChangeCursor, next: &ChangeCursor) -> ChangeCursor {
+    let gaps = next.gaps();
+    let ends = gaps.ranges().iter().take(MAX_GAPS + 1).rev();
+    ends.map(|gap| head.union(&next.up_to(gap.start - 1)))
+        .find(|moved| moved.gaps().ranges().len() <= MAX_GAPS)
+        .unwrap_or(head)
+}
+
+/// Returns the first of these numbers that have a committed entry.
+///
+/// NOTE: this must be one statement. Then an entry is never found without the earlier ones of its record.
+async fn committed(session: &mut Session, among: &ChangeCursor) -> Result<Vec<u64>, StoreError> {
+    if among.is_empty() {
+        return Ok(Vec::new());
+    }
+    let text = format!("{} LIMIT {PAGE}", select(among));
+    session.text(text).await?.iter().map(rows::id).collect()
+}
+
+/// Returns the gaps in which the log has no row, not even one of an open transaction.
+async fn without_rows(
+    session: &mut Session,
+    gaps: &ChangeCursor,
+) -> Result<ChangeCursor, StoreError> {
+    if gaps.is_empty() {
+        return Ok(ChangeCursor::default());
+    }
+    // The level holds for the next statement only.
+    let text = format!(
+        "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; {}",
+        select(gaps)
+    );
+    let found = session.text(text).await?;
+    let found: Vec<_> = found.iter().map(rows::id).collect::<Result<_, _>>()?;
+    let below = |end: u64| found.partition_point(|number| *number < end);
+    let gaps = gaps.ranges().iter().cloned();
+    Ok(ChangeCursor::of_ranges(
+        gaps.filter(|gap| below(gap.start) == below(gap.end)),
+    ))
+}
+
+/// A statement that finds these numbers in the log. They are literals, because the servers read the whole index for each
+/// range that comes from JSON.
+fn select(numbers: &ChangeCursor) -> String {
+    let ranges: Vec<_> = numbers
+        .ranges()
+        .iter()
+        .map(|range| format!("id BETWEEN {} AND {}", range.start, range.end - 1))
+        .collect();
+    let ranges = ranges.join(" OR ");
+    format!("SELECT id FROM product_stock_logs FORCE INDEX (PRIMARY) WHERE {ranges} ORDER BY id")
+}
+
+/// Stores the head. Other sessions can see a commit a moment before it is on disk. This commit reaches the disk after all
+/// those that the head has seen.
+async fn store(session: &mut Session, head: &ChangeCursor) -> Result<(), StoreError> {
+    let text = head.to_string();
+    let mut attempt = 1;
+    loop {
+        let statement = Statement::new(&STORE, [text.as_str().into(), text.as_str().into()]);
+        match session.execute(statement).await {
+            Ok(_) | Err(StoreError::ReadOnly(_)) => return Ok(()),
+            Err(StoreError::Conflict(_)) if attempt < ATTEMPTS => attempt += 1,
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_head_with_too_many_gaps_ends_earlier_and_loses_nothing() {
+        let every_other = |numbers: std::ops::Range<u64>| {
+            ChangeCursor::of(&numbers.step_by(2).collect::<Vec<_>>())
+        };
+        let next = every_other(1..1_000);
+        let moved = with_few_gaps(ChangeCursor::default(), &next);
+        assert_eq!(moved, next.up_to(401));
+
+        let head = every_other(2_000..2_300);
+        let moved = with_few_gaps(head.clone(), &head.union(&next));
+        assert_eq!(moved.gaps().ranges().len(), MAX_GAPS);
+        assert_eq!(moved, head.union(&next.up_to(101)));
+    }
+}

@@ -1,0 +1,164 @@
+//! The account of pruned log entries on MySQL and MariaDB, in a row of `stock_feed`.
+//!
+//! A number below the oldest entry was pruned, or never used. Only the first means that a consumer has missed something.
+//! This version notes what it prunes. Older versions do not, so numbers that leave the log without a note count as pruned,
+//! unless the versions of the records show that no entry is missing.
+
+use super::ChangeCursor;
+use super::head::{MAX_GAPS, numbers_in};
+use crate::domain::operation::MAX_INTEGER;
+use crate::store::StoreError;
+use crate::store::connection::Session;
+use crate::store::statement::{Sql, Statement};
+
+/// A log that spans more numbers is not counted.
+const MAX_COUNTED: u64 = 100_000;
+
+/// One statement, so that the account and the ends of the log are from the same moment.
+const READ: Sql = Sql::same(
+    "SELECT COALESCE(numbers, '0') AS pruned, COALESCE(checked, '0') AS checked,
+        COALESCE(removed, 0) AS removed, COALESCE(revision, 0) AS revision, oldest, newest
+    FROM (SELECT MIN(id) AS oldest, MAX(id) AS newest FROM product_stock_logs) AS ends
+    LEFT JOIN stock_feed ON name = 'pruned'",
+);
+
+/// How many deleted entries the account does not have. A record has had one entry for each version, from 0 on.
+const UNACCOUNTED: Sql = Sql::same(
+    "SELECT CAST((SELECT COALESCE(SUM(version + 1), 0) FROM product_stocks)
+        - (SELECT COUNT(*) FROM product_stock_logs)
+        - COALESCE((SELECT removed FROM stock_feed WHERE name = 'pruned'), 0) AS SIGNED) AS entries",
+);
+
+/// Creates the row if it is missing, and locks it.
+const LOCK: Sql = Sql::same(
+    "INSERT INTO stock_feed (name) VALUES ('pruned') ON DUPLICATE KEY UPDATE name = name",
+);
+
+const WRITE: Sql = Sql::same(
+    "UPDATE stock_feed SET numbers = ?, checked = ?, removed = ?, revision = revision + 1
+    WHERE name = 'pruned' AND revision = ?",
+);
+
+/// The row `pruned`, and the ends of the log.
+pub(in crate::store) struct Account {
+    pruned: ChangeCursor,
+    /// The numbers below the oldest entry that are accounted for, as pruned or as never used.
+    checked: ChangeCursor,
+    /// How many deleted entries are accounted for.
+    removed: u64,
+    revision: u64,
+    oldest: Option<u64>,
+    newest: Option<u64>,
+}
+
+/// Returns the numbers of the head whose entries were pruned, or may have been. The head must have been read before.
+pub(super) async fn numbers(
+    session: &mut Session,
+    head: &ChangeCursor,
+) -> Result<ChangeCursor, StoreError> {
+    let mut account = Account::read(session).await?;
+    if account.check(session, head).await? {
+        let stored = async {
+            session.execute(Statement::new(&LOCK, [])).await?;
+            account.write(session).await
+        };
+        // If it is not stored, the next call checks again.
+        match stored.await {
+            Ok(()) | Err(StoreError::ReadOnly(_) | StoreError::Conflict(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(account.pruned)
+}
+
+impl Account {
+    /// Locks the account for a transaction that prunes entries of this head.
+    pub(in crate::store) async fn lock(
+        session: &mut Session,
+        head: &ChangeCursor,
+    ) -> Result<Self, StoreError> {
+        session.execute(Statement::new(&LOCK, [])).await?;
+        let mut account = Self::read(session).await?;
+        account.check(session, head).await?;
+        Ok(account)
+    }
+
+    /// Notes that the transaction has pruned the entries with these numbers. `deleted` of them were still there.
+    pub(in crate::store) async fn note(
+        mut self,
+        session: &mut Session,
+        head: &ChangeCursor,
+        numbers: &[u64],
+        deleted: u64,
+    ) -> Result<(), StoreError> {
+        self.pruned = self.pruned.union(&ChangeCursor::of(numbers));
+        // Old unused numbers count as pruned, which keeps the row short.
+        if let Some(gap) = self.pruned.gaps().ranges().iter().nth_back(MAX_GAPS) {
+            self.pruned = self.pruned.union(&head.up_to(gap.end - 1));
+        }
+        self.removed += deleted;
+        // An older version that prunes at the same time takes the oldest entry too. If it comes second, it waits.
+        let is_undisturbed =
+            numbers.first() == self.oldest.as_ref() && deleted == numbers.len() as u64;
+        if is_undisturbed {
+            let rest = Self::read(session).await?;
+            self.checked = self.checked.union(&rest.below_oldest(head));
+            if rest.oldest.is_none() && head.gaps().is_empty() {
+                // What older versions have pruned is in `pruned` by now.
+                let unaccounted = unaccounted(session).await?;
+                self.removed = rest.removed.saturating_add_signed(unaccounted);
+            }
+        }
+        self.write(session).await
+    }
+
+    async fn read(session: &mut Session) -> Result<Self, StoreError> {
+        let row = session.one(Statement::new(&READ, [])).await?;
+        Ok(Self {
+            pruned: numbers_in(&row, "pruned")?,
+            checked: numbers_in(&row, "checked")?,
+            removed: row.unsigned("removed")?,
+            revision: row.unsigned("revision")?,
+            oldest: row.optional("oldest")?,
+            newest: row.optional("newest")?,
+        })
+    }
+
+    /// Accounts for the numbers that have left the log without a note. Returns whether there were any.
+    async fn check(
+        &mut self,
+        session: &mut Session,
+        head: &ChangeCursor,
+    ) -> Result<bool, StoreError> {
+        let below = self.below_oldest(head);
+        let new = below.without(&self.checked);
+        if new.is_empty() {
+            return Ok(false);
+        }
+        let span = self.newest.unwrap_or(0) - self.oldest.unwrap_or(0);
+        if span > MAX_COUNTED || unaccounted(session).await? > 0 {
+            self.pruned = self.pruned.union(&below);
+        }
+        self.checked = self.checked.union(&below);
+        Ok(true)
+    }
+
+    fn below_oldest(&self, head: &ChangeCursor) -> ChangeCursor {
+        let last = self.oldest.map(|oldest| oldest.saturating_sub(1));
+        head.up_to(last.unwrap_or(MAX_INTEGER))
+    }
+
+    /// Writes the row, unless another session has written it since it was read.
+    async fn write(&self, session: &mut Session) -> Result<(), StoreError> {
+        let (pruned, checked) = (self.pruned.to_string(), self.checked.to_string());
+        let statement = Statement::new(&WRITE, [pruned.as_str().into(), checked.as_str().into()])
+            .bind(self.removed)
+            .bind(self.revision);
+        session.execute(statement).await.map(drop)
+    }
+}
+
+async fn unaccounted(session: &mut Session) -> Result<i64, StoreError> {
+    let row = session.one(Statement::new(&UNACCOUNTED, [])).await?;
+    Ok(row.number("entries")?.unwrap_or_default())
+}

@@ -1,0 +1,126 @@
+//! Finds out when the numbers that writers have taken are visible as rows of the log.
+//!
+//! An `INSERT` takes its numbers first, and adds its rows a moment later. So a gap without rows is unused only if the
+//! statements have ended that were running when a larger number was committed.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use crate::store::connection::Session;
+use crate::store::statement::{Sql, Statement};
+use crate::store::{StoreError, rows};
+
+/// The time for statements of other database users, which the process list shows only with the privilege `PROCESS`.
+const GRACE: Duration = Duration::from_millis(100);
+
+/// How often the process list is read before the gaps are left for the next call.
+const LOOKS: u32 = 10;
+
+/// The pause between two reads of the process list.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// Each server has only some of these variables.
+const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
+    ('read_only', 'innodb_read_only', 'wsrep_on', 'group_replication_single_primary_mode')";
+
+/// The sessions that are adding log entries, or whose statement cannot be seen at the moment. The backslashes keep the
+/// pattern from matching this statement.
+const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id FROM information_schema.PROCESSLIST
+    WHERE (DB IS NULL OR DB = DATABASE())
+        AND (INFO LIKE '%INSERT%product\_stock\_logs%' OR (INFO IS NULL AND COMMAND IN ('Query', 'Execute', 'Busy')))";
+
+/// The first entry from a number on.
+const AGE: Sql = Sql::same(
+    "SELECT id, created_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE AS is_old
+    FROM product_stock_logs WHERE id >= ? ORDER BY id LIMIT 1",
+);
+
+/// Where the transactions run that write the log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// All of them run on this server.
+    Primary,
+    /// Some may run on other nodes, and are invisible until they commit.
+    ClusterNode,
+    /// They may run on another server, whose commits arrive with any delay.
+    ReadOnly,
+}
+
+/// Returns a number below which every entry that will ever be committed has its row in the log by now. It is 0, or lies
+/// between `first` and `newest`. The entry `newest` must have been committed before the call.
+pub(super) async fn written_up_to(
+    session: &mut Session,
+    first: u64,
+    newest: u64,
+) -> Result<u64, StoreError> {
+    match role(session).await? {
+        // Instances on the primary close the gaps, in the stored head.
+        Role::ReadOnly => Ok(0),
+        Role::ClusterNode => minute_old(session, first, newest).await,
+        Role::Primary => match inserts_have_ended(session).await {
+            Ok(true) => Ok(newest),
+            Ok(false) => Ok(0),
+            Err(error @ (StoreError::Other(_) | StoreError::MissingTable(_))) => {
+                tracing::debug!(%error, "cannot read the process list");
+                minute_old(session, first, newest).await
+            }
+            Err(error) => Err(error),
+        },
+    }
+}
+
+/// Returns the number of a late entry between `first` and `last` that is older than a minute, or 0. Transactions take less
+/// time, so those with smaller numbers have ended.
+pub(super) async fn minute_old(
+    session: &mut Session,
+    mut first: u64,
+    mut last: u64,
+) -> Result<u64, StoreError> {
+    let mut old = 0;
+    while first <= last {
+        let middle = first.midpoint(last);
+        let found = session.all(Statement::new(&AGE, [middle.into()])).await?;
+        match found.first() {
+            Some(row) if row.unsigned("is_old")? != 0 && rows::id(row)? <= last => {
+                old = rows::id(row)?;
+                first = old + 1;
+            }
+            _ => last = middle - 1,
+        }
+    }
+    Ok(old)
+}
+
+async fn role(session: &mut Session) -> Result<Role, StoreError> {
+    let mut role = Role::Primary;
+    for row in session.text(ROLE.to_owned()).await? {
+        let is_on = row.string("Value")? != "OFF";
+        match (row.string("Variable_name")?.as_str(), is_on) {
+            ("read_only" | "innodb_read_only", true) => return Ok(Role::ReadOnly),
+            ("wsrep_on", true) | ("group_replication_single_primary_mode", false) => {
+                role = Role::ClusterNode;
+            }
+            _ => {}
+        }
+    }
+    Ok(role)
+}
+
+/// Waits a moment for the statements that are adding log entries. Returns whether all of them have ended.
+async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
+    tokio::time::sleep(GRACE).await;
+    let mut running = inserting(session).await?;
+    for _ in 1..LOOKS {
+        if running.is_empty() {
+            break;
+        }
+        tokio::time::sleep(PAUSE).await;
+        running = &running & &inserting(session).await?;
+    }
+    Ok(running.is_empty())
+}
+
+async fn inserting(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
+    let sessions = session.text(INSERTING.to_owned()).await?;
+    sessions.iter().map(rows::id).collect()
+}

@@ -1,0 +1,3 @@
+//! The change feed on MySQL 9.
+
+crate::servers::feed::tests!(crate::support::backends::Backend::mysql9);

@@ -1,0 +1,144 @@
+//! The change feed while transactions commit in another order than their log numbers, or are rolled back.
+
+use serde_json::json;
+use sqlx::mysql::MySqlConnection;
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
+use stock::operation::StockKey;
+
+use crate::support::backends::Backend;
+use crate::support::followed::{Followed, SOON, insert, versions, write_changes};
+
+pub(crate) async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Followed) {
+    let late = shop.under_way(1).await;
+    for version in 1..=2 {
+        shop.add(2).await;
+        assert_eq!(shop.next().await, [(2, version)]);
+    }
+    let newest = shop.newest().await;
+    assert_eq!(newest, shop.path, "a new consumer does not miss it either");
+    assert_eq!(shop.next().await, []);
+    late.commit().await.unwrap();
+    shop.add(1).await;
+    assert_eq!(shop.next().await, [(1, 1), (1, 2)]);
+    assert_eq!(shop.next().await, []);
+}
+
+pub(crate) async fn more_changes_than_fit_into_one_answer_may_be_committed_late(
+    mut shop: Followed,
+) {
+    let late = shop.under_way(2_500).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    late.commit().await.unwrap();
+    assert_eq!(shop.next_many(2_500).await, versions(1, 1..=2_500));
+    assert_eq!(shop.next().await, []);
+}
+
+pub(crate) async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Followed) {
+    let late = shop.under_way(1).await;
+    shop.add(2).await;
+    let an_hour_later =
+        "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 1 HOUR WHERE id = 4";
+    shop.backend.by_hand(an_hour_later).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    late.commit().await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+/// Locks on the end of the log keep an `INSERT` between taking its number and adding its row.
+pub(crate) async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Followed) {
+    let url = shop.backend.url.clone();
+    let connect = async || MySqlConnection::connect(&url).await.unwrap();
+    let (mut slow, mut fast, mut blocker) = (connect().await, connect().await, connect().await);
+    let lock_number_3 = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; BEGIN;
+        SELECT id FROM product_stock_logs WHERE id = 3 FOR UPDATE";
+    fast.execute(lock_number_3).await.unwrap();
+    let slow =
+        tokio::spawn(async move { slow.execute(AssertSqlSafe(insert(1, 1))).await.unwrap() });
+    let next_number = "SET autocommit = 1 /*!80003 , information_schema_stats_expiry = 0 */;
+        SELECT AUTO_INCREMENT FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 'product_stock_logs'";
+    let has_its_number = async || shop.backend.by_hand(next_number).await == [Some(4)];
+    testkit::eventually(SOON, has_its_number).await;
+    fast.execute(AssertSqlSafe(insert(2, 1))).await.unwrap();
+    blocker.execute(lock_number_3).await.unwrap();
+    fast.execute("COMMIT").await.unwrap();
+
+    assert_eq!(shop.next().await, [(2, 1)]);
+    assert_eq!(shop.next().await, []);
+    blocker.execute("ROLLBACK").await.unwrap();
+    slow.await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+pub(crate) async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(mut shop: Followed) {
+    shop.prune_all().await;
+    let late = shop.under_way(1).await;
+    shop.add(2).await;
+    shop.path = shop.newest().await;
+    late.commit().await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_that_are_sent_twice_do_not_stop_the_feed() {
+    let mut shop = Followed::open(Backend::mariadb().await).await;
+    for number in 0..300 {
+        let body = json!({"quantity": 1, "request_id": format!("order-{number}")});
+        for _ in 0..2 {
+            let client = &shop.running.client;
+            client.change(1, "add", body.clone()).await.ok();
+        }
+    }
+    assert_eq!(shop.next().await, versions(1, 1..=300));
+}
+
+pub(crate) async fn rollbacks_do_not_stop_the_feed_even_behind_a_stopped_writer(
+    mut shop: Followed,
+) {
+    let stopped = shop.under_way(1).await;
+    let mut other = MySqlConnection::connect(&shop.backend.url).await.unwrap();
+    for version in 1..=300 {
+        let entry = insert(2, version);
+        let twice = format!("BEGIN; {entry}; ROLLBACK; {entry}");
+        other.execute(AssertSqlSafe(twice)).await.unwrap();
+    }
+    assert_eq!(shop.next_many(300).await, versions(2, 1..=300));
+    stopped.rollback().await;
+    shop.until_no_gap().await;
+}
+
+pub(crate) async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
+    shop.add(1).await;
+    let mut stopped = shop.under_way(0).await;
+    let other = StockKey::new(2, 0).unwrap();
+    stopped.lock_rows(&[other]).await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+    stopped.rollback().await;
+}
+
+/// Older versions keep the gap of a rollback for a minute.
+pub(crate) async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop: Followed) {
+    let mut undone = shop.backend.store.begin().await.unwrap();
+    write_changes(&mut undone, 1).await;
+    undone.rollback().await;
+    for variant in [2, 1, 2, 1] {
+        shop.add(variant).await;
+    }
+    shop.path = "/v1/changes?after=6,3-3,5-5".to_owned();
+    assert_eq!(shop.next().await, [(1, 1), (1, 2)]);
+    shop.until_no_gap().await;
+    assert_eq!(shop.path, "/v1/changes?after=7");
+}
+
+/// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more than the database after a
+/// crash. That also holds for the commit with which another instance has stored the head.
+pub(crate) async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
+    shop.add(1).await;
+    let commits = "SELECT revision FROM stock_feed WHERE name = 'head' AND numbers = '3'";
+    let is_stored = async || !shop.backend.by_hand(commits).await.is_empty();
+    testkit::eventually(SOON, is_stored).await;
+    let before = shop.backend.by_hand(commits).await;
+    assert_eq!(shop.next().await, [(1, 1)]);
+    let after = shop.backend.by_hand(commits).await;
+    assert!(after > before, "nothing was committed after the read");
+}

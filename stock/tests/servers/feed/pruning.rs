@@ -1,0 +1,79 @@
+//! A consumer gets 410 if it has missed a change, and only then.
+
+use crate::support::followed::{Followed, SOON};
+
+async fn is_told(shop: &Followed) {
+    shop.answer().await.is_problem(410, "changes_pruned");
+}
+
+pub(crate) async fn a_consumer_that_has_read_everything_continues_on_an_emptied_log(
+    mut shop: Followed,
+) {
+    assert_eq!(shop.prune_all().await, 2);
+    assert_eq!(shop.next().await, []);
+    assert_eq!(shop.newest().await, shop.path);
+    shop.under_way(1).await.rollback().await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    shop.until_no_gap().await;
+    for behind in ["0", "1"] {
+        shop.path = format!("/v1/changes?after={behind}");
+        is_told(&shop).await;
+    }
+}
+
+pub(crate) async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut shop: Followed) {
+    let late = shop.under_way(1).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    late.commit().await.unwrap();
+    assert_eq!(shop.prune_all().await, 4);
+    shop.add(2).await;
+    is_told(&shop).await;
+}
+
+pub(crate) async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Followed) {
+    let undone = shop.under_way(1).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    undone.rollback().await;
+    assert_eq!(shop.prune_all().await, 3);
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 2)]);
+    shop.until_no_gap().await;
+}
+
+pub(crate) async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_delivered(
+    mut shop: Followed,
+) {
+    shop.prune_all().await;
+    let late = shop.under_way(1).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    assert_eq!(shop.prune_all().await, 1);
+    assert_eq!(shop.newest().await, shop.path);
+    late.commit().await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+/// Older versions delete the oldest entries, and leave no note for the feed.
+pub(crate) async fn a_consumer_is_told_of_what_an_older_version_has_pruned(mut shop: Followed) {
+    let late = shop.under_way(1).await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    late.commit().await.unwrap();
+    let prune = "DELETE FROM product_stock_logs WHERE id <= 3";
+    shop.backend.by_hand(prune).await;
+    // Until the feed knows that no transaction has the number, the cursor keeps its gap.
+    let is_gone = async || shop.answer().await.status == 410;
+    testkit::eventually(SOON, is_gone).await;
+
+    // Pruning by this version does not hide it.
+    shop.prune_all().await;
+    is_told(&shop).await;
+    shop.path = shop.newest().await;
+    shop.under_way(1).await.rollback().await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 2)]);
+    shop.until_no_gap().await;
+}

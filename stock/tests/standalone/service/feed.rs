@@ -1,0 +1,93 @@
+//! The change feed on SQLite: pruning, locks, and what a client asks for.
+
+use reqwest::Method;
+
+use crate::support::backends::Backend;
+use crate::support::followed::Followed;
+use crate::support::service::Running;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_consumer_that_has_read_everything_continues_on_an_emptied_log() {
+    let mut shop = Followed::open(Backend::sqlite().await).await;
+    assert_eq!(shop.prune_all().await, 2);
+    assert_eq!(shop.next().await, []);
+    assert_eq!(shop.newest().await, shop.path);
+    for behind in ["0", "1", "2,1-1"] {
+        let path = format!("/v1/changes?after={behind}");
+        let answer = shop.running.client.get(&path).await;
+        answer.is_problem(410, "changes_pruned");
+    }
+    shop.add(1).await;
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_writer_that_keeps_the_file_locked_does_not_stop_the_feed() {
+    let mut shop = Followed::open(Backend::sqlite().await).await;
+    shop.add(2).await;
+    let stopped = shop.under_way(1).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    stopped.commit().await.unwrap();
+    assert_eq!(shop.next().await, [(1, 1)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cursor_that_the_service_cannot_have_made_is_refused() {
+    let running = Running::start().await;
+    let repeated = format!("1002{}", ",1-1000".repeat(1_000));
+    let wrong = [
+        &repeated,
+        "9,5-6,2-3",
+        "9,2-4,4-5",
+        "9,2-3,4-5",
+        "9,5-4",
+        "9,0-1",
+        "9,8-9",
+        "9,10-11",
+    ];
+    for cursor in wrong {
+        let path = format!("/v1/changes?after={cursor}");
+        let answer = running.client.get(&path).await;
+        answer.is_problem(422, "invalid_request");
+        assert!(answer.body.to_string().len() < 500, "{answer:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_gets_json_unless_it_prefers_the_stream() {
+    let running = Running::start().await;
+    let (json, stream) = ("application/json", "text/event-stream");
+    for (accept, expected) in [
+        ("application/json, text/event-stream", json),
+        ("text/event-stream,application/json", json),
+        ("*/*", json),
+        ("text/event-stream;q=0", json),
+        ("text/event-stream;q=0.5, */*", json),
+        ("text/event-stream", stream),
+        ("Text/Event-Stream; charset=utf-8", stream),
+        ("text/event-stream, */*", stream),
+        ("application/json; q=0.9, text/event-stream", stream),
+    ] {
+        let request = running.client.ask(Method::GET, "/v1/changes");
+        let answer = request.header("accept", accept).send().await.unwrap();
+        assert_eq!(answer.headers()["content-type"], expected, "{accept}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_of_another_origin_may_send_its_last_event() {
+    let origin = "https://shop.example";
+    let running = Running::with(|settings| {
+        settings.origins = vec![origin.parse().unwrap()];
+    });
+    let running = running.await;
+    let preflight = running
+        .client
+        .ask(Method::OPTIONS, "/v1/changes")
+        .header("origin", origin)
+        .header("access-control-request-method", "GET")
+        .header("access-control-request-headers", "last-event-id");
+    let answer = preflight.send().await.unwrap();
+    let allowed = &answer.headers()["access-control-allow-headers"];
+    assert!(allowed.to_str().unwrap().contains("last-event-id"));
+}

@@ -1,6 +1,8 @@
 //! Error answers: `application/problem+json` with a stable code. The only place that turns errors into statuses.
 
-use std::borrow::Cow;
+mod description;
+mod detail;
+
 use std::time::Duration;
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
@@ -8,14 +10,12 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa::openapi::{
-    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, PathItem, Ref, RefOr,
-    Response as Documented, ResponseBuilder, Type,
-};
+use utoipa::openapi::PathItem;
 
+pub(super) use self::description::describe;
+use self::detail::shortened;
 use super::answer::Record;
 use super::code::ProblemCode;
-use super::guard::HEALTH;
 pub(super) use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::StockKey;
@@ -27,12 +27,6 @@ use crate::repository::error::RepositoryError;
 
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
-
-/// The characters of a word in a detail. Each valid value fits, with its quotes.
-const LONGEST_WORD: usize = 140;
-
-/// The characters of a detail.
-const LONGEST_DETAIL: usize = 700;
 
 /// An error answer.
 #[derive(Debug)]
@@ -200,24 +194,6 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Shortens a detail, which may quote anything that the client has sent.
-fn shortened(detail: &str) -> String {
-    let words = detail.split(' ');
-    let words: Vec<_> = words
-        .map(|word| without_middle(word, LONGEST_WORD))
-        .collect();
-    without_middle(&words.join(" "), LONGEST_DETAIL).into_owned()
-}
-
-/// Keeps both ends of a long text: the start says what is wrong, and the end what is allowed.
-fn without_middle(text: &str, most: usize) -> Cow<'_, str> {
-    let mut starts = text.char_indices().map(|(start, _)| start);
-    match (starts.nth(most / 2), starts.nth_back(most / 2 - 1)) {
-        (Some(from), Some(to)) => format!("{}…{}", &text[..from], &text[to..]).into(),
-        _ => text.into(),
-    }
-}
-
 impl From<InvalidText> for Problem {
     fn from(error: InvalidText) -> Self {
         InvalidRequest::from(error).into()
@@ -278,78 +254,6 @@ impl From<RepositoryError> for Problem {
             _ => problem,
         }
     }
-}
-
-/// Adds the possible errors of each request to its description.
-pub(super) fn describe(description: &mut OpenApi) {
-    for (path, item) in &mut description.paths.paths {
-        for operation in [&mut item.get, &mut item.put, &mut item.post]
-            .into_iter()
-            .flatten()
-        {
-            let mut statuses = vec![500];
-            if !HEALTH.contains(&path.as_str()) {
-                statuses.extend([401, 403, 421, 503]);
-            }
-            if path.contains('{') {
-                statuses.push(404);
-            }
-            statuses.extend((path == "/v1/changes").then_some(410));
-            if operation.parameters.is_some() || operation.request_body.is_some() {
-                statuses.push(422);
-            }
-            if operation.request_body.is_some() {
-                statuses.extend([400, 404, 408, 409, 413, 415]);
-            }
-            for status in statuses {
-                let problem = || RefOr::T(document(status));
-                operation
-                    .responses
-                    .responses
-                    .entry(status.to_string())
-                    .or_insert_with(problem);
-            }
-        }
-    }
-}
-
-fn document(status: u16) -> Documented {
-    let code = ProblemCode::all()
-        .into_iter()
-        .find(|code| code.status() == status);
-    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body));
-    let content = ContentBuilder::new()
-        .schema(Some(Ref::from_schema_name("Problem")))
-        .example(example)
-        .build();
-    let response = ResponseBuilder::new()
-        .description(meanings(status))
-        .content(MEDIA_TYPE, content);
-    let header = |kind: Type, text: &str| {
-        HeaderBuilder::new()
-            .schema(Some(ObjectBuilder::new().schema_type(kind)))
-            .description(Some(text))
-            .build()
-    };
-    match status {
-        503 => response.header(
-            "retry-after",
-            header(Type::Integer, "After how many seconds to try again"),
-        ),
-        401 => response.header("www-authenticate", header(Type::String, "Always `Bearer`")),
-        _ => response,
-    }
-    .build()
-}
-
-/// Every code with this status, and its meaning.
-fn meanings(status: u16) -> String {
-    ProblemCode::all()
-        .into_iter()
-        .filter(|code| code.status() == status)
-        .map(|code| format!("`{}`: {}", code.name(), code.meaning()))
-        .collect::<Vec<_>>()
-        .join("; ")
 }
 
 /// Turns error answers of libraries into problems.

@@ -55,6 +55,29 @@ async fn fields_in_the_url_are_refused_and_other_parameters_are_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_route_ignores_a_field_in_the_url() {
+    let running = shop().await;
+    for (path, fields) in [
+        (LOCK, &["request_id", "reason", "reference", "keep"][..]),
+        ("/v1/operations", &["sku", "quantity", "reason"]),
+        ("/v1/stocks", &["sku", "warehouse_id", "stock"]),
+        (
+            "/v1/orders/1/lock",
+            &["expires_in", "keep", "warehouse_ids"],
+        ),
+        ("/v1/orders/1/release", &["reason", "reference"]),
+        ("/v1/orders/1/extend", &["expires_in"]),
+    ] {
+        for field in fields {
+            let path = format!("{path}?{field}=1");
+            let refused = running.client.post(&path, json!({})).await;
+            refused.is_problem(422, "invalid_request");
+            assert_says(&refused, &[&format!("the URL has `{field}`")]);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_quoted_idempotency_key_and_the_same_id_in_the_body_are_one_request() {
     let running = shop().await;
     for (key, id) in [(r#""k1""#, "k1"), (r#""k\"\\2""#, r#"k"\2"#)] {

@@ -11,5 +11,7 @@ mod documents;
 mod galera;
 pub(crate) mod outages;
 mod restore;
+#[cfg(target_os = "linux")]
+mod rows_read;
 mod schemathesis;
 mod slow_clients;

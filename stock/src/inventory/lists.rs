@@ -34,8 +34,8 @@ impl Selection {
         Self::available_below(MAX_INTEGER + 1)
     }
 
-    /// The records with fewer available units than this. The database reads one record after another until the page is
-    /// full.
+    /// The records with fewer available units than this. A page examines at most 20,000 records, so it can be short or
+    /// empty although more follow.
     pub fn available_below(units: u64) -> Self {
         Self::of(Records::AvailableBelow(units))
     }

@@ -114,7 +114,8 @@ impl ListQuery {
 /// List records
 ///
 /// Lists all records, or those of a SKU, of a variant, of a product, of several variants, or with few available units.
-/// `warehouse_id` narrows each of these lists. `available_below` reads all records up to the last one of the page.
+/// `warehouse_id` narrows each of these lists. A page of `available_below` examines at most 20,000 records, so it can
+/// be short or empty although `next_cursor` is not null.
 #[utoipa::path(
     get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
     responses((status = 200, description = "A page of records", body = List<Record>))

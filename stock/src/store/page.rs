@@ -53,7 +53,8 @@ impl<T> Page<T> {
 /// The records of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Filter {
-    /// Those with fewer available units than this. Reads one record after another until the page is full.
+    /// Those with fewer available units than this. A page examines at most 20,000 records, so it can be short or empty
+    /// although more follow.
     AvailableBelow(u64),
     /// Those of a variant, in all warehouses.
     Variant(Id),

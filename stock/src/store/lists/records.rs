@@ -3,30 +3,37 @@
 //! Each statement names its index. Otherwise a database may prefer the primary key, which has the order of the list,
 //! and read the whole table. A warehouse that is NULL means all warehouses.
 
-use crate::domain::operation::Id;
+use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::WithSku;
 use crate::store::connection::Row;
 use crate::store::statement::{Sql, Statement};
 use crate::store::{Filter, Page, PageSize, Store, StoreError, rows, skus};
 
+/// How many numbers of records a page of [`Filter::AvailableBelow`] examines. An index of the available units would have
+/// to be written by every order.
+const EXAMINED: u64 = 20_000;
+
 const AVAILABLE_BELOW: Sql = Sql::same(
     "SELECT s.id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
             version, (SELECT sku FROM stock_skus WHERE variant_id = s.variant_id) AS sku
     FROM product_stocks AS s
-    WHERE available_stock < ? AND id > ? ORDER BY id LIMIT ?",
+    WHERE available_stock < ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
 );
 
 const IN_WAREHOUSE: Sql = Sql {
     mysql: "SELECT s.id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
             version, (SELECT sku FROM stock_skus WHERE variant_id = s.variant_id) AS sku
         FROM product_stocks AS s FORCE INDEX (product_stocks_warehouse)
-        WHERE available_stock < ? AND warehouse_id = ? AND id > ? ORDER BY id LIMIT ?",
+        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
     sqlite: "SELECT s.id, product_id, variant_id, warehouse_id, stock, available_stock, locked_stock, reserved_stock,
             version, (SELECT sku FROM stock_skus WHERE variant_id = s.variant_id) AS sku
         FROM product_stocks AS s INDEXED BY product_stocks_warehouse
-        WHERE available_stock < ? AND warehouse_id = ? AND id > ? ORDER BY id LIMIT ?",
+        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
 };
+
+/// The first record above a number.
+const NEXT: Sql = Sql::same("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
 
 /// SQLite has no name for the index of the key. The plus sign rules out the primary key.
 const OF_VARIANT: Sql = Sql {
@@ -64,7 +71,7 @@ const OF_VARIANTS: Sql = Sql {
 };
 
 impl Store {
-    /// A page of records by number. The cursor is the number of the last record.
+    /// A page of records by number. The cursor is the number up to which records were examined.
     pub async fn list(
         &self,
         filter: &Filter,
@@ -86,9 +93,23 @@ impl Store {
         after: Option<u64>,
         size: PageSize,
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
-        let statement = statement(filter, warehouse_id.map(Id::get)).bind(after.unwrap_or(0));
-        self.page(statement, size, record, |found| found.item.id)
-            .await
+        let after = after.unwrap_or(0);
+        let statement = statement(filter, warehouse_id.map(Id::get)).bind(after);
+        let cursor = |found: &WithSku<StockRecord>| found.item.id;
+        let last = match filter {
+            // Every record matches.
+            Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
+            Filter::AvailableBelow(_) => after.saturating_add(EXAMINED),
+            _ => return self.page(statement, size, record, cursor).await,
+        };
+        let mut page = self
+            .page(statement.bind(last), size, record, cursor)
+            .await?;
+        if page.next.is_none() && last < u64::MAX {
+            let next = self.find(Statement::new(&NEXT, [last.into()]), rows::id);
+            page.next = next.await?.pop().map(|id| id - 1);
+        }
+        Ok(page)
     }
 }
 

@@ -1,0 +1,221 @@
+//! No request and no background pass reads more of large tables than its job needs.
+
+mod tables;
+
+use std::time::{Duration, SystemTime};
+
+use serde_json::{Value, json};
+use stock::expiry::HoldExpiry;
+use stock::instance::Mode;
+use stock::store::PageSize;
+
+use self::tables::Tables;
+use crate::support::own_process::own_process;
+use crate::support::service::{Client, config, open};
+
+/// The most rows that MariaDB reads for one job, and the most pages that SQLite does. Both leave room for the background
+/// passes of a slow machine, and are far below a scan of the smallest index.
+const ROWS: u64 = 8_000;
+const PAGES: u64 = 200;
+
+/// Measures jobs, and collects those that read too much.
+struct Jobs {
+    tables: Tables,
+    wasteful: Vec<String>,
+}
+
+impl Jobs {
+    /// Runs a job that may read `shares` times the usual limit.
+    async fn run<T>(&mut self, name: &str, shares: u64, job: impl Future<Output = T>) -> T {
+        let before = self.tables.meter().await;
+        let result = job.await;
+        let read = self.tables.meter().await - before;
+        println!("{read:>8} {name}");
+        if read > shares * if self.tables.is_file() { PAGES } else { ROWS } {
+            self.wasteful.push(format!("{name}: {read}"));
+        }
+        result
+    }
+
+    async fn get(&mut self, client: &Client, path: &str, shares: u64) -> Value {
+        self.run(path, shares, client.get(path)).await.ok()
+    }
+}
+
+async fn check(tables: Tables) {
+    let url = tables.backend.url.clone();
+    let settings = config(&[
+        ("DATABASE_URL", &url),
+        ("STOCK_REPOSITORY", "row-lock"),
+        ("STOCK_BIND", "127.0.0.1:0"),
+    ]);
+    let wasteful = Vec::new();
+    let mut jobs = Jobs { tables, wasteful };
+    expiry(&mut jobs).await;
+    let (service, _instance) = jobs.run("start", 1, open(&settings, Mode::Service)).await;
+    let client = Client::new(service.url());
+    feed(&mut jobs, &client).await;
+    reads(&mut jobs, &client).await;
+    running_out(&mut jobs, &client).await;
+    changes(&mut jobs, &client).await;
+
+    let in_2021 = SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400);
+    let store = jobs.tables.backend.store.clone();
+    let pruned = jobs.run("pruning", 3, store.prune(in_2021)).await;
+    assert_eq!(pruned.unwrap(), (100, 100));
+    assert_eq!(jobs.wasteful, Vec::<String>::new());
+}
+
+/// With pages of one hold, a statement that reads all due holds for each page would read 45,000.
+async fn expiry(jobs: &mut Jobs) {
+    let backend = &jobs.tables.backend;
+    let expiry = HoldExpiry {
+        page: PageSize::clamped(1),
+        ..HoldExpiry::new(backend.row_lock())
+    };
+    let idle = jobs.run("expiry, idle", 1, expiry.pass()).await;
+    assert_eq!(idle.unwrap().unwrap().expired, 0);
+
+    // SQLite reads what it writes once more, at a checkpoint.
+    let due = if jobs.tables.is_file() { 5 } else { 300 };
+    let records = format!("WHERE id BETWEEN 1001 AND 1000 + {due}");
+    for sql in [
+        format!("UPDATE product_stocks SET available_stock = 999, locked_stock = 1, held_locked = 1 {records}"),
+        format!(
+            "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, expires_at)
+            SELECT 'due', id, id, 0, 1, 0, 'open', '2024-01-01 00:00:00.000' FROM product_stocks {records}"
+        ),
+    ] {
+        jobs.tables.backend.by_hand(&sql).await;
+    }
+    let pass = jobs.run("expiry", 2, expiry.pass()).await;
+    assert_eq!(pass.unwrap().unwrap().expired, due);
+}
+
+async fn feed(jobs: &mut Jobs, client: &Client) {
+    let first = jobs.get(client, "/v1/changes", 1).await;
+    let cursor = first["next_cursor"].as_str().unwrap();
+    for after in ["0", "50000", cursor] {
+        jobs.get(client, &format!("/v1/changes?after={after}"), 1)
+            .await;
+    }
+}
+
+async fn reads(jobs: &mut Jobs, client: &Client) {
+    let last = jobs.tables.rows;
+    for (path, items) in [
+        ("/v1/stocks", 100),
+        ("/v1/stocks?cursor=50000", 100),
+        ("/v1/stocks?warehouse_id=0&cursor=50000", 100),
+        ("/v1/stocks?warehouse_id=9", 1),
+        (&format!("/v1/stocks?variant_id={last}"), 1),
+        ("/v1/stocks?product_id=50000", 10),
+        ("/v1/stocks?product_id=50000&warehouse_id=0", 10),
+        ("/v1/stocks?variant_ids=5,50000,90000", 3),
+        ("/v1/stocks?sku=10050000", 1),
+        ("/v1/stocks?sku=unknown", 0),
+        ("/v1/stocks/1/0/logs", 100),
+        ("/v1/stocks/1/0/logs?cursor=5000", 100),
+        ("/v1/stocks/2/0/logs", 1),
+        ("/v1/stocks/1/0/holds", 1),
+        ("/v1/orders/10000500/holds", 1),
+        ("/v1/orders/unknown/holds", 0),
+    ] {
+        let page = jobs.get(client, path, 1).await;
+        assert_eq!(page["items"].as_array().unwrap().len(), items, "{path}");
+    }
+    for path in [
+        "/v1/stocks/50000/0",
+        "/v1/requests/10050000",
+        "/v1/room",
+        "/readyz",
+    ] {
+        jobs.get(client, path, 1).await;
+    }
+}
+
+/// Each page examines a part of the records, and all pages together find the only match.
+async fn running_out(jobs: &mut Jobs, client: &Client) {
+    let last = jobs.tables.rows;
+    for (filter, expected) in [
+        ("", vec![last]),
+        ("&warehouse_id=0", vec![]),
+        ("&warehouse_id=9", vec![last]),
+    ] {
+        let (mut cursor, mut found) = (json!(0), Vec::new());
+        while !cursor.is_null() {
+            let after = cursor.to_string().replace('"', "");
+            let path = format!("/v1/stocks?available_below=5{filter}&cursor={after}");
+            let page = jobs.get(client, &path, 6).await;
+            let items = page["items"].as_array().unwrap().iter();
+            found.extend(items.map(|it| it["variant_id"].as_u64().unwrap()));
+            cursor = page["next_cursor"].clone();
+        }
+        assert_eq!(found, expected, "{filter}");
+    }
+}
+
+async fn changes(jobs: &mut Jobs, client: &Client) {
+    let line = |sku| json!({"operation": "lock", "sku": sku, "quantity": 1});
+    let lines = json!([{"sku": "10000001", "quantity": 2}, {"variant_id": 70_000, "quantity": 1}]);
+    for (path, body) in [
+        (
+            "/v1/stocks/1/0/lock",
+            json!({"request_id": "a", "quantity": 1, "order_id": "a"}),
+        ),
+        (
+            "/v1/stocks/1/0/lock",
+            json!({"request_id": "a", "quantity": 1, "order_id": "a"}),
+        ),
+        (
+            "/v1/stocks/1/0/remove",
+            json!({"request_id": "b", "quantity": 1}),
+        ),
+        (
+            "/v1/operations",
+            json!({"request_id": "c", "operations": [line("10000001"), line("10060000")]}),
+        ),
+        (
+            "/v1/orders/d/lock",
+            json!({"request_id": "d", "expires_in": 900, "lines": lines}),
+        ),
+        (
+            "/v1/orders/d/extend",
+            json!({"request_id": "e", "expires_in": 900}),
+        ),
+        ("/v1/orders/d/reserve", json!({"request_id": "f"})),
+        ("/v1/orders/d/deduct", json!({"request_id": "g"})),
+        (
+            "/v1/stocks",
+            json!({"records": [{"sku": "new", "stock": 1}, {"sku": "newer", "stock": 1}]}),
+        ),
+    ] {
+        jobs.run(path, 1, client.post(path, body)).await.ok();
+    }
+    let repeated = client.put("/v1/stocks/1/0", json!({"product_id": 0, "stock": 1000}));
+    jobs.run("a repeated PUT", 1, repeated).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_job_reads_more_than_it_needs_of_large_tables_on_mariadb() {
+    check(Tables::mariadb(120_000).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_job_reads_more_than_it_needs_of_large_tables_on_sqlite() {
+    own_process!();
+    check(Tables::sqlite(120_000).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes"]
+async fn no_job_reads_more_than_it_needs_of_a_million_rows_on_mariadb() {
+    check(Tables::mariadb(1_000_000).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "takes minutes"]
+async fn no_job_reads_more_than_it_needs_of_a_million_rows_on_sqlite() {
+    own_process!();
+    check(Tables::sqlite(1_000_000).await).await;
+}

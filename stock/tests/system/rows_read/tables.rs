@@ -1,0 +1,92 @@
+//! Large tables, and a meter for what the database reads of them.
+
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection, SqliteConnection};
+
+use crate::support::backends::Backend;
+
+/// Fills the tables from `seq`, which has the numbers from 1 to `$N`.
+///
+/// Record 1 has every second log entry, and all holds, of which only the last one is open. The last record is the only
+/// one in warehouse 9, and the only one that is running out. The first 100 entries and holds are from 2020.
+const FILL: [&str; 4] = [
+    "INSERT INTO product_stocks (id, product_id, variant_id, warehouse_id, stock, available_stock,
+        locked_stock, held_locked, version)
+    SELECT seq, seq - seq % 10, seq, 9 * (seq = $N), 1000 - 999 * (seq = $N), 1000 - 999 * (seq = $N) - (seq = 1),
+        seq = 1, seq = 1, ($N / 2 - 1) * (seq = 1)
+    FROM $SEQ",
+    "INSERT INTO stock_skus (sku, variant_id) SELECT seq + 10000000, seq FROM $SEQ",
+    "INSERT INTO product_stock_logs (id, stock_id, variant_id, warehouse_id, request_id, position, action, quantity,
+        before_stock, before_available, before_locked, before_reserved,
+        after_stock, after_available, after_locked, after_reserved, version, created_at)
+    SELECT seq, seq - (seq - 1) * (seq % 2), seq - (seq - 1) * (seq % 2), 0, seq + 10000000, 0, 'reset', 1000,
+        0, 0, 0, 0, 1000, 1000, 0, 0, (seq - 1) * (seq % 2) / 2, $TIME
+    FROM $SEQ",
+    "INSERT INTO stock_holds (id, order_id, stock_id, variant_id, warehouse_id, locked, reserved, state,
+        created_at, updated_at)
+    SELECT seq, seq + 10000000, 1, 1, 0, seq = $N, 0, CASE seq WHEN $N THEN 'open' ELSE 'closed' END, $TIME, $TIME
+    FROM $SEQ",
+];
+
+const TIME: &str =
+    "CASE WHEN seq <= 100 THEN '2020-01-01 00:00:00.000' ELSE '2024-01-01 00:00:00.000' END";
+
+/// The unit of the meter on SQLite is a page of the file.
+const PAGE_BYTES: u64 = 4_096;
+
+/// A database with this many rows in each table.
+pub(super) struct Tables {
+    pub(super) backend: Backend,
+    pub(super) rows: u64,
+}
+
+impl Tables {
+    pub(super) async fn mariadb(rows: u64) -> Self {
+        let backend = Backend::own_server().await;
+        let mut connection = MySqlConnection::connect(&backend.url).await.unwrap();
+        for sql in fill(rows, &format!("seq_1_to_{rows}")) {
+            connection.execute(sql).await.unwrap();
+        }
+        Self { backend, rows }
+    }
+
+    pub(super) async fn sqlite(rows: u64) -> Self {
+        let backend = Backend::sqlite().await;
+        let mut connection = SqliteConnection::connect(&backend.url).await.unwrap();
+        let numbers = format!(
+            "(WITH RECURSIVE numbers (seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM numbers LIMIT {rows}) \
+             SELECT seq FROM numbers)"
+        );
+        for sql in fill(rows, &numbers) {
+            connection.execute(sql).await.unwrap();
+        }
+        // A later checkpoint would count as reading.
+        connection
+            .execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            .await
+            .unwrap();
+        Self { backend, rows }
+    }
+
+    pub(super) fn is_file(&self) -> bool {
+        self.backend.url.starts_with("sqlite:")
+    }
+
+    /// What was read so far: rows and index entries by the server, or pages of files by this process.
+    pub(super) async fn meter(&self) -> u64 {
+        if self.is_file() {
+            let counters = std::fs::read_to_string("/proc/self/io").unwrap();
+            let bytes = counters.lines().find_map(|it| it.strip_prefix("rchar: "));
+            return bytes.unwrap().parse::<u64>().unwrap() / PAGE_BYTES;
+        }
+        let sum = "SELECT SUM(CAST(variable_value AS SIGNED)) FROM information_schema.global_status
+            WHERE variable_name LIKE 'HANDLER_READ%' OR variable_name = 'HANDLER_ICP_ATTEMPTS'";
+        self.backend.by_hand(sum).await[0].unwrap().cast_unsigned()
+    }
+}
+
+fn fill(rows: u64, numbers: &str) -> [AssertSqlSafe<String>; FILL.len()] {
+    FILL.map(|sql| {
+        let sql = sql.replace("$N", &rows.to_string());
+        AssertSqlSafe(sql.replace("$SEQ", numbers).replace("$TIME", TIME))
+    })
+}

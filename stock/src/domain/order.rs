@@ -6,8 +6,8 @@
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{
-    Change, ExpiresIn, Intent, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId, Request,
-    RequestId, Step, WholeOrder,
+    Change, ExpiresIn, Intent, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId,
+    RefusedLine, Request, RequestId, Step, WholeOrder,
 };
 
 /// A request for a whole order: all or nothing, for at most [`MAX_ORDER_RECORDS`] records.
@@ -25,6 +25,7 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
+    pub(crate) refused_line: RefusedLine,
 }
 
 /// What happens to an order.
@@ -121,6 +122,7 @@ impl OrderRequest {
             verb,
             reason: None,
             reference: None,
+            refused_line: RefusedLine::default(),
         }
     }
 
@@ -131,14 +133,16 @@ impl OrderRequest {
         self
     }
 
-    /// The index of the first line that may lock this record.
-    pub(crate) fn line_of(&self, key: StockKey) -> Option<usize> {
+    /// The record of each line, in its first warehouse.
+    pub(crate) fn line_keys(&self) -> Vec<StockKey> {
         let Verb::Lock { lines, .. } = &self.verb else {
-            return None;
+            return Vec::new();
         };
-        lines.iter().position(|line| {
-            line.variant_id == key.variant_id && line.warehouse_ids.contains(&key.warehouse_id)
-        })
+        let key = |line: &OrderLine| StockKey {
+            variant_id: line.variant_id,
+            warehouse_id: line.warehouse_ids.first().copied().unwrap_or_default(),
+        };
+        lines.iter().map(key).collect()
     }
 
     /// The request for a repository. It names the records of lines, but not yet those of holds.
@@ -158,6 +162,7 @@ impl OrderRequest {
             Verb::Extend(time) => (Vec::new(), Some(step(Operation::Lock, Some(*time)))),
         };
         let mut request = Request::batch(changes).id(self.request_id.clone());
+        request.refused_line = self.refused_line.clone();
         request.order = Some(Box::new(WholeOrder {
             order_id: self.order_id.clone(),
             step,

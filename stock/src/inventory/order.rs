@@ -7,7 +7,7 @@ use super::call::Call;
 use super::error::Error;
 use super::line::Line;
 use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, OrderId};
+use crate::domain::request::{ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, OrderId, RefusedLine};
 use crate::domain::unit_of_work::Answer;
 use crate::repository::BoxFuture;
 
@@ -73,15 +73,12 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// As [`apply`](Self::apply).
-    pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
-        let answer = self.repository().apply_order(request.clone()).await;
-        answer.map_err(|error| {
-            let error = Error::from(error);
-            match error.key().and_then(|key| request.line_of(key)) {
-                Some(index) => error.at(index),
-                None => error,
-            }
-        })
+    pub async fn apply_order(&self, mut request: OrderRequest) -> Result<Answer, Error> {
+        let keys = request.line_keys();
+        let refused = RefusedLine::among(keys.len());
+        request.refused_line = refused.clone();
+        let answer = self.repository().apply_order(request).await;
+        answer.map_err(|error| Error::from(error).at_record(&keys, &refused))
     }
 }
 

@@ -71,7 +71,7 @@ async fn lock_order(
             .map_err(|problem| problem.with_sku(skus.of(key)))
     })?;
     let request = body.request(order_id, Verb::Lock { lines, expires_in }, &sent)?;
-    let answer = carry_out(&app, permit, request, &skus).await;
+    let answer = answer_order(&app, permit, request, &skus).await;
     answer.map_err(|problem| skus.name_in(problem, &keys))
 }
 
@@ -94,7 +94,7 @@ macro_rules! verb {
         ) -> Answered {
             let verb: fn(&$body) -> Result<Verb, Problem> = $verb;
             let request = body.request(OrderId::new(&path.order_id)?, verb(&body)?, &sent)?;
-            carry_out(&app, permit, request, &NamedSkus::default()).await
+            answer_order(&app, permit, request, &NamedSkus::default()).await
         }
     };
 }
@@ -136,7 +136,7 @@ verb! {
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::verb
 }
 
-async fn carry_out(
+async fn answer_order(
     app: &App,
     permit: OwnedSemaphorePermit,
     request: OrderRequest,

@@ -99,5 +99,8 @@ pub(crate) async fn a_refusal_names_its_line(inventory: &Inventory) {
             "{error}"
         );
     }
+    let lines = [("SCARCE", 1), ("PLENTY", 1), ("SCARCE", 2), ("SCARCE", 2)];
+    let error = inventory.order("7").lock(lines).await.unwrap_err();
+    assert_eq!(error.line(), Some(3), "{error}");
     assert_eq!(inventory.get("PLENTY").await.unwrap().available(), 100);
 }

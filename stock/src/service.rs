@@ -1,8 +1,8 @@
 //! The HTTP service.
 //!
 //! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `creation`,
-//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs` makes the OpenAPI
-//! description from the handlers.
+//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs`
+//! makes the OpenAPI description from the handlers.
 
 mod answer;
 mod app;

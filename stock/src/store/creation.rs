@@ -7,12 +7,10 @@ use super::conflict::Cause;
 use super::connection::Row;
 use super::skus::Binding;
 use super::statement::{Sql, Statement};
+use super::transaction::first_entry;
 use super::{Store, StoreError, Transaction};
-use crate::domain::levels::StockLevels;
-use crate::domain::log::LogEntry;
-use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::RequestId;
 
 const INSERT_SKUS: Sql = Sql {
     mysql: "INSERT INTO stock_skus (sku, variant_id)
@@ -145,23 +143,5 @@ impl Transaction {
         let entries: Vec<_> = records.iter().map(first_entry).collect();
         self.append(&entries).await?;
         Ok(records)
-    }
-}
-
-/// The log has a creation as a reset from nothing.
-fn first_entry(record: &StockRecord) -> LogEntry {
-    LogEntry {
-        stock_id: record.id,
-        key: record.key,
-        request_id: RequestId::make(),
-        position: 0,
-        order_id: None,
-        expires_in: None,
-        action: Operation::Reset,
-        quantity: Quantity::new(record.levels.stock()).expect("no level is larger than a quantity"),
-        before: StockLevels::default(),
-        after: record.levels,
-        fence: None,
-        version: record.version,
     }
 }

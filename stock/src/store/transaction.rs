@@ -8,7 +8,7 @@ use crate::domain::hold::{Held, Hold};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::{LogEntry, LogSummary};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
-use crate::domain::record::{RowWrite, StockRow};
+use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{OrderId, RequestId};
 use crate::domain::unit_of_work::Writes;
 
@@ -115,21 +115,7 @@ impl Transaction {
             .await?
             .pop()
             .ok_or(Cause::RowMissing)?;
-        let creation = LogEntry {
-            stock_id: row.record.id,
-            key,
-            request_id: RequestId::make(),
-            position: 0,
-            order_id: None,
-            expires_in: None,
-            action: Operation::Reset,
-            quantity: stock,
-            before: StockLevels::default(),
-            after: row.record.levels,
-            fence: None,
-            version: row.record.version,
-        };
-        self.append(&[creation]).await?;
+        self.append(&[first_entry(&row.record)]).await?;
         Ok(row)
     }
 
@@ -247,6 +233,24 @@ impl Transaction {
 
     async fn write_all(&mut self, statement: Statement<'_>, rows: usize) -> Result<(), StoreError> {
         all_written(self.session.execute(statement).await?, rows)
+    }
+}
+
+/// The log has the creation of a record as a reset from nothing.
+pub(super) fn first_entry(record: &StockRecord) -> LogEntry {
+    LogEntry {
+        stock_id: record.id,
+        key: record.key,
+        request_id: RequestId::make(),
+        position: 0,
+        order_id: None,
+        expires_in: None,
+        action: Operation::Reset,
+        quantity: Quantity::new(record.levels.stock()).expect("no level is larger than a quantity"),
+        before: StockLevels::default(),
+        after: record.levels,
+        fence: None,
+        version: record.version,
     }
 }
 

@@ -1,17 +1,47 @@
-//! An inventory service on database transactions and distributed locks.
+//! The stock of a shop, as a library and as a service, on SQLite, MariaDB or MySQL. It never oversells.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use stock::Inventory;
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), stock::Error> {
+//! # let folder = tempfile::tempdir().unwrap();
+//! # std::env::set_current_dir(&folder).unwrap();
+//! let inventory = Inventory::builder("sqlite:shop.db").open().await?;
+//! inventory.create("TEE-M", 10).await?;
+//!
+//! // Two shirts are locked for 15 minutes, and then paid. A request that is repeated with its id counts once.
+//! let minutes = Duration::from_secs(15 * 60);
+//! inventory.order("42").lock([("TEE-M", 2)]).expires_in(minutes).request_id("42-lock").await?;
+//! inventory.order("42").reserve().request_id("42-paid").await?;
+//! assert_eq!(inventory.get("TEE-M").await?.available(), 8);
+//! # Ok(())
+//! # }
+//! ```
 //!
 //! A stock record has the units of a variant in a warehouse: available, locked for an order, or reserved for a paid
-//! one. Seven operations move units between these [`levels`]. An order can [`hold`] units until it is paid, or for a
-//! limited time. A [`StockRepository`](repository::StockRepository) carries out a [`request`] of one or several
-//! changes, all or nothing. A repeated request is carried out only once. Each change has a log entry in the same
-//! transaction. Different kinds of repositories can share one database.
+//! one. Operations move units between these [`levels`]. Each request is all or nothing, and each change has a log entry
+//! in the same transaction.
+//!
+//! | to | use |
+//! |---|---|
+//! | choose locks, cache and repository | [`Inventory::builder`] |
+//! | name a record in another warehouse, or by its ids | [`RecordName`] |
+//! | create many records | [`Inventory::create_all`] |
+//! | lock, pay, cancel or ship an order | [`Inventory::order`] |
+//! | book deliveries and losses | [`Inventory::add`], [`Inventory::remove`] |
+//! | carry out any operations together | [`Inventory::apply`] |
+//! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] |
+//! | tell a sold-out article from an outage | [`Error::code`] |
 //!
 //! Locks only keep writers in order. The database keeps the stock correct: every writer locks the row, and updates it
 //! only if its version is unchanged. So a failed lock costs a retry, and never a unit. Each change stores the fencing
 //! token of its lease, so a writer with an older lease is refused and tries again.
 //!
-//! Reading order: [`domain`] (plain data and arithmetic), [`store`] (the database), [`repository`] (requests on the
-//! database), [`settings`], [`instance`] (all parts together), [`service`] (HTTP).
+//! The modules, from the bottom: [`domain`] (plain data and arithmetic), [`store`] (the database), [`repository`]
+//! (requests on the database), [`instance`] (all parts together), [`inventory`] (the front door), [`service`] (HTTP).
 
 pub mod cache;
 // In a separate crate, the program would contain most of the library again, and take a minute to build.

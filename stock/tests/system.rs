@@ -10,6 +10,7 @@ mod deployment;
 mod documents;
 mod galera;
 pub(crate) mod outages;
+mod python;
 mod restore;
 #[cfg(target_os = "linux")]
 mod rows_read;

@@ -24,6 +24,9 @@ const LUA: &[&str] = &[
 /// The modules of the page. Their folder has the rules of ESLint and TypeScript.
 const JAVASCRIPT: &str = "stock/src/service/page/js";
 
+/// The Python files that `ruff` checks, by the rules in `ruff.toml`.
+const PYTHON: [&str; 1] = ["stock/tests/system/python_client.py"];
+
 /// Runs every check. Stops at the first failure.
 ///
 /// # Errors
@@ -47,6 +50,15 @@ pub(crate) fn check_all() -> anyhow::Result<()> {
         .args(["--project", JAVASCRIPT])
         .current_dir(root()))?;
     let python = install_while_building(python::environment, check_crates)?;
+    announce("Python");
+    for check in [&["check"][..], &["format", "--check"]] {
+        let mut ruff = Command::new(python.with_file_name("ruff"));
+        run(ruff
+            .args(check)
+            .arg("--no-cache")
+            .args(PYTHON)
+            .current_dir(root()))?;
+    }
     announce("dependencies");
     // Advisories are left out. They need a network, and would fail unrelated changes.
     let deny = python.with_file_name("cargo-deny");

@@ -50,8 +50,9 @@ impl Instance {
     ///
     /// # Errors
     ///
-    /// [`SettingsError`] for settings that contradict each other, and for other lock nodes than those of the other
-    /// instances. Otherwise the error names the server that does not answer, and the cause. All parts are closed again.
+    /// [`SettingsError`](crate::settings::SettingsError) for settings that contradict each other, and for other lock
+    /// nodes than those of the other instances. Otherwise the error names the server that does not answer, and the
+    /// cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         failpoint::plant();
         let database = settings.database()?;

@@ -1,7 +1,7 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
 //! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `order`, `goods` and
-//! `requests` (changes), `lists`, `error`.
+//! `requests` (changing records), `lists`, `changes` (the feed), `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -10,6 +10,7 @@
 
 mod builder;
 mod call;
+mod changes;
 mod create;
 mod error;
 mod goods;

@@ -109,10 +109,9 @@ impl Feed {
             None => Head::default(),
         };
         let began = Instant::now();
-        let head = async { Ok(app.inventory.instance().store().feed_head(&earlier).await?) };
         let reading = Reading {
             began,
-            head: app.read(head).await?,
+            head: app.read(app.inventory.feed_head(&earlier)).await?,
             ended: Instant::now(),
             page: Mutex::default(),
         };
@@ -130,12 +129,10 @@ impl Reading {
         }
         let page = self.page(after).await;
         let read = async {
-            let store = app.inventory.instance().store();
-            let Some(changes) = store.changes(&page.after, &self.head).await? else {
+            let Some(changes) = app.inventory.changes(&page.after, &self.head).await? else {
                 return Ok(None);
             };
-            let items = app.inventory.with_skus(changes.entries, |it| it.entry.key);
-            let items = items.await?.into_iter().map(Into::into).collect();
+            let items = changes.items.into_iter().map(Into::into).collect();
             Ok(Some(Delivery::new(items, changes.next)))
         };
         let changes = page.changes.get_or_try_init(|| app.read(read)).await?;

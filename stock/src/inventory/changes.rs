@@ -1,0 +1,36 @@
+//! Reads the change feed, with the SKU of each change.
+
+use super::Inventory;
+use super::error::Error;
+use crate::domain::log::NotedEntry;
+use crate::domain::sku::WithSku;
+use crate::store::changes::{ChangeCursor, Head};
+
+/// A page of the feed.
+pub(crate) struct ChangePage {
+    pub(crate) items: Vec<WithSku<NotedEntry>>,
+    pub(crate) next: ChangeCursor,
+}
+
+impl Inventory {
+    /// Returns how far consumers can read the log. `earlier` is the result of the previous call.
+    pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, Error> {
+        Ok(self.store().feed_head(earlier).await?)
+    }
+
+    /// Returns the next changes between a cursor and the head. `None` if some of them were pruned.
+    pub(crate) async fn changes(
+        &self,
+        after: &ChangeCursor,
+        head: &Head,
+    ) -> Result<Option<ChangePage>, Error> {
+        let Some(changes) = self.store().changes(after, head).await? else {
+            return Ok(None);
+        };
+        let items = self.with_skus(changes.entries, |logged| logged.entry.key);
+        Ok(Some(ChangePage {
+            items: items.await?,
+            next: changes.next,
+        }))
+    }
+}

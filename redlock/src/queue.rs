@@ -15,7 +15,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 pub(crate) use self::backoff::{Backoff, Refusal};
-use self::fairness::Fairness;
+use self::fairness::{Fairness, MEMORY};
 use self::pauses::Pauses;
 use self::retry::Retry;
 use self::ticket::Waiter;
@@ -53,6 +53,8 @@ struct Waiting {
     /// The claim that was released last, and since when the answers to this release are awaited.
     released: Option<Arc<Claim>>,
     releasing_since: Option<Moment>,
+    /// Whether that claim was held for so long that this process has forgotten who else wants the lock.
+    was_held_long: bool,
     /// Subscriptions to releases by other processes, while a task waits for one. Locks work without them, but waiters
     /// then poll.
     subscriptions: Vec<Box<dyn Send + Sync>>,
@@ -97,6 +99,7 @@ impl WaitQueue {
                 let waiting = queue.waiting.get_or_insert_default();
                 (waiting.released, waiting.releasing_since) =
                     (Some(Arc::clone(lease.claim())), Some(now));
+                waiting.was_held_long = now.since(lease.claimed_at()) >= MEMORY;
                 waiting.retry = Retry::default();
             }
             next

@@ -9,7 +9,7 @@ use crate::key_cache::KeyCache;
 /// Longest time that a process lets others go first. Then it asks again, even without release notices.
 pub(super) const YIELD: Duration = Duration::from_millis(100);
 /// How long a lock counts as contended after another process held it or waited for it.
-const MEMORY: Duration = Duration::from_secs(1);
+pub(super) const MEMORY: Duration = Duration::from_secs(1);
 
 /// What this process knows about other processes that want the same locks.
 #[derive(Default)]

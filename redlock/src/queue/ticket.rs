@@ -218,10 +218,11 @@ impl<'a> Ticket<'a> {
         if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
             return Look::Wait(left.min(RECHECK));
         }
-        // Wait for the nodes to report other waiters. Without recent contention this is not worth a round trip.
+        // Wait for the nodes to report other waiters. After a short lease without contention this is not worth a round trip.
+        let may_be_wanted = is_contended || waiting.was_held_long;
         let since = waiting
             .releasing_since
-            .filter(|_| is_contended && chance == Chance::OneOfMany);
+            .filter(|_| may_be_wanted && chance == Chance::OneOfMany);
         let node_timeout = self.queue.nodes.limits.node_timeout;
         match since.and_then(|since| node_timeout.checked_sub(now.since(since))) {
             Some(left) => Look::Wait(left.max(Duration::from_millis(1))),

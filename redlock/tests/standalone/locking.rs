@@ -5,4 +5,5 @@ mod futures;
 mod handover;
 mod options;
 mod shared;
+mod turns;
 mod without_notices;

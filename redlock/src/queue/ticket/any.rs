@@ -190,7 +190,7 @@ impl Ticket<'_> {
     fn look_as_alternative(&self, now: Moment) -> (Look, Option<Moment>) {
         self.queue.with(self.keys, |queue| {
             // The task always waits for the answer to a release, which tells of other processes.
-            // Otherwise a process that takes a name again at once could keep it for ever.
+            // Meanwhile it can take another name.
             let is_contended = true;
             let look = self.look_in(queue, Chance::OneOfMany, is_contended, now);
             let due_at = queue.waiting.get_or_insert_default().retry.due_at();

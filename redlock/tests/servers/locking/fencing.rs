@@ -241,6 +241,7 @@ async fn a_floor_gets_past_a_token_that_the_nodes_have_forgotten() {
 #[tokio::test]
 async fn a_lock_and_its_release_cost_one_command_each_at_most() {
     let servers = RedisServer::fleet(5).await.unwrap();
+    let started = std::time::Instant::now();
     let redlock = connected(&servers).await;
     redlock
         .lock("order:42")
@@ -262,9 +263,11 @@ async fn a_lock_and_its_release_cost_one_command_each_at_most() {
     assert!(redlock.close(5 * SECOND).await);
     for (server, before) in servers.iter().zip(before) {
         let sent = scripts_run(server).await - before;
+        // Every five seconds, a client tells the node its `max_ttl`.
+        let told = started.elapsed().as_secs() / 5;
         // A release that waits for the node may travel with the next acquire.
         assert!(
-            (1..=200).contains(&sent),
+            (1..=200 + told).contains(&sent),
             "100 locks, 100 releases in {sent} commands"
         );
         let all = command(server, &["INFO", "commandstats"]).await;

@@ -2,9 +2,12 @@
 
 mod admin;
 mod backup;
+mod beside;
 mod demo;
+mod export;
 mod health;
 mod help;
+mod import;
 mod line_ends;
 mod logging;
 mod resident;
@@ -38,7 +41,7 @@ const STATUSES: &str = "\
 Exit status:
   0  success
   1  failure, or a failed check (demo: oversold with locks; health: not ready; reconcile: a record
-     disagrees)
+     disagrees; import: a row is invalid or refused)
   2  invalid settings";
 
 /// An inventory service that never oversells, however many buyers want one article at once.
@@ -53,6 +56,10 @@ struct Cli {
 enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
+    #[command(mut_args = help::show_only_settings(beside::FLAG_PREFIXES))]
+    Import(import::Import),
+    #[command(mut_args = help::show_only_settings(beside::FLAG_PREFIXES))]
+    Export(export::Export),
     Config(Show),
     #[command(mut_args = help::show_only_settings(&["bind", "tls"]))]
     Health(health::Health),
@@ -95,6 +102,8 @@ impl Command {
     fn settings(&self) -> Settings {
         match self {
             Self::Serve(serve) => serve.settings.clone(),
+            Self::Import(import) => import.settings.clone(),
+            Self::Export(export) => export.settings.clone(),
             Self::Config(show) => show.settings.clone(),
             Self::Health(health) => health.settings.clone(),
             Self::Migrate(migrate) => migrate.settings.clone(),
@@ -213,6 +222,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
     match command {
         Command::Serve(_) => return serve::serve(&settings, &tokens).await,
         Command::Demo(demo) => return demo.run(settings).await,
+        Command::Import(import) => return import.run().await,
         Command::Health(health) => return health.run(&settings).await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
         Command::Residents(residents) => return residents.run(&settings).await,
@@ -220,6 +230,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
             matches.subcommand_matches("config").unwrap_or(matches),
             show.json,
         )?,
+        Command::Export(_) => export::export(&settings).await?,
         Command::Migrate(_) => admin::migrate(&settings).await?,
         Command::Backup(backup) => backup.run().await?,
         Command::Restore(restore) => restore.run().await?,

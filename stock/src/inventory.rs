@@ -20,6 +20,7 @@ mod name;
 mod order;
 mod requests;
 mod skus;
+mod stored;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -50,6 +50,7 @@ pub mod cli;
 pub mod domain;
 pub mod expiry;
 mod failpoint;
+mod files;
 pub mod instance;
 pub mod inventory;
 pub mod metrics;

@@ -15,6 +15,7 @@ pub(crate) mod every_database;
 pub(crate) mod expiry;
 pub(crate) mod failpoints;
 pub(crate) mod figures;
+pub(crate) mod files;
 pub(crate) mod followed;
 pub(crate) mod http;
 pub(crate) mod inventory;

@@ -36,6 +36,7 @@ const STOCK: House = House {
     layers: &[
         &["cli"],
         &["service"],
+        &["files"],
         &["inventory"],
         &["instance"],
         &["expiry", "retention"],

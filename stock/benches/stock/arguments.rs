@@ -8,7 +8,7 @@ use clap::Parser;
 use stock::settings::RestartGuard;
 use testkit::{RedisServer, SqlServer};
 
-use super::{BURST, Contender, Plan, Scene, Sheet, feed, run};
+use super::{BURST, Contender, Imported, Plan, Scene, Sheet, feed, import, run};
 
 /// Databases to measure on.
 #[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
@@ -54,6 +54,9 @@ struct Arguments {
     /// The length of bursts in seconds, 1 to 600.
     #[arg(long, default_value_t = BURST.as_secs(), value_parser = clap::value_parser!(u64).range(1..=600))]
     burst_seconds: u64,
+    /// Measures only `stock import`, with 100,000 and 1,000,000 rows on MariaDB. A run of all scenes includes it.
+    #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json"])]
+    import: bool,
     /// Also writes all figures to this file, as JSON.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -69,6 +72,9 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     if !arguments.bench {
         eprintln!("measures only when started by `cargo bench -p stock`");
         return Ok(());
+    }
+    if arguments.import {
+        return measure_import().await;
     }
     let mut sheets = Vec::new();
     let (nodes, levels) = tokio::try_join!(RedisServer::fleet(5), RedisServer::start())?;
@@ -96,10 +102,31 @@ pub(super) async fn measure() -> anyhow::Result<()> {
         std::fs::write(path, serde_json::to_vec_pretty(&sheets)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
+    if arguments.includes_import() {
+        measure_import().await?;
+    }
+    Ok(())
+}
+
+/// Gives each file a new server, so that neither import finds the rows of the other.
+async fn measure_import() -> anyhow::Result<()> {
+    let mut figures = Vec::new();
+    for rows in import::SIZES {
+        let (_server, database) = start(Engine::Mariadb).await?;
+        let imported = Imported::measure(&database, rows).await?;
+        println!("{imported}");
+        figures.push(imported);
+    }
+    println!("{}", figures[1].compared_with(&figures[0]));
     Ok(())
 }
 
 impl Arguments {
+    fn includes_import(&self) -> bool {
+        let has_mariadb = self.database.is_none() && self.engine.contains(&Engine::Mariadb);
+        has_mariadb && self.scene.len() == Scene::ALL.len()
+    }
+
     async fn run(
         &self,
         database: String,

@@ -29,6 +29,7 @@ mod contender;
 mod count;
 mod database;
 pub(crate) mod feed;
+mod import;
 mod instance;
 mod orders;
 mod over_http;
@@ -44,6 +45,7 @@ use stock::settings::RestartGuard;
 
 pub(crate) use self::child::INSTANCE;
 pub(crate) use self::contender::Contender;
+pub(crate) use self::import::Imported;
 pub(crate) use self::instance::serve;
 pub(crate) use self::orders::Scene;
 pub(crate) use self::sheet::Sheet;

@@ -2,5 +2,6 @@
 
 mod commands;
 mod demo;
+mod files;
 mod secrets;
 mod warnings;

@@ -9,7 +9,7 @@ use testkit::{RedisServer, SqlServer};
 use tokio::process::Command;
 
 use crate::support::backends::Backend;
-use program::{Contender, INSTANCE, Plan, Scene};
+use program::{Contender, INSTANCE, Imported, Plan, Scene};
 
 #[path = "../../benches/stock/main.rs"]
 mod program;
@@ -194,4 +194,17 @@ async fn the_feed_is_measured_with_and_without_consumers() {
     let table = table.await.unwrap();
     println!("{table}");
     assert!(table.contains("half are repeats"), "{table}");
+}
+
+#[tokio::test]
+async fn the_import_is_measured_with_its_rate_and_its_memory() {
+    let backend = Backend::mariadb().await;
+    let imported = Imported::measure(&backend.url, 1_500).await.unwrap();
+    let line = imported.to_string();
+    assert!(
+        line.contains("1500 rows in") && line.contains("peak memory"),
+        "{line}"
+    );
+    let records = backend.by_hand("SELECT COUNT(*) FROM product_stocks").await;
+    assert_eq!(records, [Some(1_500)]);
 }

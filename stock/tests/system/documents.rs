@@ -38,6 +38,26 @@ stock() {
 }
 "#;
 
+/// Prepares a shell with the program, and a folder with the sample file where the repository has it.
+fn shell_with_stock(port: &Port) -> String {
+    let program = Path::new(env!("CARGO_BIN_EXE_stock"));
+    let (programs, port) = (program.parent().unwrap().display(), port.number());
+    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv");
+    format!(
+        "PATH='{programs}':$PATH PORT={port}; export STOCK_BIND=127.0.0.1:{port} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0
+        mkdir stock; cp '{sample}' stock/\n{STOCK}"
+    )
+}
+
+#[test]
+fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
+    for path in ["stock/README.md", "stock/docs/files.md"] {
+        let port = Port::draw().unwrap();
+        let here = format!(":{}", port.number());
+        Document::read(path).run(&shell_with_stock(&port), &[(":8080", &here)]);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_all_documents_work() {
     let (nodes, cache, database) = tokio::join!(
@@ -54,14 +74,7 @@ async fn the_commands_of_all_documents_work() {
         database.query("", statement).await.unwrap();
     }
     let port = Port::draw().unwrap();
-    let programs = Path::new(env!("CARGO_BIN_EXE_stock"))
-        .parent()
-        .unwrap()
-        .display();
-    let before = format!(
-        "PATH='{programs}':$PATH PORT={0}; export STOCK_BIND=127.0.0.1:{0} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0\n{STOCK}",
-        port.number()
-    );
+    let before = shell_with_stock(&port);
     let here = [
         (
             "mysql://stock@db/stock DATABASE_PASSWORD=…",

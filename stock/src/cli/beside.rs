@@ -1,0 +1,62 @@
+//! An inventory for a command that runs beside the instances of the service.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::cache;
+use crate::instance::{Instance, Mode};
+use crate::inventory::Inventory;
+use crate::settings::{RepositoryKind, Settings};
+use crate::store::DatabaseUrl;
+
+/// The flags of the settings that such a command uses.
+pub(super) const FLAG_PREFIXES: &[&str] = &[
+    "database-url",
+    "database-password",
+    "no-migrate",
+    "redis",
+    "redlock-nodes",
+    "repository",
+];
+
+/// How long to wait for the Redis of the cache.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Opens the inventory, and waits until the database has the orders that were answered so far.
+pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
+    let mut settings = settings.clone();
+    // Requests for many records take no leases, so lock nodes would only be one more thing to fail.
+    if settings.repository == RepositoryKind::Redlock {
+        settings.repository = RepositoryKind::RowLock;
+    }
+    settings.cache_capacity = 0;
+    settings.cache_warm.clear();
+    settings.retention = None;
+    let inventory = Inventory::from(Instance::open(&settings, Mode::Service).await?);
+    inventory.write_back().await?;
+    Ok(inventory)
+}
+
+/// Waits until the shared Redis has told the instances of all changes so far. False if it does not
+/// answer.
+pub(super) async fn tell_caches(inventory: &Inventory) -> bool {
+    match inventory.instance().cache() {
+        Some(cache) => cache.flush(PATIENCE).await,
+        None => true,
+    }
+}
+
+/// Waits until instances without a shared Redis have dropped the records that they had cached.
+pub(super) async fn outwait_caches(settings: &Settings) {
+    if settings.redis_host.is_none() {
+        tokio::time::sleep(cache::Settings::default().blind).await;
+    }
+}
+
+/// The SQLite file of these settings, if it does not exist.
+pub(super) fn missing_file(settings: &Settings) -> anyhow::Result<Option<PathBuf>> {
+    Ok(match settings.database()? {
+        DatabaseUrl::Sqlite(file) if matches!(file.path.try_exists(), Ok(false)) => Some(file.path),
+        _ => None,
+    })
+}

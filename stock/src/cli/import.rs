@@ -1,0 +1,179 @@
+//! `stock import`: creates and resets records from a CSV file.
+
+mod screen;
+mod tally;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use clap::Args;
+use encoding_rs::Encoding;
+
+use self::screen::Screen;
+use super::beside;
+use super::signals::Signals;
+use crate::files::{self, NamedColumn, NamedWarehouse, Source, StockFile, Survey};
+use crate::inventory::Inventory;
+use crate::settings::{RepositoryKind, Secret, Settings};
+
+/// Creates and resets records from a CSV file. Without --apply, it only says what would change.
+///
+/// Reads the files of `stock export`, Shopify, WooCommerce, Magento, Medusa and Vendure, and any
+/// other with a header. Give it the settings of the running instances, so that their caches learn
+/// of the changes. The exit status is 1 if a row is invalid or refused.
+#[derive(Debug, Args)]
+pub(crate) struct Import {
+    /// The file, or - for standard input.
+    file: PathBuf,
+    /// Make the changes.
+    #[arg(long)]
+    apply: bool,
+    /// Apply the valid rows even if others are invalid.
+    #[arg(long)]
+    skip_invalid: bool,
+    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
+    #[arg(long, value_name = "NAME=HEADER")]
+    column: Vec<NamedColumn>,
+    /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.
+    #[arg(long, value_name = "NAME=NUMBER")]
+    warehouse: Vec<NamedWarehouse>,
+    /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
+    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    encoding: Option<&'static Encoding>,
+    /// Leave out the rows before this line, to continue an interrupted import.
+    #[arg(long, value_name = "LINE", default_value_t = 1)]
+    from_line: u64,
+    #[command(flatten)]
+    pub(crate) settings: Settings,
+}
+
+impl Import {
+    pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
+        let file = self.open_file().with_context(|| self.file_name())?;
+        // A dry run leaves no new database behind.
+        let is_missing = !self.apply && beside::missing_file(&self.settings)?.is_some();
+        let scratch = is_missing.then(tempfile::tempdir).transpose()?;
+        let mut settings = self.settings.clone();
+        if let Some(folder) = &scratch {
+            let url = format!("sqlite:{}", folder.path().join("stock.db").display());
+            settings.database_url = Some(Secret::from(url));
+            settings.repository = RepositoryKind::RowLock;
+            settings.redis_host = None;
+            (settings.migrate, settings.no_migrate) = (true, false);
+        }
+        let inventory = beside::open(&settings).await?;
+        let status = self.import(&inventory, &file).await;
+        inventory.close().await;
+        status
+    }
+
+    fn open_file(&self) -> anyhow::Result<StockFile> {
+        let source = if self.file == Path::new("-") {
+            Source::copy_of(io::stdin().lock(), self.encoding)?
+        } else {
+            Source::open(&self.file, self.encoding)?
+        };
+        Ok(StockFile::new(source, &self.column, &self.warehouse)?)
+    }
+
+    fn file_name(&self) -> String {
+        if self.file == Path::new("-") {
+            return "standard input".into();
+        }
+        self.file.display().to_string()
+    }
+
+    async fn import(&self, inventory: &Inventory, file: &StockFile) -> anyhow::Result<ExitCode> {
+        let mut signals = Signals::listen()?;
+        let mut screen = Screen::new(file, &self.settings.database()?)?;
+        let survey = Survey::take(inventory, file, self.from_line, || screen.advance());
+        let survey = unless_interrupted(&mut signals, survey).await;
+        let survey =
+            survey.with_context(|| format!("nothing of {} is applied", self.file_name()))?;
+        let mut import = files::Import::new(inventory, file, &survey)?;
+        let is_allowed = self.skip_invalid || !survey.has_invalid_rows;
+        if self.apply && is_allowed {
+            screen.begin("applying");
+            let applied = self
+                .apply_all(inventory, &mut import, &mut screen, &mut signals)
+                .await;
+            if screen.tally.resets > 0 {
+                beside::outwait_caches(&self.settings).await;
+            }
+            screen.sum_up_applied(&survey);
+            applied?;
+        } else {
+            screen.begin("comparing");
+            while let Some(report) = unless_interrupted(&mut signals, import.plan()).await? {
+                screen.show(&report);
+                if !self.apply {
+                    screen.list_changes(&report);
+                }
+            }
+            screen.sum_up_planned(&survey, is_allowed);
+        }
+        Ok(ExitCode::from(u8::from(screen.tally.has_problems())))
+    }
+
+    /// Applies batch after batch. A signal stops it between two of them.
+    async fn apply_all(
+        &self,
+        inventory: &Inventory,
+        import: &mut files::Import<'_>,
+        screen: &mut Screen<'_>,
+        signals: &mut Signals,
+    ) -> anyhow::Result<()> {
+        let mut done = self.from_line.saturating_sub(1);
+        let mut are_caches_told = true;
+        loop {
+            let planned = unless_interrupted(signals, import.plan()).await;
+            let Some(mut report) = planned.with_context(|| stopped_after(done))? else {
+                return Ok(());
+            };
+            import.apply(&mut report).await.with_context(|| {
+                let (stopped, last) = (stopped_after(done), report.last_line);
+                format!("{stopped}; some rows up to line {last} may be applied")
+            })?;
+            done = report.last_line;
+            screen.show(&report);
+            // Without this wait, a fast import would overflow the queue of messages.
+            if are_caches_told && !beside::tell_caches(inventory).await {
+                are_caches_told = false;
+                screen.warn(STALE_CACHES);
+            }
+        }
+    }
+}
+
+/// Runs a step that changes nothing, until a signal comes.
+async fn unless_interrupted<T>(
+    signals: &mut Signals,
+    step: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    tokio::select! {
+        biased;
+        _ = signals.next() => anyhow::bail!("interrupted"),
+        outcome = step => outcome,
+    }
+}
+
+const STALE_CACHES: &str = "the Redis of the cache does not answer, so instances may show old \
+    levels for some minutes; run `stock cache clear` after the import";
+
+fn stopped_after(line: u64) -> String {
+    match line {
+        0 => "stopped before the first row".into(),
+        _ => format!(
+            "stopped after line {line}, the last applied one (continue with --from-line {})",
+            line + 1
+        ),
+    }
+}
+
+fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
+    Encoding::for_label_no_replacement(name.as_bytes()).ok_or(
+        "expected an encoding such as windows-1252, iso-8859-15, macintosh, gbk or shift_jis",
+    )
+}

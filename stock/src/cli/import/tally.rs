@@ -1,0 +1,73 @@
+//! Counts the rows of an import by their outcome.
+
+use crate::files::Outcome;
+
+/// The words for created records, reset records and given SKUs.
+pub(super) type Tense = [&'static str; 3];
+
+pub(super) const PLANNED: Tense = ["to create", "to reset", "to get a SKU"];
+pub(super) const APPLIED: Tense = ["created", "reset", "got a SKU"];
+
+/// Each row is counted once.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    creations: u64,
+    pub(super) resets: u64,
+    namings: u64,
+    unchanged: u64,
+    blank: u64,
+    repeated: u64,
+    invalid: u64,
+    refused: u64,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, outcome: &Outcome) {
+        *match outcome {
+            Outcome::Changed(plan) if plan.creates() => &mut self.creations,
+            Outcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
+            Outcome::Changed(_) => &mut self.namings,
+            Outcome::Unchanged => &mut self.unchanged,
+            Outcome::Blank => &mut self.blank,
+            Outcome::Repeated => &mut self.repeated,
+            Outcome::Invalid(_) => &mut self.invalid,
+            Outcome::Refused(_) => &mut self.refused,
+        } += 1;
+    }
+
+    pub(super) fn changes(&self) -> u64 {
+        self.creations + self.resets + self.namings
+    }
+
+    pub(super) fn has_problems(&self) -> bool {
+        self.invalid + self.refused > 0
+    }
+
+    /// Whether there are rows, and none has a quantity.
+    pub(super) fn is_blank(&self) -> bool {
+        self.blank > 0 && self.changes() + self.unchanged == 0 && !self.has_problems()
+    }
+
+    /// One line. It leaves out rare outcomes that no row had.
+    pub(super) fn summary(&self, [create, reset, name]: Tense) -> String {
+        let usual = [
+            (self.creations, create),
+            (self.resets, reset),
+            (self.unchanged, "unchanged"),
+        ];
+        let rare = [
+            (self.namings, name),
+            (self.blank, "without a quantity"),
+            (self.repeated, "repeated"),
+            (self.invalid, "invalid"),
+            (self.refused, "refused"),
+        ];
+        let counts = usual
+            .into_iter()
+            .chain(rare.into_iter().filter(|(rows, _)| *rows > 0));
+        let counts: Vec<_> = counts
+            .map(|(rows, what)| format!("{rows} {what}"))
+            .collect();
+        counts.join(", ")
+    }
+}

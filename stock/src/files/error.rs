@@ -1,0 +1,95 @@
+//! What can be wrong with a whole file, and with one of its rows.
+
+use std::{fmt, io};
+
+/// How many characters of a cell a message repeats.
+const SHOWN: usize = 130;
+
+/// Why a file cannot be read to its end.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FileError {
+    #[error(transparent)]
+    Io(io::Error),
+    #[error("the file is empty")]
+    Empty,
+    #[error("this is {0}; save it as CSV in UTF-8")]
+    NoText(&'static str),
+    #[error("the text is UTF-8, not {0}; leave out --encoding")]
+    IsUtf8(&'static str),
+    #[error(
+        "line {line}: the text is not {encoding}; save the file as CSV in UTF-8, or name its \
+         encoding, such as --encoding windows-1252"
+    )]
+    Encoding { line: u64, encoding: &'static str },
+    #[error("line {line}: a cell begins with a quote that is never closed")]
+    OpenQuote { line: u64 },
+    #[error(
+        "line {line}: text follows the closing quote of a cell{}; a quote inside a quoted cell is \
+         written twice",
+        if line == opened { String::new() } else { format!(" that begins in line {opened}") }
+    )]
+    TextAfterQuote { line: u64, opened: u64 },
+    #[error("line {line}: the row is longer than {limit} bytes; is a closing quote missing?")]
+    LongRow { line: u64, limit: usize },
+    #[error(
+        "line {line}: no column has the names of --warehouse; use --column warehouse=HEADER, or \
+         --warehouse NUMBER for the whole file"
+    )]
+    NoWarehouses { line: u64 },
+    #[error("line {line}: {cause}")]
+    Header { line: u64, cause: String },
+}
+
+/// Unpacks a `FileError` that has passed through a reader.
+impl From<io::Error> for FileError {
+    fn from(error: io::Error) -> Self {
+        error.downcast().unwrap_or_else(Self::Io)
+    }
+}
+
+impl From<csv::Error> for FileError {
+    fn from(error: csv::Error) -> Self {
+        let text = error.to_string();
+        match error.into_kind() {
+            csv::ErrorKind::Io(error) => error.into(),
+            _ => Self::Io(io::Error::other(text)),
+        }
+    }
+}
+
+/// A message about one row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Problem {
+    /// The line of the file in which the row begins, counted from 1.
+    pub(crate) line: u64,
+    /// The header of the column. `None` if the message concerns the whole row.
+    pub(crate) column: Option<String>,
+    pub(crate) value: String,
+    pub(crate) cause: String,
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "line {}", self.line)?;
+        if let Some(column) = &self.column {
+            write!(f, ", column {}", shown(column))?;
+        }
+        write!(f, ", value {}: {}", shown(&self.value), self.cause)
+    }
+}
+
+/// Quotes text of a file for a message: shortened, and without characters that control a terminal
+/// or cannot be seen.
+pub(crate) fn shown(text: &str) -> String {
+    let mut shown = String::from("`");
+    for character in text.chars().take(SHOWN) {
+        match character {
+            '"' | '\'' | '\\' => shown.push(character),
+            _ => shown.extend(character.escape_debug()),
+        }
+    }
+    if text.chars().nth(SHOWN).is_some() {
+        shown.push('…');
+    }
+    shown + "`"
+}

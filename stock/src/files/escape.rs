@@ -1,0 +1,104 @@
+//! Writes a SKU as a cell that spreadsheets keep as text, and reads it back.
+//!
+//! An apostrophe at the start marks a cell as text. It is a mark only before text that needs one,
+//! so a SKU such as `'90s` is written and read as it is.
+
+use std::borrow::Cow;
+
+use super::number::{is_digits, is_scientific, text_of_formula};
+
+/// First characters that make a cell a formula, and the byte order mark, which readers drop.
+const NOT_TEXT: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u{FEFF}'];
+
+/// What spreadsheets write in the place of a failed formula.
+const ERRORS: [&str; 9] = [
+    "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
+];
+
+/// What a row of sums has in the place of a SKU.
+const TOTALS: [&str; 7] = [
+    "total",
+    "totals",
+    "subtotal",
+    "grand total",
+    "sum",
+    "summe",
+    "gesamt",
+];
+
+/// The cell for a SKU, with the quotes of CSV.
+pub(super) fn cell_of(sku: &str) -> Cow<'_, str> {
+    let needs_mark = takes_mark(sku) && !is_digits(sku);
+    let mark = if needs_mark { "'" } else { "" };
+    // A spreadsheet may split at semicolons, and would run what follows one.
+    if sku.contains([',', ';', '"']) {
+        return format!("\"{mark}{}\"", sku.replace('"', "\"\"")).into();
+    }
+    if needs_mark {
+        return format!("{mark}{sku}").into();
+    }
+    sku.into()
+}
+
+/// The SKU in a cell. The error says why the cell is probably none.
+pub(super) fn sku_of(cell: &str) -> Result<&str, String> {
+    let marked = cell.strip_prefix('\'').filter(|text| takes_mark(text));
+    if let Some(sku) = marked.or_else(|| text_of_formula(cell)) {
+        return Ok(sku);
+    }
+    match damage(cell) {
+        None => Ok(cell),
+        Some(cause) => Err(format!("{cause}. If it is a SKU, write '{cell}")),
+    }
+}
+
+/// Whether an apostrophe before this text is a mark. Shopify puts one before digits.
+fn takes_mark(text: &str) -> bool {
+    let text = text.trim_start_matches('\'');
+    text.starts_with(NOT_TEXT) || is_digits(text) || damage(text).is_some()
+}
+
+fn damage(text: &str) -> Option<&'static str> {
+    let is_total = |total: &&str| total.eq_ignore_ascii_case(text.trim_end_matches(':'));
+    if is_scientific(text) {
+        Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
+    } else if ERRORS.contains(&text) {
+        Some("this is the error of a formula")
+    } else if TOTALS.iter().any(is_total) {
+        Some("this looks like a row of sums; delete the row")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_skus_that_need_it_are_marked() {
+        for (sku, cell) in [
+            ("TEE-M", "TEE-M"),
+            ("007", "007"),
+            ("'90s", "'90s"),
+            ("=1+1", "'=1+1"),
+            ("-A", "'-A"),
+            ("@A", "'@A"),
+            ("'=1", "''=1"),
+            ("'007", "''007"),
+            ("1E+5", "'1E+5"),
+            ("Total", "'Total"),
+        ] {
+            assert_eq!(cell_of(sku), cell);
+            assert_eq!(sku_of(cell), Ok(sku));
+        }
+        assert_eq!(cell_of("a;=1"), "\"a;=1\"");
+        assert_eq!(cell_of("=A(\"b\")"), "\"'=A(\"\"b\"\")\"");
+    }
+
+    #[test]
+    fn the_marks_of_other_programs_are_removed() {
+        assert_eq!(sku_of("'007"), Ok("007"));
+        assert_eq!(sku_of("=\"007\""), Ok("007"));
+    }
+}

@@ -1,0 +1,140 @@
+//! Decides what a valid row does to its record.
+
+use std::fmt;
+
+use super::batches::Found;
+use super::columns::{Columns, Role};
+use super::error::Problem;
+use super::rows::Row;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::record::StockRecord;
+use crate::inventory::{Error, Inventory};
+use crate::store::PageSize;
+
+/// What happens to a row.
+#[derive(Debug)]
+pub(crate) enum Outcome {
+    Changed(Box<Plan>),
+    /// The record has this stock already.
+    Unchanged,
+    /// The row has no quantity, and leaves its record alone.
+    Blank,
+    /// An earlier row says the same.
+    Repeated,
+    Invalid(Problem),
+    /// The row is valid, but the present stock does not allow it.
+    Refused(Problem),
+}
+
+/// The changes of one row.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(super) row: Row,
+    /// The record as it was read. Without one, the row creates it.
+    pub(super) record: Option<StockRecord>,
+    /// The stock afterwards.
+    pub(super) stock: Quantity,
+    /// Whether the variant gets the SKU of the row.
+    pub(super) names: bool,
+}
+
+impl Plan {
+    pub(crate) fn creates(&self) -> bool {
+        self.record.is_none()
+    }
+
+    /// The record whose stock is reset, if there is one.
+    pub(crate) fn resets(&self) -> Option<StockRecord> {
+        self.record
+            .filter(|record| record.levels.stock() != self.stock.get())
+    }
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (row, stock) = (&self.row, self.stock.get());
+        write!(f, "line {}: ", row.line)?;
+        let Some(record) = self.record else {
+            return write!(f, "create {row} with {stock}");
+        };
+        if self.resets().is_some() {
+            write!(f, "reset {row} from {} to {stock}", record.levels.stock())?;
+        } else {
+            write!(f, "keep {row} at {stock}")?;
+        }
+        if self.names {
+            write!(f, ", and give variant {} this SKU", record.key.variant_id)?;
+        }
+        Ok(())
+    }
+}
+
+/// Compares a row with its record.
+pub(super) async fn decide(
+    inventory: &Inventory,
+    columns: &Columns,
+    found: Found,
+) -> Result<Outcome, Error> {
+    let Found { row, record, .. } = found;
+    if let Some(record) = record
+        && let Some(problem) = refusal(inventory, columns, &row, record).await?
+    {
+        return Ok(Outcome::Refused(problem));
+    }
+    let present = record.map(|record| Quantity::new(record.levels.stock()));
+    let Some(stock) = row.quantity.or(present.transpose()?).or(row.expected) else {
+        return Ok(Outcome::Blank);
+    };
+    let plan = Plan {
+        row,
+        record,
+        stock,
+        names: found.new_sku.is_some(),
+    };
+    Ok(if plan.creates() || plan.resets().is_some() || plan.names {
+        Outcome::Changed(Box::new(plan))
+    } else if plan.row.quantity.is_some() {
+        Outcome::Unchanged
+    } else {
+        Outcome::Blank
+    })
+}
+
+/// Why the database would refuse the quantity of a row. It checks that again when it writes.
+async fn refusal(
+    inventory: &Inventory,
+    columns: &Columns,
+    row: &Row,
+    record: StockRecord,
+) -> Result<Option<Problem>, Error> {
+    let Some(quantity) = row.quantity else {
+        return Ok(None);
+    };
+    let stock = record.levels.stock();
+    if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
+        if stock == quantity.get() && was_applied(inventory, record.key, expected).await? {
+            return Ok(None);
+        }
+        let cause = format!("{row} has a stock of {stock} by now: count it again");
+        return Ok(Some(row.problem(columns, Role::Expected, cause)));
+    }
+    let error = record.levels.apply(Operation::Reset, quantity).err();
+    Ok(error.map(|error| row.problem(columns, Role::Quantity, format!("{row}: {error}"))))
+}
+
+/// Whether the record got its stock from its creation, or from a reset of the `expected` stock.
+/// Otherwise a sale has brought it to the counted number by chance, and the count is out of date.
+async fn was_applied(
+    inventory: &Inventory,
+    key: StockKey,
+    expected: Quantity,
+) -> Result<bool, Error> {
+    let log = inventory.log(key, None, PageSize::default()).await?;
+    let mut entries = log.items.iter().map(|logged| &logged.item.entry);
+    let last =
+        entries.find(|entry| entry.version == 0 || entry.before.stock() != entry.after.stock());
+    Ok(last.is_some_and(|entry| {
+        entry.version == 0
+            || (entry.action == Operation::Reset && entry.before.stock() == expected.get())
+    }))
+}

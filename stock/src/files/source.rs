@@ -1,0 +1,140 @@
+//! The bytes of a file, and their encoding.
+
+use std::fs::File;
+use std::io::{self, Read, Seek as _};
+use std::path::Path;
+
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
+
+use super::error::FileError;
+
+/// How many bytes at the start of a file decide about its encoding.
+const HEAD: u64 = 64 * 1024;
+
+/// The first bytes of files that are mistaken for CSV.
+const SIGNATURES: [(&[u8], &str); 9] = [
+    (b"PK\x03\x04", "a workbook or a ZIP archive"),
+    (b"\xD0\xCF\x11\xE0", "an Excel workbook"),
+    (b"<?xml", "an XML file or workbook"),
+    (b"<html", "a web page or workbook"),
+    (b"\x1F\x8B", "a file compressed with gzip"),
+    (b"%PDF-", "a PDF document"),
+    (b"SQLite format 3\0", "a SQLite database"),
+    (b"\xFF\xFE\0\0", "text in UTF-32"),
+    (b"\0\0\xFE\xFF", "text in UTF-32"),
+];
+
+/// A file that can be read several times, by one reader at a time.
+#[derive(Debug)]
+pub(crate) struct Source {
+    file: File,
+    length: u64,
+    encoding: &'static Encoding,
+}
+
+/// The text of a file as UTF-8. If the file is in UTF-8, its bytes are passed on unchecked.
+pub(super) type Text = DecodeReaderBytes<File, Vec<u8>>;
+
+impl Source {
+    /// Opens a file. `named` is its encoding, unless it has a byte order mark.
+    pub(crate) fn open(path: &Path, named: Option<&'static Encoding>) -> Result<Self, FileError> {
+        let file = File::open(path)?;
+        if file.metadata()?.is_file() {
+            Self::new(file, named)
+        } else {
+            Self::copy_of(file, named)
+        }
+    }
+
+    /// Copies a stream into a temporary file, because a stream can be read only once.
+    pub(crate) fn copy_of(
+        mut stream: impl Read,
+        named: Option<&'static Encoding>,
+    ) -> Result<Self, FileError> {
+        let mut file = tempfile::tempfile().map_err(|error| {
+            let cause = format!("cannot make a temporary copy (set TMPDIR): {error}");
+            io::Error::new(error.kind(), cause)
+        })?;
+        io::copy(&mut stream, &mut file)?;
+        file.rewind()?;
+        Self::new(file, named)
+    }
+
+    fn new(file: File, named: Option<&'static Encoding>) -> Result<Self, FileError> {
+        let mut head = Vec::new();
+        (&file).take(HEAD).read_to_end(&mut head)?;
+        Ok(Self {
+            length: file.metadata()?.len(),
+            encoding: encoding_of(&head, named)?,
+            file,
+        })
+    }
+
+    /// The size in bytes.
+    pub(crate) fn length(&self) -> u64 {
+        self.length
+    }
+
+    /// How many bytes the present reader has taken.
+    pub(crate) fn position(&self) -> u64 {
+        (&self.file).stream_position().unwrap_or_default()
+    }
+
+    pub(super) fn encoding(&self) -> &'static Encoding {
+        self.encoding
+    }
+
+    /// Starts a reader at the first byte.
+    pub(super) fn text(&self) -> io::Result<Text> {
+        let mut file = self.file.try_clone()?;
+        file.rewind()?;
+        Ok(DecodeReaderBytesBuilder::new()
+            .encoding(Some(self.encoding).filter(|encoding| *encoding != UTF_8))
+            .utf8_passthru(true)
+            .build(file))
+    }
+}
+
+fn encoding_of(
+    head: &[u8],
+    named: Option<&'static Encoding>,
+) -> Result<&'static Encoding, FileError> {
+    if let Some((_, kind)) = SIGNATURES.iter().find(|(start, _)| head.starts_with(start)) {
+        return Err(FileError::NoText(kind));
+    }
+    if let Some((encoding, _)) = Encoding::for_bom(head) {
+        return Ok(encoding);
+    }
+    match named {
+        // Most encodings accept any bytes, and would turn `Ö` into `Ã–` without an error.
+        Some(named) if named != UTF_8 && named.is_single_byte() && is_utf8_beyond_ascii(head) => {
+            Err(FileError::IsUtf8(named.name()))
+        }
+        Some(named) => Ok(named),
+        None => Ok(utf16_without_mark(head).unwrap_or(UTF_8)),
+    }
+}
+
+fn is_utf8_beyond_ascii(head: &[u8]) -> bool {
+    match str::from_utf8(head) {
+        Ok(text) => !text.is_ascii(),
+        // The head may end inside a character.
+        Err(error) => error.error_len().is_none() && !head[..error.valid_up_to()].is_ascii(),
+    }
+}
+
+/// Recognises UTF-16 by its zero bytes: digits, delimiters and line ends all have one.
+fn utf16_without_mark(head: &[u8]) -> Option<&'static Encoding> {
+    let zeros = |first| {
+        head.iter()
+            .skip(first)
+            .step_by(2)
+            .filter(|byte| **byte == 0)
+    };
+    let (even, odd) = (zeros(0).count(), zeros(1).count());
+    if even.max(odd) <= head.len() / 8 + 4 * even.min(odd) {
+        return None;
+    }
+    Some(if odd > even { UTF_16LE } else { UTF_16BE })
+}

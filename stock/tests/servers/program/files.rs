@@ -1,0 +1,105 @@
+//! `stock import` and `stock export` on MariaDB, beside instances with Redis.
+
+use std::time::Duration;
+
+use serde_json::json;
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
+use testkit::{Port, RedisServer, eventually};
+
+use crate::support::backends::Backend;
+use crate::support::files::{self, Shop, levels};
+
+/// Far less than the five minutes for which a record is cached.
+const LAG: Duration = Duration::from_secs(30);
+
+fn shop_with_redis(backend: &Backend, redis: &RedisServer, repository: &str) -> Shop {
+    Shop::with(&[
+        ("DATABASE_URL", &backend.url),
+        ("STOCK_REPOSITORY", repository),
+        ("REDLOCK_NODES", &redis.url()),
+        ("REDLOCK_RESTART_GUARD", "off"),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &redis.port().to_string()),
+    ])
+}
+
+#[tokio::test]
+async fn a_stock_take_during_a_sale_reaches_the_shared_cache() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let shop = shop_with_redis(&backend, &redis, "redlock");
+    files::a_stock_take_during_a_sale(&shop, LAG).await;
+}
+
+#[tokio::test]
+async fn a_stock_take_during_a_sale_reaches_resident_records() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let shop = shop_with_redis(&backend, &redis, "resident");
+    files::a_stock_take_during_a_sale(&shop, LAG).await;
+}
+
+#[tokio::test]
+async fn a_resident_record_is_refused_without_the_settings_of_its_instances() {
+    let (backend, redis) = (
+        Backend::mariadb().await,
+        RedisServer::start().await.unwrap(),
+    );
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,variant_id,stock\nHOT,1,10\nCOLD,2,10\n")
+        .await;
+    let instance = shop_with_redis(&backend, &redis, "resident");
+    let program = instance.serve().await;
+    program
+        .client
+        .change(1, "lock", json!({"quantity": 1}))
+        .await
+        .ok();
+    let said = shop.apply("sku,stock\nHOT,5\nCOLD,5\n").await;
+    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+        .complains("refused: line 2", "is resident");
+}
+
+#[tokio::test]
+async fn a_shipment_between_reading_and_writing_refuses_only_its_row() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
+    let mut seller = MySqlConnection::connect(&backend.url).await.unwrap();
+    seller.execute("BEGIN").await.unwrap();
+    let shipment = "UPDATE product_stocks SET stock = 9, available_stock = 9, version = 1
+        WHERE variant_id = 2 AND warehouse_id = 0";
+    seller.execute(shipment).await.unwrap();
+    let commit = async {
+        let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
+            WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
+        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        seller.execute("COMMIT").await.unwrap();
+    };
+    let (said, ()) = tokio::join!(shop.apply("sku,stock,counted\nA,10,7\nB,10,7\n"), commit);
+    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+        .complains("refused: line 3", "`B`");
+    assert_eq!(shop.levels().await, levels(&[("A", 7), ("B", 9)]));
+}
+
+#[tokio::test]
+async fn an_import_warns_if_the_caches_cannot_be_told() {
+    let unused = Port::draw().unwrap();
+    let port = unused.number().to_string();
+    let shop = Shop::with(&[("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)]);
+    shop.apply("sku,stock\nA,1\n").await;
+    let said = shop.apply("sku,stock\nA,2\n").await;
+    said.is(0, "0 created, 1 reset, 0 unchanged")
+        .complains("warning: the Redis of the cache", "stock cache clear");
+}
+
+#[tokio::test]
+async fn any_skus_survive_export_and_import() {
+    let backends = tokio::join!(Backend::mariadb(), Backend::mariadb());
+    let shop = |backend: &Backend| Shop::with(&[("DATABASE_URL", &backend.url)]);
+    files::any_skus_survive(&shop(&backends.0), &shop(&backends.1)).await;
+}

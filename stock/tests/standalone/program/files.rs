@@ -1,0 +1,291 @@
+//! `stock import` and `stock export` on SQLite.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+
+use crate::support::command::command;
+use crate::support::files::{self, Shop, counted, levels};
+
+#[tokio::test]
+async fn the_files_of_six_systems_give_their_records() {
+    for (file, warehouse_of_pen) in [
+        (include_str!("../../fixtures/export.csv"), 2),
+        (include_str!("../../fixtures/magento.csv"), 2),
+        (include_str!("../../fixtures/shopify.csv"), 2),
+        (include_str!("../../fixtures/medusa.csv"), 0),
+        (include_str!("../../fixtures/vendure.csv"), 0),
+        (include_str!("../../fixtures/woocommerce.csv"), 0),
+    ] {
+        let shop = Shop::sqlite();
+        let mut flags = vec!["--apply"];
+        if file.contains("Main Street") {
+            flags.extend(["--warehouse", "Main Street=0", "--warehouse", "Depot=2"]);
+        }
+        let said = shop.import(file, &flags).await;
+        assert_eq!((said.status, &*said.errors), (Some(0), ""), "{file}");
+        let mut right = levels(&[("MÜTZE-M", 1_200), ("CAP, red", 0)]);
+        right.insert(("007".into(), warehouse_of_pen), 5);
+        assert_eq!(shop.levels().await, right, "{file}");
+    }
+}
+
+#[tokio::test]
+async fn a_german_spreadsheet_comes_through_standard_input() {
+    let shop = Shop::sqlite();
+    let flags = "import - --apply --encoding windows-1252 --warehouse 3 \
+        --column sku=Artikel --column quantity=Bestand";
+    let mut import = command(&shop.folder, &flags.split(' ').collect::<Vec<_>>());
+    let mut import = import.stdin(Stdio::piped()).spawn().unwrap();
+    let file = b"Inventur;\r\n;\r\nArtikel;Bestand\r\nM\xDCTZE ;1\xA0200,00\r\n";
+    import.stdin.take().unwrap().write_all(file).await.unwrap();
+    assert!(import.wait().await.unwrap().success());
+    assert_eq!(shop.levels().await, [(("MÜTZE".into(), 3), 1_200)].into());
+}
+
+#[tokio::test]
+async fn a_dry_run_says_what_would_change_and_changes_nothing() {
+    let shop = Shop::sqlite();
+    let said = shop.import("sku,stock\nA,1\n", &[]).await;
+    said.is(0, "line 2: create `A` in warehouse 0 with 1");
+    let export = shop.run(&["export"]).await;
+    export.complains("stock: stock.db does not exist", "DATABASE_URL");
+
+    shop.apply("sku,stock\nA,1\nB,2\nC,3\n").await;
+    let said = shop.import("sku,stock\nA,5\nB,2\nC,\nD,0\n", &[]).await;
+    said.is(0, "line 2: reset `A` in warehouse 0 from 1 to 5")
+        .is(
+            0,
+            "1 to create, 1 to reset, 1 unchanged, 1 without a quantity",
+        )
+        .is(0, "nothing is applied without --apply");
+    assert_eq!(shop.levels().await, levels(&[("A", 1), ("B", 2), ("C", 3)]));
+}
+
+#[tokio::test]
+async fn one_invalid_row_stops_all_unless_it_is_skipped() {
+    let shop = Shop::sqlite();
+    let valid: String = (0..1_000).map(|row| format!("{row}-A,1\n")).collect();
+    let file = format!("sku,stock\n{valid}B,10.55\nC,many\n");
+    let said = shop.apply(&file).await;
+    said.is(
+        1,
+        "nothing is applied: correct the invalid rows, or add --skip-invalid",
+    )
+    .complains("invalid: line 1002, column `stock`, value `10.55`", "whole")
+    .complains(
+        "invalid: line 1003, column `stock`, value `many`",
+        "not a number",
+    );
+    assert_eq!(shop.levels().await, levels(&[]));
+
+    let skip = ["--apply", "--skip-invalid"];
+    let cut = shop.import(format!("{file}\"D,1\n"), &skip).await;
+    cut.complains(
+        "stock: nothing of file.csv is applied: line 1004",
+        "never closed",
+    );
+    let said = shop.import(&file, &skip).await;
+    said.is(1, "1000 created, 0 reset, 0 unchanged, 2 invalid");
+}
+
+#[tokio::test]
+async fn warehouses_without_a_number_are_listed() {
+    let file = "sku,location,stock\nA,north,1.5\nB,Berlin Ost,1\nC,north,1\n";
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.is(1, "0 to create, 0 to reset, 0 unchanged, 3 invalid")
+        .complains(
+            "these warehouses need a number: `north`, `Berlin Ost`.",
+            "north=1",
+        );
+}
+
+#[tokio::test]
+async fn named_warehouses_need_their_column() {
+    let flags = ["--warehouse", "Berlin=1"];
+    let said = Shop::sqlite()
+        .import("sku,Lager,stock\nA,Berlin,1\n", &flags)
+        .await;
+    said.complains("stock: file.csv: line 1", "--column warehouse=HEADER");
+}
+
+#[tokio::test]
+async fn rows_that_repeat_a_record_must_agree() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,stock\nOLD,7,1\n").await;
+    let file = "sku,variant_id,warehouse,stock\nA,,0,1\nA,,0,1\nB,,0,1\nB,,0,2\nOLD,,0,3\n,7,0,4\n\
+        C,8,0,1\nC,9,1,1\nD,10,0,1\nE,10,1,1\n";
+    assert_eq!(shop.apply(file).await.status, Some(1));
+    assert_eq!(shop.levels().await, levels(&[("OLD", 1)]));
+    let said = shop.import(file, &["--apply", "--skip-invalid"]).await;
+    said.is(1, "1 created, 0 reset, 0 unchanged, 1 repeated, 8 invalid")
+        .complains(
+            "invalid: line 4, column `stock`, value `1`",
+            "line 5 has the same record",
+        )
+        .complains(
+            "invalid: line 7, column `stock`, value `4`",
+            "line 6 has the same record",
+        )
+        .complains(
+            "invalid: line 9, column `variant_id`",
+            "line 8 gives this SKU another",
+        )
+        .complains(
+            "invalid: line 10, column `sku`",
+            "line 11 gives this variant another",
+        );
+    assert_eq!(shop.levels().await, levels(&[("A", 1), ("OLD", 1)]));
+}
+
+#[tokio::test]
+async fn rows_that_contradict_the_database_or_have_open_orders_are_invalid() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,product_id,stock\n007,1,5,1\n")
+        .await;
+    let file = "sku,variant_id,product_id,stock,Committed (not editable)\n\
+        007,2,,1,0\n7,1,,1,0\n007,1,6,1,0\nNEW,,,9,2\n007,,,1,1\n";
+    let said = shop.import(file, &[]).await;
+    said.is(1, "0 to create, 0 to reset, 1 unchanged, 4 invalid")
+        .complains(
+            "invalid: line 2, column `variant_id`",
+            "belongs to variant 1",
+        )
+        .complains(
+            "invalid: line 3, column `sku`",
+            "variant 1 has the SKU `007`",
+        )
+        .complains(
+            "invalid: line 4, column `product_id`",
+            "belongs to product 5",
+        )
+        .complains(
+            "invalid: line 5, column `Committed (not editable)`, value `2`",
+            "sold again",
+        );
+}
+
+#[tokio::test]
+async fn new_skus_and_ids_that_look_damaged_get_a_warning() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock\n007,1\nTee,1\n").await;
+    let file =
+        "sku,variant_id,stock\n7,,1\nTEE,,1\ncap,,1\nCap,,1\nTee,,1\n,123456789012345000,1\n";
+    let said = shop.apply(file).await;
+    said.is(0, "5 created, 0 reset, 1 unchanged")
+        .complains("warning: line 2, column `sku`, value `7`", "from `007`")
+        .complains("warning: line 3, column `sku`, value `TEE`", "from `Tee`")
+        .complains("warning: line 5, column `sku`, value `Cap`", "in line 4")
+        .complains("warning: line 7, column `variant_id`", "rounded");
+    assert_eq!(said.errors.lines().count(), 4, "{said:#?}");
+}
+
+#[tokio::test]
+async fn a_file_gives_skus_to_variants_that_have_none() {
+    let shop = Shop::sqlite();
+    shop.apply("variant_id,warehouse,stock\n1,0,4\n2,1,5\n")
+        .await;
+    let file = "sku,variant_id,warehouse,stock,counted\nA,1,0,4,\nB,2,1,5,6\n";
+    shop.apply(file)
+        .await
+        .is(0, "0 created, 1 reset, 0 unchanged, 1 got a SKU");
+    let right = [(("A".into(), 0), 4), (("B".into(), 1), 6)];
+    assert_eq!(shop.levels().await, right.into());
+}
+
+#[tokio::test]
+async fn a_stock_take_that_is_imported_twice_writes_once() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,stock\nA,1,10\n").await;
+    let export = shop.export().await;
+    let header = "sku,variant_id,warehouse_id,product_id,stock,available_stock,locked_stock,reserved_stock,counted";
+    assert_eq!(export, format!("{header}\nA,1,0,1,10,10,0,0,\n"));
+    shop.apply(&export)
+        .await
+        .complains("warning: no row has a quantity", "--column");
+
+    let file = counted(&export, &[("A", 8)]);
+    shop.apply(&file)
+        .await
+        .is(0, "0 created, 1 reset, 0 unchanged");
+    shop.apply(&file)
+        .await
+        .is(0, "0 created, 0 reset, 1 unchanged");
+    let program = shop.serve().await;
+    let log = program
+        .client
+        .get("/v1/stocks/1/0/logs")
+        .await
+        .ok()
+        .to_string();
+    assert_eq!(log.matches(r#""reason":"import""#).count(), 1, "{log}");
+    assert_eq!(
+        program.client.get("/v1/stocks/1/0").await.ok()["version"],
+        1
+    );
+}
+
+#[tokio::test]
+async fn a_stock_take_during_a_sale_refuses_shipped_articles_without_redis() {
+    files::a_stock_take_during_a_sale(&Shop::sqlite(), Duration::ZERO).await;
+}
+
+#[tokio::test]
+async fn any_skus_survive_export_and_import() {
+    files::any_skus_survive(&Shop::sqlite(), &Shop::sqlite()).await;
+}
+
+#[tokio::test]
+async fn an_interrupted_import_says_where_to_continue() {
+    let shop = Shop::sqlite();
+    // The messages of each batch overfill the pipe, so the import waits for this test.
+    let row = |line: u64| match line % 100 {
+        0 => format!("L{line},1\n"),
+        _ => format!("L{line},{}\n", "x".repeat(130)),
+    };
+    let file = format!(
+        "sku,stock\n{}L100,1\n",
+        (2..=6_000).map(row).collect::<String>()
+    );
+    std::fs::write(shop.folder.path().join("file.csv"), &file).unwrap();
+    let flags = ["import", "file.csv", "--apply", "--skip-invalid"];
+    let mut import = command(&shop.folder, &flags)
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let (mut errors, mut said) = (BufReader::new(import.stderr.take().unwrap()), String::new());
+    errors.read_line(&mut said).await.unwrap();
+    let id = Pid::from_raw(import.id().unwrap().try_into().unwrap()).unwrap();
+    kill_process(id, Signal::INT).unwrap();
+    errors.read_to_string(&mut said).await.unwrap();
+    assert_eq!(import.wait().await.unwrap().code(), Some(1));
+
+    let message = said.lines().last().unwrap();
+    let last: usize = message
+        .split([' ', ','])
+        .nth(4)
+        .unwrap()
+        .parse()
+        .expect(message);
+    let next = last + 1;
+    let right = format!("line {last}, the last applied one (continue with --from-line {next})");
+    assert_eq!(
+        message,
+        format!("stock: stopped after {right}: interrupted")
+    );
+    assert_eq!(shop.levels().await.len(), last / 100);
+
+    // Neither the first row of this article nor its repeat may undo a sale.
+    shop.apply("sku,stock\nL100,0\n").await;
+    let flags = [
+        "--apply",
+        "--skip-invalid",
+        "--from-line",
+        &next.to_string(),
+    ];
+    shop.import(&file, &flags).await;
+    let levels = shop.levels().await;
+    assert_eq!((levels.len(), levels[&("L100".into(), 0)]), (60, 0));
+}

@@ -2,6 +2,7 @@
 //! nothing from other hosts, and logs no errors.
 
 mod stub;
+mod views;
 
 use std::process::Stdio;
 use std::time::Duration;

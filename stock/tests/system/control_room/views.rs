@@ -1,0 +1,221 @@
+//! The views of the database in a real browser: search, what is running out, a record, an order.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use stock::instance::Mode;
+
+use super::PHONE;
+use crate::support::browser::Browser;
+use crate::support::control_room::{DESKTOP, Running, SOON};
+
+const MARKUP: &str = "<img src=x onerror=alert(1)> & \"Tee\"";
+const REASON: &str = "<b>broken</b>";
+const ORDER: &str = "<i>44/a?b#c%";
+/// JavaScript rounds this number to an even one.
+const SNOWFLAKE: &str = "9223372036854775805";
+const ENTER: char = '\u{e007}';
+
+/// A shop with 63 records, two orders and a write-off.
+async fn shop() -> Running {
+    let running = Running::start(Mode::Service, &[]).await;
+    let post = async |path: &str, body: Value| running.ask(Method::POST, path, body).await;
+    let mut records = vec![
+        json!({"sku": MARKUP, "variant_id": 1, "product_id": 7, "stock": 20}),
+        json!({"sku": "MUG", "variant_id": SNOWFLAKE, "product_id": 7, "stock": 3}),
+        json!({"sku": "MUG", "variant_id": SNOWFLAKE, "product_id": 7, "warehouse_id": 2, "stock": 1200}),
+    ];
+    records.extend((0..60).map(|size| json!({"sku": format!("SHOE-{size}"), "stock": 50 + size})));
+    post("/v1/stocks", json!({"records": records})).await;
+    let lines = json!([{"sku": MARKUP, "quantity": 5}, {"sku": "MUG", "quantity": 1}]);
+    post("/v1/orders/43/lock", json!({"lines": lines})).await;
+    post("/v1/orders/43/reserve", json!({})).await;
+    let lock = json!({"quantity": 3, "order_id": ORDER, "expires_in": 900});
+    post("/v1/stocks/1/0/lock", lock).await;
+    let write_off = json!({"quantity": 2, "reason": REASON, "reference": "DOC-7"});
+    post("/v1/stocks/1/0/remove", write_off).await;
+    running
+}
+
+/// Waits for the view with this title. Returns its text, with single spaces between the cells.
+async fn view(browser: &Browser, title: &str) -> String {
+    let shown = "document.querySelector('#view:not([aria-busy]) h2')?.textContent";
+    browser
+        .becomes(SOON, &format!("{shown} === {}", json!(title)))
+        .await;
+    let cells = "return [...document.querySelectorAll('#view :is(h3, p, dd, td)')]\
+                 .map((cell) => cell.textContent.trim()).filter(Boolean).join(' ')";
+    browser.run(cells).await.as_str().unwrap().to_owned()
+}
+
+async fn search(browser: &Browser, text: &str) -> String {
+    let field = browser
+        .page
+        .find(fantoccini::Locator::Id("q"))
+        .await
+        .unwrap();
+    field.clear().await.unwrap();
+    field.send_keys(&format!("{text}{ENTER}")).await.unwrap();
+    view(browser, &format!("Search for {}", text.trim())).await
+}
+
+/// Clicks the first link or button with this text.
+async fn click(browser: &Browser, text: &str) {
+    let all = "[...document.querySelectorAll('header a, #view a, #view button')]";
+    let script = format!(
+        "{all}.find((it) => it.textContent === {}).click()",
+        json!(text)
+    );
+    browser.run(&script).await;
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "`{text}` lacks `{part}`");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
+    let running = shop().await;
+    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    browser.page.goto(&running.url("/")).await.unwrap();
+    let nodes =
+        "document.querySelector('#nodes-title').textContent.startsWith('In-process lock nodes')";
+    browser.becomes(SOON, nodes).await;
+    let exact = format!("document.querySelector('#records').textContent.includes('{SNOWFLAKE}')");
+    browser.becomes(SOON, &exact).await;
+
+    assert_eq!(
+        search(&browser, " MUG ").await,
+        "SKU MUG 0 2 0 1 3 MUG 2 1,200 0 0 1,200"
+    );
+    assert_has(
+        &search(&browser, SNOWFLAKE).await,
+        "Variant MUG 0 2 0 1 3 MUG 2",
+    );
+    click(&browser, "MUG").await;
+    assert_has(
+        &view(&browser, "MUG").await,
+        &format!("variant {SNOWFLAKE}"),
+    );
+    assert_has(&search(&browser, "43").await, "Order 43");
+    assert_has(
+        &search(&browser, "mug").await,
+        "No SKU, variant, product or order",
+    );
+    assert_has(&search(&browser, "7").await, "Product");
+    assert_has(
+        &search(&browser, MARKUP).await,
+        &format!("{MARKUP} 0 10 3 5 18"),
+    );
+
+    click(&browser, MARKUP).await;
+    let record = view(&browser, MARKUP).await;
+    assert_has(&record, "10 3 5 18 Levels");
+    assert_has(&record, &format!("{ORDER} 3 0 open"));
+    assert_has(
+        &record,
+        &format!("reset from 20 to 18 10 18 {REASON} DOC-7"),
+    );
+    browser
+        .becomes(
+            SOON,
+            "document.querySelectorAll('#view .chart .level').length === 3",
+        )
+        .await;
+    let markup = "return document.querySelectorAll('#view :is(img, b), #view a i').length";
+    assert_eq!(browser.run(markup).await, json!(0));
+
+    click(&browser, ORDER).await;
+    let order = view(&browser, &format!("Order {ORDER}")).await;
+    assert_has(&order, &format!("{MARKUP} 0 3 0 open"));
+    browser.page.refresh().await.unwrap();
+    assert_eq!(view(&browser, &format!("Order {ORDER}")).await, order);
+
+    click(&browser, "Running out").await;
+    assert_eq!(view(&browser, "Running out").await, "MUG 0 2 0 1 3");
+    click(&browser, "All records").await;
+    view(&browser, "All records").await;
+    let rows = "document.querySelectorAll('#view tbody tr').length";
+    assert_eq!(browser.run(&format!("return {rows}")).await, json!(50));
+    click(&browser, "Show more").await;
+    browser.becomes(SOON, &format!("{rows} === 63")).await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_view_fits_a_desktop_and_a_phone_in_the_light_and_in_the_dark() {
+    let running = shop().await;
+    let views = [
+        ("search", "/#/stock?q=7", "Search for 7"),
+        ("running-out", "/#/running-out?below=52", "Running out"),
+        ("record", "/#/stock/1/0", MARKUP),
+        ("order", "/#/orders/43", "Order 43"),
+    ];
+    for (width, height) in [DESKTOP, PHONE] {
+        let browser = Browser::open(width, height).await;
+        for (name, address, title) in views {
+            browser.page.goto(&running.url(address)).await.unwrap();
+            view(&browser, title).await;
+            browser
+                .becomes(SOON, "!document.querySelector('#view .chart:empty')")
+                .await;
+            for theme in ["light", "dark"] {
+                browser
+                    .run(&format!(
+                        "document.documentElement.dataset.theme = '{theme}'"
+                    ))
+                    .await;
+                browser.picture(&format!("{name}-{width}-{theme}")).await;
+            }
+            let widths = "return [document.documentElement.scrollWidth, ...[...document\
+                          .querySelectorAll('#view .scroll')].filter((it) => it.scrollWidth > it.clientWidth)\
+                          .map((it) => it.ariaLabel)]";
+            assert_eq!(
+                browser.run(widths).await,
+                json!([width]),
+                "{name} scrolls sideways"
+            );
+        }
+        assert_eq!(browser.complaints().await, Vec::<String>::new());
+        browser.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_leads_to_its_view_after_the_token_was_given() {
+    let tokens = "read:only-a-storefront,monitor:the-whole-page-0";
+    let running = Running::start(Mode::Service, &[("STOCK_TOKENS", tokens)]).await;
+    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    browser.page.goto(&running.url("/#/stock")).await.unwrap();
+    let log_in = async |token: &str| {
+        browser
+            .becomes(SOON, "!document.querySelector('#login').hidden")
+            .await;
+        let field = browser
+            .page
+            .find(fantoccini::Locator::Id("token"))
+            .await
+            .unwrap();
+        field.send_keys(&format!("{token}{ENTER}")).await.unwrap();
+    };
+    log_in("only-a-storefront").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#refused').textContent.includes('monitor')",
+        )
+        .await;
+    log_in("the-whole-page-0").await;
+    browser
+        .becomes(
+            SOON,
+            "document.querySelector('#view-title')?.checkVisibility()",
+        )
+        .await;
+    assert_has(
+        &view(&browser, "All records").await,
+        "The database has no record yet",
+    );
+    browser.close().await;
+}

@@ -7,7 +7,7 @@ use serde_json::Value;
 use stock::instance::{Instance, Mode};
 use stock::request::RequestId;
 use stock::service::{BoundListener, Service};
-use stock::settings::Settings;
+use stock::settings::{Settings, Tokens};
 use tempfile::TempDir;
 
 use crate::support::http::http_client;
@@ -25,6 +25,15 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) async fn start(mode: Mode, settings: &[(&'static str, &str)]) -> Self {
+        Self::with_tokens(mode, settings, "").await
+    }
+
+    /// Starts with a list as in `STOCK_TOKENS`.
+    pub(crate) async fn with_tokens(
+        mode: Mode,
+        settings: &[(&'static str, &str)],
+        tokens: &str,
+    ) -> Self {
         stock::metrics::install();
         let folder = TempDir::new().unwrap();
         let database = format!("sqlite:{}", folder.path().join("stock.db").display());
@@ -35,7 +44,9 @@ impl Running {
         ];
         let variables: Vec<_> = base.iter().chain(settings).copied().collect();
         let settings = Settings::from_variables(&variables).unwrap();
-        let place = BoundListener::take(&settings).await.unwrap();
+        let place = BoundListener::with_tokens(&settings, &Tokens::new(tokens))
+            .await
+            .unwrap();
         let instance = Arc::new(Instance::open(&settings, mode).await.unwrap());
         Self {
             service: place.open(instance.clone(), mode),

@@ -185,7 +185,7 @@ async fn each_view_fits_a_desktop_and_a_phone_in_the_light_and_in_the_dark() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_leads_to_its_view_after_the_token_was_given() {
     let tokens = "read:only-a-storefront,monitor:the-whole-page-0";
-    let running = Running::start(Mode::Service, &[("STOCK_TOKENS", tokens)]).await;
+    let running = Running::with_tokens(Mode::Service, &[], tokens).await;
     let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
     browser.page.goto(&running.url("/#/stock")).await.unwrap();
     let log_in = async |token: &str| {

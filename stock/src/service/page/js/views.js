@@ -56,7 +56,8 @@ async function show({ takesFocus }) {
   const isRoom = !/^\/./.test(path);
   document.body.dataset.view = isRoom ? "room" : "stock";
   for (const link of byId("views").querySelectorAll("a")) {
-    link.setAttribute("aria-current", link.hash === `#${isRoom ? "/" : path}` ? "page" : "false");
+    const isShown = link.hash === `#${isRoom ? "/" : path}` && !query.get("q");
+    link.setAttribute("aria-current", isShown ? "page" : "false");
   }
   /** @type {HTMLInputElement} */ (byId("q")).value = query.get("q") || "";
   byId("view").setAttribute("aria-busy", "true");

@@ -24,9 +24,10 @@ const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'group_replication_single_primary_mode')";
 
 /// The sessions that are adding log entries, or whose statement cannot be seen at the moment. The backslashes keep the
-/// pattern from matching this statement.
+/// pattern from matching this statement. The server's own threads are left out: an idle replication
+/// thread shows no statement for as long as it runs.
 const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id FROM information_schema.PROCESSLIST
-    WHERE (DB IS NULL OR DB = DATABASE())
+    WHERE (DB IS NULL OR DB = DATABASE()) AND USER NOT IN ('system user', 'event_scheduler')
         AND (INFO LIKE '%INSERT%product\_stock\_logs%' OR (INFO IS NULL AND COMMAND IN ('Query', 'Execute', 'Busy')))";
 
 /// The first entry from a number on.

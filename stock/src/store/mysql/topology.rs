@@ -11,7 +11,7 @@ use super::server::numbers;
 const COMMENT: &str = "select @@version_comment limit 1";
 
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
-    ('pxc_strict_mode', 'group_replication_single_primary_mode')";
+    ('pxc_strict_mode', 'group_replication_single_primary_mode', 'wsrep_on', 'auto_increment_increment')";
 
 /// What a server says about itself.
 #[derive(Debug)]
@@ -35,8 +35,12 @@ impl Topology {
     /// Each reason why the server is not supported, and what to do.
     pub(super) fn warnings(&self) -> Vec<&'static str> {
         let says = |word| self.version.contains(word) || self.comment.contains(word);
-        let primary_mode = self.variables.get("group_replication_single_primary_mode");
+        let is = |name, value| self.variables.get(name).is_some_and(|found| found == value);
         let cases = [
+            (
+                is("wsrep_on", "ON") && !is("auto_increment_increment", "1"),
+                "Galera's numbering delays the change feed by a minute; write to one node, and set wsrep_auto_increment_control = OFF",
+            ),
             (
                 numbers(&self.version) < (8, 0, 16),
                 "MySQL before 8.0.16 ignores CHECK constraints, so the tables accept impossible levels; update it",
@@ -46,7 +50,7 @@ impl Topology {
                 "Percona XtraDB Cluster may refuse named locks; run `stock migrate` before the instances start",
             ),
             (
-                primary_mode.is_some_and(|mode| mode == "OFF"),
+                is("group_replication_single_primary_mode", "OFF"),
                 "with several primaries in Group Replication, a request can miss an earlier one; use one primary",
             ),
             (
@@ -98,6 +102,9 @@ mod tests {
         let mode = "group_replication_single_primary_mode";
         assert_eq!(warnings("8.0.16", "MySQL", &[(mode, "ON")]), "");
         assert_eq!(warnings("5.5.5-10.6.0-MariaDB", "Debian", &[]), "");
+        let galera = |step| [("wsrep_on", "ON"), ("auto_increment_increment", step)];
+        assert_eq!(warnings("10.11.6-MariaDB", "", &galera("1")), "");
+        assert!(warnings("10.11.6-MariaDB", "", &galera("3")).contains("change feed"));
         assert!(warnings("8.0.15", "", &[]).contains("CHECK"));
         assert!(warnings("8.4.0", "", &[(mode, "OFF")]).contains("one primary"));
         assert!(warnings("8.4.0", "", &[("pxc_strict_mode", "ENFORCING")]).contains("Percona"));

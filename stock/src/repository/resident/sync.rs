@@ -202,7 +202,8 @@ impl SyncTask {
             }
             return Ok(false);
         }
-        let is_writer = state.lock(&self.redlock).await;
+        // The lease only saves work, and a full Redis that is also a lock node grants none.
+        let is_writer = state.lock(&self.redlock).await || state.is_draining;
         if !is_writer && !self.is_asked() {
             return Ok(false);
         }

@@ -1,8 +1,12 @@
 //! A Redis that has reached `maxmemory`.
 
+use std::time::Duration;
+
+use redlock::{Redlock, RestartGuard};
 use serde_json::json;
 use stock::operation::StockKey;
-use stock::repository::StockRepository;
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Resident, StockRepository};
 use testkit::{RedisServer, Reply, eventually};
 
 use crate::support::backends::Backend;
@@ -46,6 +50,29 @@ async fn a_full_redis_drains_and_readiness_says_that_it_is_full() {
 
     limit(&redis, 0).await;
     client.until_readyz_contains(READY).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_redis_that_is_also_the_lock_node_drains() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let locks = Redlock::builder()
+        .nodes([redis.url()])
+        .restart_guard(RestartGuard::Off);
+    let config = ResidentConfig {
+        lag: Duration::MAX,
+        ..ResidentConfig::new(redis.url())
+    };
+    let resident = Resident::open(backend.leased.clone(), locks.build().unwrap(), config);
+    let resident = resident.await.unwrap();
+    let key = records::make(&resident, 10).await;
+    resident.change(lock(key, 3)).await.unwrap();
+    limit(&redis, 1).await;
+
+    resident.change(lock(key, 1)).await.unwrap_err();
+    let is_drained = async || redis.command(&["XLEN", ORDERS]).await.unwrap() == Reply::Int(0);
+    eventually(SOON, is_drained).await;
+    let audit = records::explained(resident.store(), key).await;
+    assert_eq!(audit.record.levels.locked(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

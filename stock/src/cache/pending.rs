@@ -35,9 +35,10 @@ impl PendingWrites {
             match (writes.get(&key).map(|before| before.record), record) {
                 (None, _) if writes.len() >= BOUND => has_room = false,
                 (Some(Some(before)), Some(now)) if before.version >= now.version => {}
-                // The record may have been read before the change with the unknown outcome.
-                (Some(None), Some(_)) => {}
-                _ => {
+                (before, _) => {
+                    // The record may have been read before the change with the unknown outcome. So
+                    // a removal stays one, and is sent again if it is under way.
+                    let record = record.filter(|_| before != Some(None));
                     let expires = Instant::now() + self.ttl;
                     writes.insert(
                         key,
@@ -95,5 +96,32 @@ impl PendingWrites {
             change(writes);
             writes.is_empty() != was_empty
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::levels::StockLevels;
+
+    #[tokio::test]
+    async fn a_commit_during_a_removal_is_followed_by_another_removal() {
+        let pending = PendingWrites::new(Duration::from_secs(60));
+        let key = StockKey::new(1, 0).unwrap();
+        pending.add(key, None);
+        let under_way = pending.some(1).await;
+        let record = StockRecord {
+            id: 1,
+            product_id: key.variant_id,
+            key,
+            levels: StockLevels::default(),
+            version: 6,
+        };
+        pending.add(key, Some(record));
+        pending.done(&under_way);
+        assert_eq!(
+            pending.writes.borrow().get(&key).map(|write| write.record),
+            Some(None)
+        );
     }
 }

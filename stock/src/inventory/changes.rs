@@ -27,6 +27,9 @@ impl Inventory {
         let Some(changes) = self.store().changes(after, head).await? else {
             return Ok(None);
         };
+        let entries = changes.entries.iter().map(|logged| &logged.entry);
+        self.instance
+            .saw(entries.map(|entry| (entry.key, entry.version)));
         let items = self.with_skus(changes.entries, |logged| logged.entry.key);
         Ok(Some(ChangePage {
             items: items.await?,

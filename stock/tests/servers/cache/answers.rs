@@ -99,13 +99,14 @@ async fn a_service_reads_nothing_older_than_its_lists_and_logs() {
     let (client, cache) = (&running.client, running.instance.cache().unwrap());
     assert!(cache.connected(SOON).await);
     let silent = RowLock::new(running.instance.store().clone());
-    for variant in 1..=3 {
+    for variant in 1..=4 {
         client.make(variant, 1).await;
         assert!(cache.flush(SOON).await);
         let sale = Request::one(lock(StockKey::new(variant, 0).unwrap(), 1));
         let shown = match variant {
             1 => "/v1/stocks?variant_id=1".to_owned(),
             2 => "/v1/stocks/2/0/logs".to_owned(),
+            3 => "/v1/changes?after=0".to_owned(),
             _ => format!("/v1/requests/{}", sale.request_id),
         };
         silent.apply(sale).await.unwrap();

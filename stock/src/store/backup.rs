@@ -54,6 +54,9 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
         inherit_access(&copy, &database)
             .context("cannot give the file the owner and mode of the database")?;
         close_log(&database).await?;
+    } else if let Some(folder) = database.parent() {
+        // Only root can give a file away, and only root's file would lock the service out.
+        let _ = inherit_owner(&copy, folder);
     }
     let replaced = set_aside(&database).context("cannot keep the replaced database")?;
     copy.persist(&database)?;
@@ -141,15 +144,20 @@ fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
 
 /// The service must be able to write the file, also if root restores it.
 fn inherit_access(copy: &Path, database: &Path) -> io::Result<()> {
-    let old = fs::metadata(database)?;
+    inherit_owner(copy, database)?;
+    fs::set_permissions(copy, fs::metadata(database)?.permissions())
+}
+
+fn inherit_owner(copy: &Path, model: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {
         use std::os::unix::fs::{MetadataExt as _, chown};
-        if old.uid() != fs::metadata(copy)?.uid() {
-            chown(copy, Some(old.uid()), Some(old.gid()))?;
+        let model = fs::metadata(model)?;
+        if model.uid() != fs::metadata(copy)?.uid() {
+            chown(copy, Some(model.uid()), Some(model.gid()))?;
         }
     }
-    fs::set_permissions(copy, old.permissions())
+    Ok(())
 }
 
 /// Writes the names in the folder of this file to the disk. Only Unix can open a folder.

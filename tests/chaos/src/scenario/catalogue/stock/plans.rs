@@ -130,7 +130,8 @@ pub(super) fn holds(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step
         database_faults(world, 10..=400, DatabaseHow::Kill),
         database_faults(world, 500..=1_500, DatabaseHow::Stop),
         node_faults(world, 200..=1_500, How::Stop),
-        member_faults(&world.instances, 1_500..=2_500, &MemberHow::Pause),
+        // The second instance is killed. On a busy machine it starts too late to be paused.
+        member_faults(&world.instances[..1], 1_500..=2_500, &MemberHow::Pause),
     ];
     let mut steps = random(seed, length, 1, &menu);
     let killed = MemberFault {
@@ -143,7 +144,7 @@ pub(super) fn holds(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step
         lasts: SECOND / 2,
         fault: Box::new(killed),
     });
-    // A dead instance cannot be paused.
+    // The killed instance needs the database to start.
     steps.retain(|step| step.lane == 1 || step.at > 2 * SECOND);
     steps
 }

@@ -1,7 +1,7 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 22] = [
+pub const BUGS: [&str; 23] = [
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
     "hand-over-repeats-token",
@@ -9,6 +9,7 @@ pub const BUGS: [&str; 22] = [
     "holds-kept-when-over",
     "late-grants-kept",
     "levels-oversold",
+    "orders-moved-in-part",
     "quorum-over-granted",
     "readers-hand-over",
     "redlocked-answered-early",

@@ -2,6 +2,7 @@
 //! and can pause itself (SIGSTOP) at a given point.
 
 mod orders;
+mod requests;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,14 +12,14 @@ use anyhow::Context;
 use nix::sys::signal::{Signal, raise};
 use redlock::{Redlock, RestartGuard};
 use stock::error::RepositoryError;
-use stock::operation::{Quantity, StockKey};
+use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};
-use stock::request::{Change, ExpiresIn, OrderId, Request, RequestId};
 use stock::store::{self, Access, Writers};
+use stock::unit_of_work;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 pub(crate) use self::orders::{
-    Answer, Ask, Kind, Levels, NO_ANSWER, Orders, Outcome, Part, Question,
+    Answer, Ask, Key, Kind, Levels, Line, NO_ANSWER, Orders, Outcome, Part, Question, WholeOrder,
 };
 use crate::child::READY;
 use crate::client::plant;
@@ -104,7 +105,18 @@ async fn open(orders: &Orders) -> anyhow::Result<Repository> {
 
 async fn answer(repository: Arc<Repository>, number: u64, question: Question) {
     let outcome = match question {
-        Question::Change { id, parts } => change(repository.face(), &id, &parts).await,
+        Question::Change { id, parts } => {
+            outcome_of(
+                requests::basket(&id, &parts).map(|request| repository.face().apply(request)),
+            )
+            .await
+        }
+        Question::Order(order) => {
+            outcome_of(
+                requests::order(&order).map(|request| repository.face().apply_order(request)),
+            )
+            .await
+        }
         Question::Read { variant } => read(repository.face(), variant).await,
         Question::StopAt { moment } => stop_once_at(&moment),
         Question::GoOn { moment } => {
@@ -123,16 +135,18 @@ fn tell(answer: &Answer) {
     }
 }
 
-async fn change(repository: &dyn StockRepository, id: &str, parts: &[Part]) -> Outcome {
-    let request = match request(id, parts) {
-        Ok(request) => request,
+async fn outcome_of(
+    work: anyhow::Result<impl Future<Output = Result<unit_of_work::Answer, RepositoryError>>>,
+) -> Outcome {
+    let work = match work {
+        Ok(work) => work,
         Err(error) => {
             return Outcome::Refused {
                 code: error.to_string(),
             };
         }
     };
-    match repository.apply(request).await {
+    match work.await {
         Ok(answer) => Outcome::Done {
             records: answer.records.iter().map(Levels::of).collect(),
         },
@@ -143,23 +157,6 @@ async fn change(repository: &dyn StockRepository, id: &str, parts: &[Part]) -> O
             code: error.code().to_string(),
         },
     }
-}
-
-fn request(id: &str, parts: &[Part]) -> anyhow::Result<Request> {
-    let changes = parts.iter().map(change_of).collect::<Result<Vec<_>, _>>()?;
-    Ok(Request::batch(changes).id(RequestId::new(id)?))
-}
-
-fn change_of(part: &Part) -> anyhow::Result<Change> {
-    let key = StockKey::new(part.variant, 0)?;
-    let mut change = Change::new(key, part.operation.parse()?, Quantity::new(part.quantity)?);
-    if let Some(order) = &part.order {
-        change = change.order(OrderId::new(order.as_str())?);
-    }
-    if let Some(seconds) = part.expires_in {
-        change = change.expires_in(ExpiresIn::seconds(seconds)?);
-    }
-    Ok(change)
 }
 
 async fn read(repository: &dyn StockRepository, variant: u64) -> Outcome {

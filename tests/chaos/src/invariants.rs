@@ -12,6 +12,7 @@ pub(crate) mod recovery;
 mod stale;
 mod sums;
 mod tokens;
+mod whole_orders;
 mod writers;
 
 use crate::record::History;
@@ -39,6 +40,8 @@ pub(crate) enum Invariant {
     Losses,
     /// Holds agree with the log, and expire in time.
     Holds,
+    /// A request for a whole order moves all its holds.
+    WholeOrders,
     /// Operations that did not overlap have the same order in the log.
     RealTimeOrder,
     /// Work continues, and throughput recovers soon after the last fault.
@@ -60,6 +63,7 @@ impl Invariant {
             Self::OrdersOnce => "every answered order logged exactly once",
             Self::Losses => "nothing lost but what was not written back",
             Self::Holds => "holds agree with the log",
+            Self::WholeOrders => "orders move as a whole",
             Self::RealTimeOrder => "real time agrees with versions",
             Self::Recovery => "work goes on",
             Self::Writers => "waiting writers are served",
@@ -78,6 +82,7 @@ impl Invariant {
             Self::OrdersOnce => once::check_orders(history),
             Self::Losses => losses::check(history),
             Self::Holds => holds::check(history),
+            Self::WholeOrders => whole_orders::check(history),
             Self::RealTimeOrder => order::check(history),
             Self::Recovery => recovery::check(history),
             Self::Writers => writers::check(history),

@@ -5,6 +5,7 @@ use crate::domain::hold::{Held, Hold, HoldState, Refusal};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_ORDER_RECORDS, OrderId, Step, WholeOrder};
+use crate::failpoint::planted;
 
 impl Step {
     /// One change for each hold that has units in the state that the step takes from, sorted by record. `holds` are
@@ -36,6 +37,9 @@ impl Step {
         }
         check_size(order_id, changes.len())?;
         changes.sort_unstable_by_key(|change| change.key);
+        if planted("orders-moved-in-part") {
+            changes.truncate(1);
+        }
         Ok(changes)
     }
 

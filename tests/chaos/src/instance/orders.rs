@@ -1,5 +1,7 @@
 //! The orders to an instance, and its answers: lines of JSON.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use stock::record::StockRecord;
 
@@ -38,6 +40,8 @@ pub(crate) struct Ask {
 pub(crate) enum Question {
     /// Carry out these changes, all or nothing.
     Change { id: String, parts: Vec<Part> },
+    /// Carry out this request for a whole order.
+    Order(WholeOrder),
     /// Read a record.
     Read { variant: u64 },
     /// Pause at the given point.
@@ -46,10 +50,55 @@ pub(crate) enum Question {
     GoOn { moment: String },
 }
 
+/// The name of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Key {
+    pub(crate) variant: u64,
+    pub(crate) warehouse: u64,
+}
+
+impl Key {
+    /// The record of a variant in warehouse 0.
+    pub(crate) fn of(variant: u64) -> Self {
+        Self {
+            variant,
+            warehouse: 0,
+        }
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.variant, self.warehouse)
+    }
+}
+
+/// A request for a whole order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WholeOrder {
+    pub(crate) id: String,
+    pub(crate) order: String,
+    pub(crate) verb: String,
+    /// Only for `lock`.
+    pub(crate) lines: Vec<Line>,
+    /// For `lock` and `extend`, in seconds.
+    pub(crate) expires_in: Option<u64>,
+}
+
+/// A line of a whole order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Line {
+    pub(crate) variant: u64,
+    pub(crate) warehouses: Vec<u64>,
+    pub(crate) quantity: u64,
+    /// How many units must stay available.
+    pub(crate) keep: u64,
+}
+
 /// One change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Part {
-    pub(crate) variant: u64,
+    pub(crate) key: Key,
     pub(crate) operation: String,
     pub(crate) quantity: u64,
     /// The order, if there is one.
@@ -59,10 +108,10 @@ pub(crate) struct Part {
 }
 
 impl Part {
-    /// A change without an order.
+    /// A change in warehouse 0, without an order.
     pub(crate) fn new(variant: u64, operation: &str, quantity: u64) -> Self {
         Self {
-            variant,
+            key: Key::of(variant),
             operation: operation.to_owned(),
             quantity,
             order: None,
@@ -92,7 +141,7 @@ pub(crate) enum Outcome {
 /// The levels of a record in an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Levels {
-    pub(crate) variant: u64,
+    pub(crate) key: Key,
     pub(crate) version: u64,
     pub(crate) available: u64,
     pub(crate) locked: u64,
@@ -102,7 +151,10 @@ pub(crate) struct Levels {
 impl Levels {
     pub(super) fn of(record: &StockRecord) -> Self {
         Self {
-            variant: record.key.variant_id.get(),
+            key: Key {
+                variant: record.key.variant_id.get(),
+                warehouse: record.key.warehouse_id.get(),
+            },
             version: record.version,
             available: record.levels.available(),
             locked: record.levels.locked(),

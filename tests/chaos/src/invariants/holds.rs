@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
+use crate::instance::Key;
 use crate::record::{History, Logged};
 
 /// The hold of an order on a record.
@@ -17,13 +18,12 @@ struct Holding {
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
-    let mut holdings: BTreeMap<(&str, u64), Holding> = BTreeMap::new();
+    let mut holdings: BTreeMap<(&str, Key), Holding> = BTreeMap::new();
     for entry in &history.logged {
         let Some(order) = &entry.order else { continue };
-        let holding = holdings.entry((order, entry.variant)).or_default();
-        broken.extend(
-            follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.variant)),
-        );
+        let holding = holdings.entry((order, entry.key)).or_default();
+        broken
+            .extend(follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.key)));
     }
     broken.extend(other_than_held(history, &holdings));
     broken.extend(other_than_levels(history, &holdings));
@@ -73,46 +73,46 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
 }
 
 /// Compares the holds in the database with those from the log.
-fn other_than_held(history: &History, holdings: &BTreeMap<(&str, u64), Holding>) -> Vec<String> {
+fn other_than_held(history: &History, holdings: &BTreeMap<(&str, Key), Holding>) -> Vec<String> {
     let is = |holding: &Holding| (holding.locked, holding.reserved);
-    let mut held: BTreeMap<(&str, u64), (i64, i64)> = history
+    let mut held: BTreeMap<(&str, Key), (i64, i64)> = history
         .held
         .iter()
-        .map(|held| ((&*held.order, held.variant), (held.locked, held.reserved)))
+        .map(|held| ((&*held.order, held.key), (held.locked, held.reserved)))
         .collect();
     let mut broken = Vec::new();
-    for ((order, variant), holding) in holdings {
-        let has = held.remove(&(*order, *variant)).unwrap_or_default();
+    for ((order, key), holding) in holdings {
+        let has = held.remove(&(*order, *key)).unwrap_or_default();
         if has != is(holding) {
             broken.push(format!(
-                "{order} of {variant} holds {has:?}, and by the log {:?}",
+                "{order} of {key} holds {has:?}, and by the log {:?}",
                 is(holding)
             ));
         }
     }
     broken.extend(
         held.into_keys()
-            .map(|(order, variant)| format!("{order} holds of {variant}, and has no log")),
+            .map(|(order, key)| format!("{order} holds of {key}, and has no log")),
     );
     broken
 }
 
 /// Compares the sums of the holds with the levels. Every operation in these scenarios has an order.
-fn other_than_levels(history: &History, holdings: &BTreeMap<(&str, u64), Holding>) -> Vec<String> {
-    let of = |variant: u64| {
+fn other_than_levels(history: &History, holdings: &BTreeMap<(&str, Key), Holding>) -> Vec<String> {
+    let of = |key: Key| {
         holdings
             .iter()
-            .filter(move |((_, of), _)| *of == variant)
+            .filter(move |((_, of), _)| *of == key)
             .map(|(_, holding)| holding)
     };
     let wrong = history.stored.iter().filter_map(|stored| {
         let (locked, reserved) =
-            (of(stored.variant).map(|it| it.locked).sum(), of(stored.variant).map(|it| it.reserved).sum());
+            (of(stored.key).map(|it| it.locked).sum(), of(stored.key).map(|it| it.reserved).sum());
         let [_, has_locked, has_reserved] = stored.levels;
         ((has_locked, has_reserved) != (locked, reserved)).then(|| {
-            let variant = stored.variant;
+            let key = stored.key;
             format!(
-                "{variant} has {has_locked} locked and {has_reserved} reserved, orders hold {locked} and {reserved}"
+                "{key} has {has_locked} locked and {has_reserved} reserved, orders hold {locked} and {reserved}"
             )
         })
     });

@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 
 use super::levels::{Levels, apply};
+use crate::instance::Key;
 use crate::record::{History, Logged, Stored};
 
 pub(super) fn check(history: &History) -> Vec<String> {
-    let mut of_record: BTreeMap<u64, Vec<&Logged>> = BTreeMap::new();
+    let mut of_record: BTreeMap<Key, Vec<&Logged>> = BTreeMap::new();
     for entry in &history.logged {
-        of_record.entry(entry.variant).or_default().push(entry);
+        of_record.entry(entry.key).or_default().push(entry);
     }
-    let entries = |stored: &Stored| of_record.get(&stored.variant).cloned().unwrap_or_default();
+    let entries = |stored: &Stored| of_record.get(&stored.key).cloned().unwrap_or_default();
     history
         .stored
         .iter()
@@ -26,16 +27,16 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Option<String> {
         levels = apply(levels, entry);
         if below(levels) || below(entry.after) {
             let Logged {
-                variant,
+                key,
                 version,
                 action,
                 quantity,
                 ..
             } = entry;
             return Some(format!(
-                "version {version} of {variant}, {action} {quantity}, leaves {levels:?}"
+                "version {version} of {key}, {action} {quantity}, leaves {levels:?}"
             ));
         }
     }
-    below(stored.levels).then(|| format!("{} is left with {:?}", stored.variant, stored.levels))
+    below(stored.levels).then(|| format!("{} is left with {:?}", stored.key, stored.levels))
 }

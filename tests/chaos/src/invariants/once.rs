@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
-use crate::instance::{Levels, Part};
+use crate::instance::{Levels, Line, Part, WholeOrder};
 use crate::record::{Asked, History, Logged, Op, Verdict};
 
 /// The prefix of requests that unlock expired holds.
@@ -24,7 +24,7 @@ pub(super) fn check_orders(history: &History) -> Vec<String> {
 pub(super) enum Answers {
     /// All of them.
     Exact,
-    /// All except those to requests that only lock, because Redis answers them before they are written.
+    /// All except those to plain locks, because Redis answers them before they are written.
     Promised,
 }
 
@@ -41,7 +41,7 @@ pub(super) fn check_unless(
     }
     let mut broken = Vec::new();
     for op in &history.ops {
-        let Asked::Change { id, parts } = &op.asked else {
+        let (Asked::Change { id, .. } | Asked::Order(WholeOrder { id, .. })) = &op.asked else {
             continue;
         };
         let mut entries = log.remove(id.as_str()).unwrap_or_default();
@@ -54,7 +54,7 @@ pub(super) fn check_unless(
         {
             continue;
         }
-        broken.extend(wrong(op, parts, &entries, answers).map(|what| format!("{id}: {what}")));
+        broken.extend(wrong(op, &entries, answers).map(|what| format!("{id}: {what}")));
     }
     // Expired holds are unlocked by the service. Another invariant checks them.
     let unexpected = log.into_keys().filter(|id| !id.starts_with(EXPIRY));
@@ -62,14 +62,13 @@ pub(super) fn check_unless(
     broken
 }
 
-fn wrong(op: &Op, parts: &[Part], entries: &[&Logged], answers: Answers) -> Option<String> {
-    let is_exact = answers == Answers::Exact || parts.iter().any(|part| part.operation != "lock");
-    let whole = entries.len() == parts.len() && entries.iter().zip(parts).enumerate().all(is_part);
+fn wrong(op: &Op, entries: &[&Logged], answers: Answers) -> Option<String> {
+    let is_exact = answers == Answers::Exact || !op.asked.may_be_promised();
+    let whole = is_whole(&op.asked, entries);
     match op.told.as_ref().map(|told| &told.verdict) {
         Some(Verdict::Done { .. }) if !whole => Some(format!(
-            "answered, and {} of {} parts are in the log",
-            entries.len(),
-            parts.len()
+            "answered, and the {} entries in the log are not what it asked for",
+            entries.len()
         )),
         Some(Verdict::Done { records })
             if records.len() != entries.len()
@@ -81,24 +80,65 @@ fn wrong(op: &Op, parts: &[Part], entries: &[&Logged], answers: Answers) -> Opti
             Some(format!("refused ({code}), and in the log"))
         }
         _ if !entries.is_empty() && !whole => Some(format!(
-            "unknown, and {} of {} parts are in the log",
-            entries.len(),
-            parts.len()
+            "unknown, and the {} entries in the log are not what it asked for",
+            entries.len()
         )),
         _ => None,
     }
 }
 
-fn is_part((position, (entry, part)): (usize, (&&Logged, &Part))) -> bool {
-    entry.position == position
-        && entry.variant == part.variant
-        && entry.action == part.operation
-        && u64::try_from(entry.quantity) == Ok(part.quantity)
+/// Whether the entries are those of the request, each once.
+fn is_whole(asked: &Asked, entries: &[&Logged]) -> bool {
+    let is_numbered = entries
+        .iter()
+        .enumerate()
+        .all(|(position, entry)| entry.position == position);
+    is_numbered
+        && match asked {
+            Asked::Change { parts, .. } => {
+                entries.len() == parts.len() && entries.iter().zip(parts).all(is_part)
+            }
+            Asked::Order(order) => is_order(order, entries),
+            Asked::Read => false,
+        }
+}
+
+fn is_part((entry, part): (&&Logged, &Part)) -> bool {
+    let (action, quantity) = match part.operation.as_str() {
+        "remove" => ("reset", entry.before[0] - entry.after[0]),
+        operation => (operation, entry.quantity),
+    };
+    entry.key == part.key && entry.action == action && u64::try_from(quantity) == Ok(part.quantity)
+}
+
+/// Which holds a verb must move is checked by another invariant.
+fn is_order(order: &WholeOrder, entries: &[&Logged]) -> bool {
+    let is_own = entries
+        .iter()
+        .all(|entry| entry.order.as_ref() == Some(&order.order));
+    let is_done = match order.verb.as_str() {
+        "lock" => {
+            entries.len() == order.lines.len() && entries.iter().zip(&order.lines).all(is_line)
+        }
+        "extend" => entries
+            .iter()
+            .all(|entry| entry.action == "lock" && entry.quantity == 0),
+        verb => entries.iter().all(|entry| entry.action == verb),
+    };
+    !entries.is_empty() && is_own && is_done
+}
+
+fn is_line((entry, line): (&&Logged, &Line)) -> bool {
+    entry.action == "lock"
+        && entry.key.variant == line.variant
+        && line.warehouses.contains(&entry.key.warehouse)
+        && u64::try_from(entry.quantity) == Ok(line.quantity)
+        && u64::try_from(entry.after[0]).is_ok_and(|available| available >= line.keep)
 }
 
 fn is_as_told((entry, told): (&&Logged, &Levels)) -> bool {
     let levels = [told.available, told.locked, told.reserved];
-    entry.version == told.version
+    (entry.key, entry.version) == (told.key, told.version)
         && entry
             .after
             .iter()
@@ -109,13 +149,14 @@ fn is_as_told((entry, told): (&&Logged, &Levels)) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::instance::Key;
     use crate::record::Told;
 
     /// The violations for a lock of one unit with these records in its answer.
     fn wrong_with(records: Vec<Levels>, answers: Answers) -> Option<String> {
         let parts = vec![Part::new(1, "lock", 1)];
         let entry = Logged {
-            variant: 1,
+            key: Key::of(1),
             request_id: "a".to_owned(),
             position: 0,
             action: "lock".to_owned(),
@@ -134,7 +175,7 @@ mod tests {
         });
         let asked = Asked::Change {
             id: "a".to_owned(),
-            parts: parts.clone(),
+            parts,
         };
         wrong(
             &Op {
@@ -144,7 +185,6 @@ mod tests {
                 attempts: 1,
                 told,
             },
-            &parts,
             &[&entry],
             answers,
         )
@@ -153,7 +193,7 @@ mod tests {
     #[test]
     fn an_answer_has_a_record_for_each_part() {
         let record = Levels {
-            variant: 1,
+            key: Key::of(1),
             version: 1,
             available: 49,
             locked: 1,
@@ -169,7 +209,7 @@ mod tests {
     #[test]
     fn only_promises_may_have_an_older_version() {
         let record = Levels {
-            variant: 1,
+            key: Key::of(1),
             version: 0,
             available: 49,
             locked: 1,

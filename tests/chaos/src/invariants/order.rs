@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
+use crate::instance::{Key, WholeOrder};
 use crate::record::{Asked, History, Verdict};
 
 /// An operation on one record.
@@ -20,18 +21,18 @@ struct Step {
 pub(super) fn check(history: &History) -> Vec<String> {
     steps(history)
         .into_iter()
-        .flat_map(|(variant, steps)| check_record(variant, steps))
+        .flat_map(|(key, steps)| check_record(key, steps))
         .collect()
 }
 
-fn steps(history: &History) -> BTreeMap<u64, Vec<Step>> {
-    let mut log: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
+fn steps(history: &History) -> BTreeMap<Key, Vec<Step>> {
+    let mut log: BTreeMap<&str, Vec<(Key, u64)>> = BTreeMap::new();
     for entry in &history.logged {
         log.entry(&entry.request_id)
             .or_default()
-            .push((entry.variant, entry.version));
+            .push((entry.key, entry.version));
     }
-    let mut steps: BTreeMap<u64, Vec<Step>> = BTreeMap::new();
+    let mut steps: BTreeMap<Key, Vec<Step>> = BTreeMap::new();
     for (number, op) in history.ops.iter().enumerate() {
         let done = op
             .told
@@ -39,7 +40,7 @@ fn steps(history: &History) -> BTreeMap<u64, Vec<Step>> {
             .filter(|told| matches!(told.verdict, Verdict::Done { .. }));
         let answered = done.map(|told| told.at);
         let (name, versions, looks) = match &op.asked {
-            Asked::Change { id, .. } => (
+            Asked::Change { id, .. } | Asked::Order(WholeOrder { id, .. }) => (
                 id.clone(),
                 log.get(id.as_str()).cloned().unwrap_or_default(),
                 false,
@@ -50,7 +51,7 @@ fn steps(history: &History) -> BTreeMap<u64, Vec<Step>> {
                 true,
             ),
         };
-        for (variant, version) in versions {
+        for (key, version) in versions {
             let step = Step {
                 name: name.clone(),
                 asked: op.at,
@@ -58,23 +59,23 @@ fn steps(history: &History) -> BTreeMap<u64, Vec<Step>> {
                 version,
                 looks,
             };
-            steps.entry(variant).or_default().push(step);
+            steps.entry(key).or_default().push(step);
         }
     }
     steps
 }
 
-fn seen(verdict: Option<&Verdict>) -> Vec<(u64, u64)> {
+fn seen(verdict: Option<&Verdict>) -> Vec<(Key, u64)> {
     match verdict {
         Some(Verdict::Done { records }) => records
             .iter()
-            .map(|levels| (levels.variant, levels.version))
+            .map(|levels| (levels.key, levels.version))
             .collect(),
         _ => Vec::new(),
     }
 }
 
-fn check_record(variant: u64, mut steps: Vec<Step>) -> Option<String> {
+fn check_record(key: Key, mut steps: Vec<Step>) -> Option<String> {
     let mut answers: Vec<_> = steps
         .iter()
         .filter_map(|step| Some((step.answered?, step.version, step.name.clone())))
@@ -103,7 +104,7 @@ fn check_record(variant: u64, mut steps: Vec<Step>) -> Option<String> {
                 ..
             } = step;
             return Some(format!(
-                "{other} was asked for after {name} had been answered with version {version} of {variant}, and has {older}"
+                "{other} was asked for after {name} had been answered with version {version} of {key}, and has {older}"
             ));
         }
     }

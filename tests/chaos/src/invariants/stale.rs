@@ -3,20 +3,21 @@
 
 use std::collections::BTreeMap;
 
+use crate::instance::Key;
 use crate::ledger::Accepted;
 use crate::record::History;
 
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut broken = of_ledger(history);
     broken.extend(unlisted(history));
-    let mut largest: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut largest: BTreeMap<Key, u64> = BTreeMap::new();
     for entry in &history.logged {
         let Some(fence) = entry.fence else { continue };
-        let largest = largest.entry(entry.variant).or_default();
+        let largest = largest.entry(entry.key).or_default();
         if fence < *largest {
-            let (variant, version) = (entry.variant, entry.version);
+            let (key, version) = (entry.key, entry.version);
             broken.push(format!(
-                "version {version} of {variant} was written with {fence}, after {largest}"
+                "version {version} of {key} was written with {fence}, after {largest}"
             ));
         }
         *largest = fence.max(*largest);

@@ -5,14 +5,15 @@
 use std::collections::BTreeMap;
 
 use super::levels::apply;
+use crate::instance::Key;
 use crate::record::{History, Logged, Stored};
 
 pub(super) fn check(history: &History) -> Vec<String> {
-    let mut of_record: BTreeMap<u64, Vec<&Logged>> = BTreeMap::new();
+    let mut of_record: BTreeMap<Key, Vec<&Logged>> = BTreeMap::new();
     for entry in &history.logged {
-        of_record.entry(entry.variant).or_default().push(entry);
+        of_record.entry(entry.key).or_default().push(entry);
     }
-    let entries = |stored: &Stored| of_record.remove(&stored.variant).unwrap_or_default();
+    let entries = |stored: &Stored| of_record.remove(&stored.key).unwrap_or_default();
     let mut entries = entries;
     let mut broken: Vec<_> = history
         .stored
@@ -22,19 +23,19 @@ pub(super) fn check(history: &History) -> Vec<String> {
     broken.extend(
         of_record
             .into_keys()
-            .map(|variant| format!("{variant} has a log and no record")),
+            .map(|key| format!("{key} has a log and no record")),
     );
     broken
 }
 
 fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
-    let variant = stored.variant;
+    let key = stored.key;
     let mut broken = Vec::new();
     let (mut next, mut levels) = (0, [0; 3]);
     for entry in entries {
         if entry.version != next {
             broken.push(format!(
-                "the log of {variant} has version {} in the place of {next}",
+                "the log of {key} has version {} in the place of {next}",
                 entry.version
             ));
         }
@@ -42,8 +43,9 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
             let Logged {
                 version, before, ..
             } = entry;
-            broken
-                .push(format!("version {version} of {variant} began with {before:?}, the one before left {levels:?}"));
+            broken.push(format!(
+                "version {version} of {key} began with {before:?}, the one before left {levels:?}"
+            ));
         }
         if entry.after != apply(entry.before, entry) {
             let Logged {
@@ -55,7 +57,7 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
                 ..
             } = entry;
             broken.push(format!(
-                "version {version} of {variant}, {action} {quantity}, makes {after:?} of {before:?}"
+                "version {version} of {key}, {action} {quantity}, makes {after:?} of {before:?}"
             ));
         }
         (next, levels) = (entry.version + 1, entry.after);
@@ -67,7 +69,7 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
             ..
         } = stored;
         broken.push(format!(
-            "{variant} is at version {at} with {has:?}, its log ends before {next} with {levels:?}"
+            "{key} is at version {at} with {has:?}, its log ends before {next} with {levels:?}"
         ));
     }
     let (has, due) = (
@@ -76,7 +78,7 @@ fn check_record(stored: &Stored, entries: &[&Logged]) -> Vec<String> {
     );
     if has != due {
         broken.push(format!(
-            "{variant} has {has} units on hand, and by its log {due} are due"
+            "{key} has {has} units on hand, and by its log {due} are due"
         ));
     }
     broken
@@ -107,7 +109,7 @@ mod tests {
     ) -> Logged {
         let (action, request_id) = (action.to_owned(), String::new());
         Logged {
-            variant: 1,
+            key: Key::of(1),
             request_id,
             position: 0,
             action,
@@ -128,7 +130,7 @@ mod tests {
         let last = entries[entries.len() - 1];
         check_record(
             &Stored {
-                variant: 1,
+                key: Key::of(1),
                 version: last.version,
                 opening: 50,
                 levels: last.after,
@@ -150,7 +152,7 @@ mod tests {
     fn a_lock_of_one_that_moves_two_is_broken() {
         assert_eq!(
             broken(&[entry(1, "lock", 1, [50, 0, 0], [48, 2, 0])]),
-            ["version 1 of 1, lock 1, makes [48, 2, 0] of [50, 0, 0]"]
+            ["version 1 of 1/0, lock 1, makes [48, 2, 0] of [50, 0, 0]"]
         );
     }
 
@@ -158,7 +160,7 @@ mod tests {
     fn units_without_a_source_are_broken() {
         let told = broken(&[entry(1, "add", 1, [50, 0, 0], [53, 0, 0])]);
         assert!(
-            told.contains(&"1 has 53 units on hand, and by its log 51 are due".to_owned()),
+            told.contains(&"1/0 has 53 units on hand, and by its log 51 are due".to_owned()),
             "{told:?}"
         );
     }

@@ -4,15 +4,31 @@ use anyhow::Context;
 use testkit::{Row, SqlServer};
 
 use crate::clock::Nanos;
-use crate::instance::{Levels, Part};
+use crate::instance::{Key, Levels, Line, Part, WholeOrder};
 
 /// The request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Asked {
     /// Changes under an id.
     Change { id: String, parts: Vec<Part> },
+    /// A request for a whole order.
+    Order(WholeOrder),
     /// A read of a record.
     Read,
+}
+
+impl Asked {
+    /// Whether the Redis of resident records may answer the request before the database has it.
+    pub(crate) fn may_be_promised(&self) -> bool {
+        match self {
+            Self::Change { parts, .. } => parts.iter().all(|part| part.operation == "lock"),
+            Self::Order(order) => {
+                let is_plain = |line: &Line| line.warehouses.len() == 1 && line.keep == 0;
+                order.verb == "lock" && order.lines.iter().all(is_plain)
+            }
+            Self::Read => false,
+        }
+    }
 }
 
 /// A request, with all its attempts.
@@ -49,7 +65,7 @@ pub(crate) enum Verdict {
 /// A record in the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stored {
-    pub(crate) variant: u64,
+    pub(crate) key: Key,
     pub(crate) version: u64,
     /// The units at the beginning.
     pub(crate) opening: i64,
@@ -60,7 +76,7 @@ pub(crate) struct Stored {
 /// A log entry in the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Logged {
-    pub(crate) variant: u64,
+    pub(crate) key: Key,
     pub(crate) request_id: String,
     pub(crate) position: usize,
     pub(crate) action: String,
@@ -82,20 +98,21 @@ pub(crate) struct Logged {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Held {
     pub(crate) order: String,
-    pub(crate) variant: u64,
+    pub(crate) key: Key,
     pub(crate) locked: i64,
     pub(crate) reserved: i64,
 }
 
-const HOLDS: &str = "SELECT order_id, variant_id, locked, reserved FROM stock_holds ORDER BY id";
+const HOLDS: &str =
+    "SELECT order_id, variant_id, locked, reserved, warehouse_id FROM stock_holds ORDER BY id";
 
-const RECORDS: &str = "SELECT variant_id, version, available_stock, locked_stock, reserved_stock FROM product_stocks \
-                       ORDER BY variant_id";
+const RECORDS: &str = "SELECT variant_id, version, available_stock, locked_stock, reserved_stock, warehouse_id \
+                       FROM product_stocks ORDER BY variant_id, warehouse_id";
 
 const LOG: &str = "SELECT variant_id, request_id, position, action, quantity, before_available, before_locked, \
                    before_reserved, after_available, after_locked, after_reserved, fence, version, order_id, expires_in, \
-                   TIMESTAMPDIFF(MICROSECOND, '1970-01-01', created_at) \
-                   FROM product_stock_logs ORDER BY variant_id, version, position, id";
+                   TIMESTAMPDIFF(MICROSECOND, '1970-01-01', created_at), warehouse_id \
+                   FROM product_stock_logs ORDER BY variant_id, warehouse_id, version, position, id";
 
 /// Reads the records. Each began with `opening` units.
 pub(crate) async fn stored(
@@ -108,7 +125,7 @@ pub(crate) async fn stored(
     rows.iter()
         .map(|row| {
             Ok(Stored {
-                variant: number(row, 0)?,
+                key: key(row, 0, 5)?,
                 version: number(row, 1)?,
                 opening,
                 levels: levels(row, 2)?,
@@ -130,7 +147,7 @@ pub(crate) async fn held(server: &SqlServer, database: &str) -> anyhow::Result<V
         let order = text(row, 0)?.to_owned();
         Ok(Held {
             order,
-            variant: number(row, 1)?,
+            key: key(row, 1, 4)?,
             locked: number(row, 2)?,
             reserved: number(row, 3)?,
         })
@@ -140,7 +157,7 @@ pub(crate) async fn held(server: &SqlServer, database: &str) -> anyhow::Result<V
 
 fn entry(row: &Row) -> anyhow::Result<Logged> {
     Ok(Logged {
-        variant: number(row, 0)?,
+        key: key(row, 0, 16)?,
         request_id: text(row, 1)?.to_owned(),
         position: number(row, 2)?,
         action: text(row, 3)?.to_owned(),
@@ -160,6 +177,13 @@ fn entry(row: &Row) -> anyhow::Result<Logged> {
             .map(|seconds| seconds.parse())
             .transpose()?,
         at: number(row, 15)?,
+    })
+}
+
+fn key(row: &Row, variant: usize, warehouse: usize) -> anyhow::Result<Key> {
+    Ok(Key {
+        variant: number(row, variant)?,
+        warehouse: number(row, warehouse)?,
     })
 }
 

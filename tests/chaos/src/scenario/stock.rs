@@ -3,6 +3,9 @@
 mod buyer;
 mod counter;
 mod follower;
+mod retry;
+mod shop;
+mod twins;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,6 +23,7 @@ use tokio::time::{Instant, sleep};
 use self::buyer::Buyer;
 pub(crate) use self::counter::{Counter, Http};
 use self::counter::{Lines, Service};
+use self::shop::Shop;
 use super::Settings;
 use super::locks::{TTL, finish};
 use super::world::{Nodes, Servers, urls_of};
@@ -59,6 +63,19 @@ pub(crate) enum Work {
     Changes,
     /// Orders, which are paid in time or not.
     Orders,
+    /// Whole orders from several warehouses, removals and transfers. Each request goes to two instances at once.
+    WholeOrders,
+}
+
+impl Work {
+    /// The number of warehouses that have each variant.
+    fn warehouses(self) -> u64 {
+        if self == Self::WholeOrders {
+            shop::WAREHOUSES
+        } else {
+            1
+        }
+    }
 }
 
 /// An instance.
@@ -126,7 +143,11 @@ pub(super) async fn run(
     let mut buyers = JoinSet::new();
     for number in 0..stage.buyers {
         let (counters, record, over) = (counters.clone(), record.clone(), over.clone());
-        buyers.spawn(Buyer::new(number, stage, settings.seed, counters, record, over).rush());
+        if stage.work == Work::WholeOrders {
+            buyers.spawn(Shop::new(number, stage, settings.seed, counters, record).rush(over));
+        } else {
+            buyers.spawn(Buyer::new(number, stage, settings.seed, counters, record, over).rush());
+        }
     }
     plan::carry_out((stage.plan)(&world, settings.seed, length), record).await?;
     if stage.settles {
@@ -212,7 +233,11 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
             sleep(Duration::from_millis(100)).await;
         }
     }
-    if stage.work == Work::Orders {
+    // Only services unlock expired holds.
+    let has_service = counters
+        .iter()
+        .any(|counter| matches!(counter, Counter::Http(_)));
+    if has_service && matches!(stage.work, Work::Orders | Work::WholeOrders) {
         while !world
             .database
             .query(DATABASE, OVERDUE)
@@ -326,7 +351,7 @@ async fn servers(stage: &StockStage) -> anyhow::Result<StockWorld> {
     } else {
         SqlServer::start().await?
     };
-    fill(&database, stage.records, stage.opening).await?;
+    fill(&database, stage).await?;
     let link = match stage.link {
         true => {
             let proxy = Proxy::start(database.addr()).await;
@@ -398,18 +423,17 @@ async fn serve(service: Service, record: Arc<Record>) -> anyhow::Result<(Arc<Mem
     Ok((member, Counter::Http(way)))
 }
 
-/// Creates the tables, and records with this many units each.
-async fn fill(database: &SqlServer, records: u64, opening: u64) -> anyhow::Result<()> {
+/// Creates the tables and the records.
+async fn fill(database: &SqlServer, stage: &StockStage) -> anyhow::Result<()> {
     let store = store::open(&database.url(DATABASE).parse()?).await?;
     store.migrate().await?;
-    for variant in 1..=records {
-        store
-            .create(
-                Id::new(1)?,
-                StockKey::new(variant, 0)?,
-                Quantity::new(opening)?,
-            )
-            .await?;
+    let opening = Quantity::new(stage.opening)?;
+    for variant in 1..=stage.records {
+        for warehouse in 0..stage.work.warehouses() {
+            store
+                .create(Id::new(1)?, StockKey::new(variant, warehouse)?, opening)
+                .await?;
+        }
     }
     store.close().await;
     Ok(())
@@ -456,7 +480,7 @@ pub(super) async fn history(
         let fences = history
             .logged
             .iter()
-            .filter(|entry| entry.variant == stored.variant);
+            .filter(|entry| entry.key == stored.key);
         let leases = fences
             .filter_map(|entry| entry.fence)
             .collect::<BTreeSet<_>>()
@@ -464,7 +488,7 @@ pub(super) async fn history(
         history.notes.push(format!(
             "record {}: put in {}, available {available}, locked {locked}, reserved {reserved}, version {}, under {leases} \
              leases",
-            stored.variant, stored.opening, stored.version
+            stored.key, stored.opening, stored.version
         ));
     }
     Ok(history)

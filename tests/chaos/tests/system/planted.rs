@@ -120,6 +120,16 @@ async fn a_hold_that_is_kept_when_its_time_is_over_does_not_agree_with_the_log()
     .await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_is_moved_in_part_is_not_whole() {
+    caught(
+        "orders-moved-in-part",
+        "stock-orders-mixed",
+        "orders move as a whole: reserve",
+    )
+    .await;
+}
+
 /// Orders leave the stream in Redis, although the database does not have them.
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_are_dropped_are_missing_in_the_log() {

@@ -14,7 +14,7 @@ use crate::faults::clock;
 use crate::instance::Kind;
 use crate::invariants::Invariant::{
     self, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder, Recovery,
-    StaleWrites, Sums,
+    StaleWrites, Sums, WholeOrders,
 };
 use crate::plan::Step;
 
@@ -44,6 +44,40 @@ const ORDERS: &[Invariant] = &[StaleWrites, NothingNegative, Sums, OrdersOnce, R
 
 /// For scenarios in which the Redis of resident records loses its data. Versions may then differ from earlier answers.
 const FORGETTING: &[Invariant] = &[StaleWrites, NothingNegative, Sums, Losses, Recovery];
+
+/// For whole orders through services.
+const WHOLE: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    ExactlyOnce,
+    RealTimeOrder,
+    Holds,
+    WholeOrders,
+    Recovery,
+];
+
+/// For whole orders through repositories, which do not unlock expired holds.
+const WHOLE_BARE: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    ExactlyOnce,
+    RealTimeOrder,
+    WholeOrders,
+    Recovery,
+];
+
+/// For whole orders of which Redis accepts some.
+const WHOLE_RESIDENT: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    OrdersOnce,
+    Holds,
+    WholeOrders,
+    Recovery,
+];
 
 /// A repository in a process of this suite, with short leases.
 const BARE: Instance = Instance::Bare(Kind::Redlock);
@@ -95,6 +129,22 @@ fn scenario(name: &'static str, about: &'static str, seconds: u64, stage: StockS
         holds,
         stage: Stage::Stock(stage),
         needs: anywhere,
+    }
+}
+
+/// Whole orders, with so few units that warehouses run out.
+fn whole_orders(
+    name: &'static str,
+    about: &'static str,
+    seconds: u64,
+    holds: &'static [Invariant],
+    mut stage: StockStage,
+) -> Scenario {
+    stage.work = Work::WholeOrders;
+    stage.opening = 20;
+    Scenario {
+        holds,
+        ..scenario(name, about, seconds, stage)
     }
 }
 
@@ -166,6 +216,36 @@ pub(super) fn all() -> Vec<Scenario> {
                 },
             )
         },
+        whole_orders(
+            "stock-orders",
+            "whole orders, extensions and removals, each sent to two `stock serve` at once, under the faults of stock-holds",
+            14,
+            WHOLE,
+            services(plans::holds),
+        ),
+        whole_orders(
+            "stock-orders-mixed",
+            "the same requests to an instance with leases and one with row locks, both paused and killed",
+            10,
+            WHOLE_BARE,
+            StockStage {
+                instances: &[BARE, Instance::Bare(Kind::RowLock)],
+                ..stage(plans::mixed)
+            },
+        ),
+        whole_orders(
+            "stock-orders-resident",
+            "the same requests to two resident instances, under the faults of stock-resident",
+            12,
+            WHOLE_RESIDENT,
+            StockStage {
+                // Half of these requests end a residence. On few records, all shops would wait for the same loads.
+                records: 16,
+                levels: Some(Servers::Durable),
+                instances: &[RESIDENT, RESIDENT],
+                ..services(plans::resident)
+            },
+        ),
         Scenario {
             holds: ORDERS,
             ..scenario(

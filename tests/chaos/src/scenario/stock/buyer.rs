@@ -8,35 +8,18 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use self::order::Order;
+use super::retry::carry_through;
 use super::{Counter, StockStage, Work};
-use crate::clock::now;
-use crate::instance::{Outcome, Part, Question};
-use crate::record::{Asked, Op, Record, Told, Verdict};
-
-/// How long a buyer waits for one answer.
-const PATIENCE: Duration = Duration::from_secs(6);
-
-/// How long a buyer repeats a request without an answer.
-const PERSISTENCE: Duration = Duration::from_secs(20);
+use crate::instance::{Part, Question};
+use crate::record::{Op, Record, Verdict};
 
 /// The operations of an order's life, in their relative frequency.
 const OPERATIONS: [&str; 12] = [
     "lock", "lock", "lock", "lock", "lock", "unlock", "reserve", "reserve", "release", "deduct",
     "add", "add",
-];
-
-/// Errors that are temporary. Nothing has changed after them.
-const PASSING: [&str; 7] = [
-    "lock_contended",
-    "locks_unavailable",
-    "lease_lost",
-    "stale_fence",
-    "overloaded",
-    "store_unavailable",
-    "store_conflict",
 ];
 
 /// A buyer.
@@ -81,7 +64,8 @@ impl Buyer {
     pub(super) async fn rush(mut self) {
         while !self.over.load(Ordering::Relaxed) {
             let asked = self.choose();
-            let op = self.carry_through(asked).await;
+            let first = self.rng.random_range(0..self.counters.len());
+            let op = carry_through(self.number, asked, &self.counters, first, &mut self.rng).await;
             if self.work == Work::Orders {
                 self.goes_on(&op).await;
             }
@@ -143,43 +127,6 @@ impl Buyer {
         self.order = order.and_then(|order| order.next(&mut self.rng));
         if let Some(order) = &self.order {
             sleep(order.pause(&mut self.rng)).await;
-        }
-    }
-
-    /// Repeats a request until there is a definite answer, or no use in asking.
-    async fn carry_through(&mut self, question: Question) -> Op {
-        let at = now();
-        let until = Instant::now() + PERSISTENCE;
-        let mut attempts = 0;
-        let verdict = loop {
-            attempts += 1;
-            let counter = &self.counters[self.rng.random_range(0..self.counters.len())];
-            let answer = counter.ask(question.clone(), PATIENCE).await;
-            match answer {
-                Ok(Outcome::Done { records }) => break Some(Verdict::Done { records }),
-                Ok(Outcome::Refused { code }) if attempts == 1 => {
-                    break Some(Verdict::Refused { code });
-                }
-                // An earlier attempt may still wait in the queue of a paused instance.
-                Ok(Outcome::Refused { code }) if !PASSING.contains(&code.as_str()) => {
-                    break Some(Verdict::Unknown);
-                }
-                _ if Instant::now() > until => break Some(Verdict::Unknown),
-                _ => {}
-            }
-            sleep(Duration::from_millis(self.rng.random_range(20..150))).await;
-        };
-        let told = verdict.map(|verdict| Told { at: now(), verdict });
-        let asked = match question {
-            Question::Change { id, parts } => Asked::Change { id, parts },
-            _ => Asked::Read,
-        };
-        Op {
-            buyer: self.number,
-            asked,
-            at,
-            attempts,
-            told,
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Counter;
+use crate::instance::Key;
 use crate::record::Record;
 
 /// Reads all changes for ever. Each record must begin with version 0, and no change may be missing or come twice.
@@ -21,11 +22,15 @@ pub(super) async fn follow(counters: Arc<[Counter]>, record: Arc<Record>) {
             continue;
         };
         for change in changes.items {
-            let expected = next.entry(change.variant_id).or_insert(0);
+            let key = Key {
+                variant: change.variant_id,
+                warehouse: change.warehouse_id,
+            };
+            let expected = next.entry(key).or_insert(0);
             if change.version != *expected {
-                let (variant, version) = (change.variant_id, change.version);
+                let version = change.version;
                 record.broke(format!(
-                    "a consumer got version {version} of {variant} in the place of {expected}"
+                    "a consumer got version {version} of {key} in the place of {expected}"
                 ));
             }
             *expected = change.version + 1;

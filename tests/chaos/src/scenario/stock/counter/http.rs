@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::child::Child;
 use crate::faults::client::Member;
-use crate::instance::{Levels, Outcome, Part, Question};
+use crate::instance::{Key, Levels, Line, Outcome, Part, Question, WholeOrder};
 use crate::record::Record;
 
 /// How long a service may take to become ready. Restarted lock nodes do not vote during a lease.
@@ -49,6 +49,7 @@ pub(crate) struct Http {
 #[derive(Deserialize)]
 struct Said {
     variant_id: u64,
+    warehouse_id: u64,
     available_stock: u64,
     locked_stock: u64,
     reserved_stock: u64,
@@ -66,6 +67,7 @@ pub(crate) struct Changes {
 #[derive(Deserialize)]
 pub(crate) struct Change {
     pub(crate) variant_id: u64,
+    pub(crate) warehouse_id: u64,
     pub(crate) version: u64,
 }
 
@@ -83,19 +85,15 @@ struct Problem {
 
 impl From<Said> for Levels {
     fn from(said: Said) -> Self {
-        let Said {
-            variant_id: variant,
-            version,
-            ..
-        } = said;
-        let (available, locked, reserved) =
-            (said.available_stock, said.locked_stock, said.reserved_stock);
         Self {
-            variant,
-            version,
-            available,
-            locked,
-            reserved,
+            key: Key {
+                variant: said.variant_id,
+                warehouse: said.warehouse_id,
+            },
+            version: said.version,
+            available: said.available_stock,
+            locked: said.locked_stock,
+            reserved: said.reserved_stock,
         }
     }
 }
@@ -209,6 +207,7 @@ impl Http {
     ) -> anyhow::Result<Outcome> {
         let (request, is_batch) = match question {
             Question::Change { id, parts } => self.change(&id, &parts)?,
+            Question::Order(order) => (self.order(&order), true),
             Question::Read { variant } => (self.get(&format!("/v1/stocks/{variant}/0")), false),
             other => bail!("a service is not asked {other:?}"),
         };
@@ -238,24 +237,36 @@ impl Http {
     /// A single change has its own path. The other value says whether it is the path for several changes.
     fn change(&self, id: &str, parts: &[Part]) -> anyhow::Result<(RequestBuilder, bool)> {
         if let [part] = parts {
-            let place = format!("/v1/stocks/{}/0/{}", part.variant, part.operation);
+            let place = format!("/v1/stocks/{}/{}", part.key, part.operation);
             let mut body = json!({"request_id": id, "quantity": part.quantity});
             add_order(&mut body, part);
             return Ok((self.post(&place, &body), false));
         }
         let operation = |part: &Part| {
             let Part {
-                variant,
+                key,
                 operation,
                 quantity,
                 ..
             } = part;
-            let mut operation = json!({"variant_id": variant, "warehouse_id": 0, "operation": operation, "quantity": quantity});
+            let mut operation = json!({"variant_id": key.variant, "warehouse_id": key.warehouse, "operation": operation, "quantity": quantity});
             add_order(&mut operation, part);
             operation
         };
         let body = json!({"request_id": id, "operations": parts.iter().map(operation).collect::<Vec<_>>()});
         Ok((self.post("/v1/operations", &body), true))
+    }
+
+    fn order(&self, order: &WholeOrder) -> RequestBuilder {
+        let line = |line: &Line| json!({"variant_id": line.variant, "warehouse_ids": line.warehouses, "quantity": line.quantity, "keep": line.keep});
+        let mut body = json!({"request_id": order.id});
+        if !order.lines.is_empty() {
+            body["lines"] = order.lines.iter().map(line).collect();
+        }
+        if let Some(seconds) = order.expires_in {
+            body["expires_in"] = json!(seconds);
+        }
+        self.post(&format!("/v1/orders/{}/{}", order.order, order.verb), &body)
     }
 
     fn get(&self, place: &str) -> RequestBuilder {

@@ -1,0 +1,69 @@
+//! Repeats a request under its id, at any instance, until its outcome is known.
+
+use std::time::Duration;
+
+use rand::RngExt;
+use rand::rngs::StdRng;
+use tokio::time::{Instant, sleep};
+
+use super::Counter;
+use crate::clock::now;
+use crate::instance::{Outcome, Question};
+use crate::record::{Asked, Op, Told, Verdict};
+
+/// How long a buyer waits for one answer.
+const PATIENCE: Duration = Duration::from_secs(6);
+
+/// How long a buyer repeats a request without an answer.
+const PERSISTENCE: Duration = Duration::from_secs(20);
+
+/// Errors that are temporary. Nothing has changed after them.
+const PASSING: [&str; 7] = [
+    "lock_contended",
+    "locks_unavailable",
+    "lease_lost",
+    "stale_fence",
+    "overloaded",
+    "store_unavailable",
+    "store_conflict",
+];
+
+/// Repeats a request until there is a definite answer, or no use in asking. It goes to the counter `first` first.
+pub(super) async fn carry_through(
+    buyer: u64,
+    question: Question,
+    counters: &[Counter],
+    first: usize,
+    rng: &mut StdRng,
+) -> Op {
+    let at = now();
+    let until = Instant::now() + PERSISTENCE;
+    let (mut attempts, mut counter) = (0, first);
+    let verdict = loop {
+        attempts += 1;
+        match counters[counter].ask(question.clone(), PATIENCE).await {
+            Ok(Outcome::Done { records }) => break Verdict::Done { records },
+            Ok(Outcome::Refused { code }) if attempts == 1 => break Verdict::Refused { code },
+            // An earlier attempt may still wait in the queue of a paused instance.
+            Ok(Outcome::Refused { code }) if !PASSING.contains(&code.as_str()) => {
+                break Verdict::Unknown;
+            }
+            _ if Instant::now() > until => break Verdict::Unknown,
+            _ => {}
+        }
+        sleep(Duration::from_millis(rng.random_range(20..150))).await;
+        counter = rng.random_range(0..counters.len());
+    };
+    let asked = match question {
+        Question::Change { id, parts } => Asked::Change { id, parts },
+        Question::Order(order) => Asked::Order(order),
+        _ => Asked::Read,
+    };
+    Op {
+        buyer,
+        asked,
+        at,
+        attempts,
+        told: Some(Told { at: now(), verdict }),
+    }
+}

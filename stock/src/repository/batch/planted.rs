@@ -47,9 +47,9 @@ pub(super) async fn put(
     }
     let entries = steps::put(batch, transaction, writes, notes).await?;
     reached(batch, "written");
-    // This bug shows only if a commit comes after that of a newer log entry.
-    if entries.len() <= 2 && planted("changes-gaps-forgotten") {
-        tokio::time::sleep(Duration::from_millis(rand::random_range(0..200))).await;
+    // This bug shows only if a consumer reads between the commit of a newer log entry and this one.
+    if planted("changes-gaps-forgotten") && rand::random_ratio(1, 4) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
     Ok(entries)
 }

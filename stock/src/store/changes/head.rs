@@ -145,8 +145,7 @@ async fn without_rows(
     ))
 }
 
-/// A statement that finds these numbers in the log. They are literals, because the servers read the whole index for each
-/// range that comes from JSON.
+/// A statement that finds these numbers in the log. They are literals, so that the server reads only these ranges.
 fn select(numbers: &ChangeCursor) -> String {
     let ranges: Vec<_> = numbers
         .ranges()

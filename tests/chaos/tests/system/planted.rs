@@ -84,12 +84,12 @@ async fn a_commit_under_way_that_is_answered_is_not_in_the_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_is_committed_late_is_missed_by_consumers_that_forget_gaps() {
-    // The consumer must read during a late commit. This happens in four of five rounds.
+    // The consumer must read during a late commit. So the database stays up, and still a round may have none.
     let invariant = "nothing odd was seen: a consumer got version";
     caught_within(
         None,
         8,
-        ("changes-gaps-forgotten", "stock-commit", invariant),
+        ("changes-gaps-forgotten", "stock-new-nodes", invariant),
     )
     .await;
 }

@@ -16,6 +16,7 @@ use crate::clock::Moment;
 use crate::error::{Cause, LockError};
 use crate::protocol::alternatives::alternatives;
 use crate::queue::{Tickets, Turn};
+use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
 /// Acquires one of `names`. `label` stands for all of them in errors.
@@ -61,7 +62,7 @@ async fn try_each(choices: &[Acquisition<'_>]) -> Result<Guard, LockError> {
     for choice in choices {
         match choice.once().await {
             Ok(guard) => return Ok(guard),
-            Err(error) if concerns_one_name(&error) => errors.push(error),
+            Err(error) if concerns_one_name(&error, &choice.shared.nodes) => errors.push(error),
             Err(error) => return Err(error),
         }
     }
@@ -69,26 +70,40 @@ async fn try_each(choices: &[Acquisition<'_>]) -> Result<Guard, LockError> {
 }
 
 /// Whether an attempt for another name may succeed after `error`.
-fn concerns_one_name(error: &LockError) -> bool {
+fn concerns_one_name(error: &LockError, all: &Nodes) -> bool {
     match error {
+        // If a quorum has answered, the others were needed only because some node has this name.
         LockError::Unavailable { nodes, .. } => {
-            nodes.iter().any(|node| node.cause == Cause::WrongType)
+            holds_data(error) || nodes.len() + all.quorum() <= all.len()
         }
         other => other.is_contended(),
     }
 }
 
+/// Whether the key of the name is no lease, so that the name will not become free.
+fn holds_data(error: &LockError) -> bool {
+    match error {
+        LockError::Unavailable { nodes, .. } => {
+            nodes.iter().any(|node| node.cause == Cause::WrongType)
+        }
+        LockError::Contended { never_expires, .. } => *never_expires,
+        _ => false,
+    }
+}
+
 /// Chooses among the errors of all names: a failure of the nodes, else a name that no client has
-/// won, else the lease that ends first.
+/// won, else the lease that ends first. Names that hold data come last.
 fn most_telling(errors: Vec<LockError>) -> LockError {
-    let rank = |error: &LockError| match error {
-        LockError::Contended {
-            never_expires,
-            holder,
-            retry_after,
-            ..
-        } => Some((*never_expires, holder.is_some(), *retry_after)),
-        _ => None,
+    let rank = |error: &LockError| {
+        let lease = match error {
+            LockError::Contended {
+                holder,
+                retry_after,
+                ..
+            } => Some((holder.is_some(), *retry_after)),
+            _ => None,
+        };
+        (holds_data(error), lease)
     };
     let first = errors.into_iter().min_by_key(rank);
     first.expect("a request has at least one name")

@@ -56,6 +56,8 @@ async fn four_processes_use_all_names_one_holder_each_and_every_task_gets_its_tu
             PathBuf::from(folder),
         );
         join_all((0..TASKS).map(|task| take_turns(&redlock, &folder, task))).await;
+        // A manager that is only dropped may give up on its releases on a busy machine.
+        assert!(redlock.close(60 * SECOND).await);
         return;
     }
     let (servers, notes) = (RedisServer::fleet(3).await.unwrap(), Notes::new());
@@ -103,4 +105,18 @@ async fn a_name_that_holds_data_is_left_out() {
             guard.release().await.unwrap();
         }
     }
+}
+
+#[tokio::test]
+async fn a_name_that_holds_data_does_not_make_busy_names_an_outage() {
+    let server = RedisServer::start().await.unwrap();
+    command(&server, &["HSET", NAMES[0], "model", "large"]).await;
+    command(&server, &["SET", NAMES[1], "data"]).await;
+    command(&server, &["SET", NAMES[2], "rival", "PX", "600000"]).await;
+    let redlock = connected(std::slice::from_ref(&server)).await;
+    let error = redlock.try_lock_any(NAMES).await.unwrap_err();
+    assert!(error.is_contended(), "{error}");
+    assert!(error.to_string().contains("is held by rival"), "{error}");
+    let error = redlock.try_lock_any(&NAMES[..1]).await.unwrap_err();
+    assert!(error.to_string().contains("wrong type"), "{error}");
 }

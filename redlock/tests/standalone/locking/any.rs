@@ -221,6 +221,21 @@ async fn an_outage_is_no_contention() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_name_that_depends_on_a_silent_node_does_not_hide_a_free_one() {
+    for seed in 2..12 {
+        let nodes = three_nodes();
+        let (holder, holder_links) = linked_process(&nodes, 1);
+        cut_off(&holder_links[..1]);
+        let _held = holder.lock("gpu:0").await.unwrap();
+        let (redlock, links) = linked_process(&nodes, seed);
+        assert!(redlock.ready(SECOND).await);
+        cut_off(&links[2..]);
+        let guard = redlock.try_lock_any(names(2)).await.unwrap();
+        assert_eq!(guard.resource().names(), ["gpu:1"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_request_takes_the_options_of_a_lock() {
     let builder = Redlock::builder().node(SimNode::new("a"));
     let redlock = builder.key_prefix("app:").build().unwrap();

@@ -252,9 +252,12 @@ pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
 
 /// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
 pub(crate) fn invalid_owner(owner: &str) -> Option<String> {
-    let is_printable = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
-    let is_valid = owner.len() <= 128 && owner.bytes().all(is_printable);
+    let is_valid = owner.len() <= 128 && is_printable(owner);
     (!is_valid).then(|| shorten(owner).escape_debug().to_string())
+}
+
+fn is_printable(text: &str) -> bool {
+    text.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
@@ -270,7 +273,10 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
     match own {
         Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => {
             let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
-            owner.escape_ascii().to_string()
+            match str::from_utf8(owner) {
+                Ok(owner) if is_printable(owner) => owner.to_owned(),
+                _ => owner.escape_ascii().to_string(),
+            }
         }
         _ => shorten(&value.escape_ascii().to_string()),
     }

@@ -50,6 +50,16 @@ async fn an_owner_stays_through_renewals_and_is_for_one_lock_alone() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_owner_with_quotes_comes_back_as_it_was_given() {
+    let redlock = process(&three_nodes(), 1);
+    let owner = r#"{"job":"Ada's","user":"LAB\ada"}"#;
+    let _guard = redlock.lock("import").owner(owner).await.unwrap();
+    assert_eq!(redlock.watch("import").changed().await.owner(), Some(owner));
+    assert_eq!(redlock.list("").await.unwrap().locks[0].owner, owner);
+    assert_eq!(redlock.inspect("import").await.holder().unwrap(), owner);
+}
+
+#[tokio::test(start_paused = true)]
 async fn readers_with_owners_of_their_own_hold_a_lock_together() {
     let redlock = process(&three_nodes(), 1);
     let reader = |owner: &str| redlock.lock_shared("catalog").owner(owner);

@@ -1,5 +1,7 @@
 //! `redlock list`: shows the locks that are held.
 
+use std::io::Write as _;
+
 use redlock::{ListError, ListedLock, Listing};
 use serde_json::{Value, json};
 
@@ -20,10 +22,15 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
     for failure in &listing.failures {
         output.warn(&format!("a node was not scanned: {failure}"));
     }
-    let lines = lines(&listing);
-    // Without locks the text is empty, so that a script can count its lines.
-    if options.nodes.json || !lines.is_empty() {
-        output.answer(|| lines.join("\n"), || object(prefix, &listing));
+    let lines = if options.nodes.json {
+        vec![object(prefix, &listing).to_string()]
+    } else {
+        lines(&listing)
+    };
+    // A script would take a list that was cut off for a shorter one.
+    for line in lines {
+        writeln!(output.stdout(), "{line}")
+            .map_err(|error| Failure::system("the list cannot be printed", &error))?;
     }
     Ok(OK)
 }

@@ -158,7 +158,7 @@ pub(crate) struct Inspect {
 /// Names are found by their token counters, with SCAN. So the list is no snapshot, and misses the locks of clients in
 /// other languages. Nodes that cannot scan are reported.
 ///
-/// Exit status: 0 if a quorum of nodes was scanned, else 69.
+/// Exit status: 0 if a quorum of nodes was scanned, else 69; 71 if the list cannot be printed.
 #[derive(Debug, Args)]
 pub(crate) struct List {
     /// The start of the names, taken literally. Default: all names.

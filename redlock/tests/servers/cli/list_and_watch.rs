@@ -61,6 +61,17 @@ async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
     assert_status(&output(redlock(&servers, &["list"])).await, 69);
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_list_that_cannot_be_written_is_a_failure() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let full_disk = std::fs::File::options().write(true).open("/dev/full");
+    let mut list = redlock(&servers, &["list", "--json"]);
+    let failed = ended(list.stdout(full_disk.unwrap()).spawn().unwrap()).await;
+    assert_status(&failed, 71);
+    assert!(stderr(&failed).contains("cannot be printed"), "{failed:?}");
+}
+
 #[tokio::test]
 async fn watch_prints_each_state_and_never_subscribes() {
     let servers = RedisServer::fleet(3).await.unwrap();

@@ -49,7 +49,10 @@ async fn skip_takes_a_free_slot_and_at_least_keeps_only_that_one() {
     for taken in 1..=2 {
         let ran = output(script(&servers, &options, SHOW)).await;
         assert_status(&ran, 0);
-        let event: Value = serde_json::from_str(stderr(&ran).lines().next().unwrap()).unwrap();
+        // A slow start is explained first.
+        let events = stderr(&ran);
+        let acquired = events.lines().find(|line| line.contains("\"acquired\""));
+        let event: Value = serde_json::from_str(acquired.unwrap()).unwrap();
         let name = event["resources"][0].as_str().unwrap();
         assert_eq!(stdout(&ran), format!("{} {name}\n", event["slot"]));
         assert_eq!(lock_keys(&servers).await.len(), taken);

@@ -49,6 +49,7 @@ pub(super) struct ResidentRedis {
     sync: Script,
     load: Script,
     close: Script,
+    unmark: Script,
     snapshot: Script,
 }
 
@@ -100,6 +101,7 @@ impl ResidentRedis {
             sync: Script::new(include_str!("sync.lua")),
             load: Script::new(include_str!("load.lua")),
             close: Script::new(include_str!("close.lua")),
+            unmark: Script::new(include_str!("unmark.lua")),
             snapshot: Script::new(include_str!("snapshot.lua")),
         }
     }
@@ -365,9 +367,11 @@ impl ResidentRedis {
             .await
     }
 
-    /// Removes a record. Its orders stay in the stream.
+    /// Removes a record that is still [closed](Self::close). Its orders stay in the stream.
     pub(super) async fn remove(&self, key: StockKey) -> Result<(), RepositoryError> {
-        self.ask(redis::cmd("DEL").arg(hash(key))).await
+        let mut call = self.unmark.key(hash(key));
+        self.run(async |commands, _| call.arg(LEAVING).invoke_async(commands).await)
+            .await
     }
 }
 

@@ -4,11 +4,11 @@ use stock::error::RepositoryError;
 use stock::operation::Operation;
 use stock::repository::StockRepository;
 use stock::request::{Change, Request, RequestId};
-use testkit::RedisServer;
+use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, hash, open};
+use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
 
 /// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
 #[tokio::test(flavor = "multi_thread")]
@@ -137,4 +137,41 @@ async fn records_are_counted_and_mixed_while_they_are_sold() {
         (320, 1_000)
     );
     assert!(both[0].refused().await.unwrap().is_empty());
+}
+
+/// A stock-take waits so long for its second record that a buyer makes the first one resident again.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let [first, second] = records::make_in_warehouses(&resident, [10, 10]).await;
+    resident.change(lock(first, 1)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    let kept_out = sync_kept_out(&redis).await;
+    resident.change(lock(second, 1)).await.unwrap();
+
+    let order = records::fresh_order();
+    let buy = async {
+        let is_released = async || {
+            let row = backend.store.read(first).await.unwrap().unwrap();
+            row.resident_epoch.is_none()
+        };
+        eventually(SOON, is_released).await;
+        // The mark of the stock-take expires.
+        redis.command(&["DEL", &hash(first)]).await.unwrap();
+        resident.change(lock(first, 2).order(order.clone())).await
+    };
+    let reset = |key| Change::new(key, Operation::Reset, records::quantity(20));
+    let count = resident.apply(Request::batch(vec![reset(first), reset(second)]));
+    let (counted, bought) = tokio::join!(count, buy);
+    assert!(
+        matches!(counted, Err(RepositoryError::Overloaded)),
+        "{counted:?}"
+    );
+    bought.unwrap();
+    drop(kept_out);
+
+    let pay = Change::new(first, Operation::Reserve, records::quantity(2)).order(order);
+    let levels = resident.change(pay).await.unwrap().levels;
+    assert_eq!((levels.available(), levels.reserved()), (7, 2));
 }

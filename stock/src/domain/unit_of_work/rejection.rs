@@ -3,7 +3,7 @@
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::operation::StockKey;
-use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, RequestId};
+use crate::domain::request::{OrderId, RequestId};
 
 /// Why a request was not carried out. Nothing has changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -35,10 +35,14 @@ pub enum Rejection {
         level: &'static str,
     },
     #[error(
-        "{count} records in order {order_id}; expected at most {MAX_ORDER_RECORDS}. \
+        "{count} records in order {order_id}; expected at most {most}. \
          Baskets can move the units of larger orders"
     )]
-    OrderTooLarge { order_id: OrderId, count: usize },
+    OrderTooLarge {
+        order_id: OrderId,
+        count: usize,
+        most: usize,
+    },
     /// The request needs the rows of `keys`, which it has not locked. `apply_order` starts over with them.
     #[error("the records of order {order_id} keep changing: repeat the request")]
     OrderChanged {

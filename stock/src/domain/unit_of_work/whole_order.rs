@@ -4,7 +4,7 @@ use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, Refusal};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
-use crate::domain::request::{Change, MAX_ORDER_RECORDS, OrderId, Step, WholeOrder};
+use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderId, Step, WholeOrder};
 use crate::failpoint::planted;
 
 impl Step {
@@ -35,7 +35,8 @@ impl Step {
         if changes.is_empty() {
             return Err(self.nothing_to_move(order_id, holds));
         }
-        check_size(order_id, changes.len())?;
+        // Concurrent locks, and those that wait in Redis, can take an order past the limit of a lock.
+        check_size(order_id, changes.len(), MAX_CHANGES)?;
         changes.sort_unstable_by_key(|change| change.key);
         if planted("orders-moved-in-part") {
             changes.truncate(1);
@@ -58,9 +59,9 @@ impl Step {
 }
 
 impl WholeOrder {
-    /// Refuses an order with so many records that it cannot be moved as a whole.
+    /// Refuses a lock that leaves the order with too many records.
     pub(super) fn check_size(&self, count: usize) -> Result<(), Rejection> {
-        check_size(&self.order_id, count)
+        check_size(&self.order_id, count, MAX_ORDER_RECORDS)
     }
 
     /// Has the request start over unless it has locked all `needed` records. `locked` must be sorted.
@@ -80,13 +81,14 @@ impl WholeOrder {
     }
 }
 
-fn check_size(order_id: &OrderId, count: usize) -> Result<(), Rejection> {
-    if count <= MAX_ORDER_RECORDS {
+fn check_size(order_id: &OrderId, count: usize, most: usize) -> Result<(), Rejection> {
+    if count <= most {
         return Ok(());
     }
     Err(Rejection::OrderTooLarge {
         order_id: order_id.clone(),
         count,
+        most,
     })
 }
 

@@ -2,17 +2,17 @@
 
 use stock::operation::StockKey;
 use stock::order::{OrderRequest, Verb};
-use stock::request::MAX_ORDER_RECORDS;
+use stock::request::{MAX_ORDER_RECORDS, Request};
 
 use crate::support::backends::Backend;
 use crate::support::records::{fresh_order, lock, lock_lines, seconds};
 
 #[tokio::test]
-async fn an_order_has_at_most_500_records() {
+async fn an_order_locks_at_most_500_records_and_moves_at_most_1000() {
     let backend = Backend::sqlite().await;
     backend
         .by_hand(
-            "WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 500) \
+            "WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) \
              INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock) \
              SELECT 1, i, 0, 9, 9 FROM n",
         )
@@ -41,14 +41,18 @@ async fn an_order_has_at_most_500_records() {
         500
     );
 
-    // Single operations know no limit.
-    repository
-        .change(lock(one_more[0].0, 1).order(order.clone()))
-        .await
-        .unwrap();
-    let error = send(Verb::Reserve).await.unwrap_err();
-    assert!(
-        error.to_string().starts_with("501 records in order"),
-        "{error}"
-    );
+    // Baskets know no limit, and neither do locks that wait in Redis.
+    let line = |variant| lock(StockKey::new(variant, 0).unwrap(), 1).order(order.clone());
+    let basket = Request::batch((500..1_000).map(line).collect());
+    repository.apply(basket).await.unwrap();
+    assert_eq!(send(Verb::Reserve).await.unwrap().records.len(), 1_000);
+
+    for variants in [0..1_000, 1_000..1_001] {
+        let basket = Request::batch(variants.map(line).collect());
+        repository.apply(basket).await.unwrap();
+    }
+    let error = send(Verb::Unlock).await.unwrap_err().to_string();
+    for part in ["1001 records in order", "at most 1000", "Baskets"] {
+        assert!(error.contains(part), "{error}");
+    }
 }

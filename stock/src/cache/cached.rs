@@ -252,6 +252,15 @@ impl Cached {
         self.shared.local.raise(key, version);
     }
 
+    /// Notes that a caller was told that this record exists. Later reads join none that may have missed it.
+    pub(crate) fn exists(&self, record: &StockRecord) {
+        // No version is older than 0, so a large import need not push other records out of the cache.
+        if record.version > 0 {
+            self.saw(record.key, record.version);
+        }
+        self.shared.single_flight.cut(record.key);
+    }
+
     /// Whether a refusal says nothing new about its records. So the buyers of a sold-out article
     /// cause no reads.
     fn explains(&self, rejection: &Rejection, changes: &[Change]) -> bool {
@@ -261,21 +270,30 @@ impl Cached {
                 Rejection::NotFound { .. } | Rejection::Conflict { .. }
             );
         };
-        let (Refusal::Levels(error), Some(known)) = (reason, self.shared.local.newest(*key)) else {
-            return false;
-        };
-        let is_refused_alike = |change: &Change| {
-            known
-                .levels
-                .apply(change.operation, change.quantity)
-                .err()
-                .as_ref()
-                == Some(error)
-        };
         changes
             .iter()
-            .filter(|change| change.key == *key)
-            .any(is_refused_alike)
+            .any(|change| self.refuses_alike(change, *key, reason))
+    }
+
+    /// Whether the cached levels give this change the refusal that it got for the record `key`.
+    fn refuses_alike(&self, change: &Change, key: StockKey, reason: &Refusal) -> bool {
+        let levels = |key| Some(self.shared.local.newest(key)?.levels);
+        match reason {
+            Refusal::Levels(error) if change.key == key => levels(key).is_some_and(|levels| {
+                levels.apply(change.operation, change.quantity).as_ref() == Err(error)
+            }),
+            Refusal::Kept { available, .. } => {
+                levels(key).is_some_and(|levels| levels.available() == *available)
+            }
+            Refusal::NoWarehouse { quantity, most } if change.quantity.get() == *quantity => {
+                // The refusal names the first warehouse that has the record.
+                let keys = change.candidates().skip_while(|other| *other != key);
+                let spare = |key| Some(levels(key)?.available().saturating_sub(change.kept()));
+                let spare: Option<Vec<_>> = keys.map(spare).collect();
+                spare.is_some_and(|spare| spare.iter().max() == Some(most))
+            }
+            _ => false,
+        }
     }
 
     /// Reads records of which the database has newer versions than this cache may know. The other
@@ -345,7 +363,7 @@ impl StockRepository for Cached {
             let creation = self.inner.create(product_id, key, stock).await?;
             match creation {
                 Creation::Created(record) => self.committed(record, stamp),
-                Creation::Existing(record) => self.saw(record.key, record.version),
+                Creation::Existing(record) => self.exists(&record),
             }
             Ok(creation)
         })

@@ -126,6 +126,11 @@ impl Inventory {
         for binding in &new_bindings {
             self.skus.forget(&binding.sku, binding.variant_id);
         }
+        if let Some(cache) = self.instance.cache() {
+            for record in inserted.values().chain(existing.values()) {
+                cache.exists(record);
+            }
+        }
         let created = |(line, key): (&Line, &StockKey)| Created {
             record: *inserted.get(key).unwrap_or_else(|| &existing[key]),
             sku: line.sku.clone(),

@@ -1,12 +1,19 @@
 //! The cache without a Redis.
 
+use std::time::Duration;
+
+use stock::RecordName;
 use stock::cache::Settings;
+use stock::operation::{Operation, StockKey};
+use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Level, Read, StockRepository};
+use stock::request::Change;
 use testkit::eventually;
 
 use crate::support::backends::Backend;
-use crate::support::cache::{Instance, SOON};
-use crate::support::records::make;
+use crate::support::cache::{Instance, SOON, Watched};
+use crate::support::inventory::open;
+use crate::support::records::{fresh_order, lock, make, make_in_warehouses, quantity};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_redis_there_is_this_process_for_a_moment() {
@@ -33,4 +40,56 @@ async fn without_a_redis_there_is_this_process_for_a_moment() {
         second.read(key).await.record.version == 1
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_created_record_is_found_while_an_older_read_is_under_way() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    let (key, slow) = (StockKey::new(1, 0).unwrap(), Watched::new(&backend.store));
+    slow.close();
+    let cache = inventory.instance().cache().unwrap().over(slow.clone());
+    let older = tokio::spawn(async move { cache.get(key).await });
+    eventually(SOON, async || slow.reads() == 1).await;
+
+    let created = inventory.create(RecordName::variant(1), 5).await.unwrap();
+    let (found, ()) =
+        tokio::join!(biased; inventory.get(RecordName::variant(1)), async { slow.open() });
+    assert_eq!(found.unwrap(), created);
+    assert_eq!(older.await.unwrap().unwrap_err().code(), "not_found");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusals_through_keep_or_warehouses_cause_a_read_only_if_the_cache_offers_more() {
+    let (backend, blind) = (Backend::sqlite().await, Duration::from_secs(3_600));
+    let settings = Settings {
+        blind,
+        ..Settings::default()
+    };
+    let (instance, silent) = (Instance::new(&backend, &settings), backend.row_lock());
+    for warehouses in [1, 2] {
+        let keys = make_in_warehouses(&instance.cached, [3, 3]).await;
+        let key = keys[warehouses - 1];
+        let mut line = OrderLine::new(keys[0], quantity(1));
+        line.keep = Some(quantity(2));
+        if warehouses > 1 {
+            line = line.warehouses(keys.map(|key| key.warehouse_id));
+            instance.lock(keys[0]).await;
+        }
+        let version_after_refusal = async || {
+            let verb = Verb::Lock {
+                lines: vec![line.clone()],
+                expires_in: None,
+            };
+            let order = OrderRequest::new(fresh_order(), verb);
+            let error = instance.cached.apply_order(order).await.unwrap_err();
+            assert_eq!(error.code(), "insufficient_stock");
+            instance.read(key).await.record.version
+        };
+        silent.change(lock(key, 1)).await.unwrap();
+        assert_eq!(version_after_refusal().await, 1, "the cache offered a unit");
+        let pay = Change::new(key, Operation::Reserve, quantity(1));
+        silent.change(pay).await.unwrap();
+        assert_eq!(version_after_refusal().await, 1, "the row was read");
+    }
 }

@@ -6,6 +6,8 @@ pub(crate) fn http_client() -> reqwest::Client {
     let _ = rustls::crypto::ring::default_provider().install_default();
     reqwest::Client::builder()
         .no_proxy()
+        // Only the service closes idle connections.
+        .pool_idle_timeout(None)
         .tls_certs_only([])
         .build()
         .unwrap()

@@ -60,6 +60,8 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
         ("DATABASE_URL", &*database.url),
         ("STOCK_REPOSITORY", "row-lock"),
         ("STOCK_REQUEST_TIMEOUT", "600"),
+        // The connection of the shop must outlast the gathering, because a new one finds no place.
+        ("STOCK_IDLE_TIMEOUT", "3600"),
         // The stacks of the threads count as memory.
         ("TOKIO_WORKER_THREADS", "4"),
     ];

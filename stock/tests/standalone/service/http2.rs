@@ -1,6 +1,6 @@
 //! HTTP/2 connections have the same limits as others.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use futures_util::StreamExt as _;
@@ -24,29 +24,45 @@ struct Client {
 }
 
 impl Client {
-    async fn of(running: &Running) -> Self {
+    /// Connects, and sends a first request. Tries again if a stall of this machine has left the connection idle for too long.
+    async fn asking(running: &Running, path: &str) -> (Self, Response<Incoming>) {
         let address = running.service.as_ref().unwrap().address();
-        let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
-        let (sender, connection) = handshake(TokioExecutor::new(), stream).await.unwrap();
-        let connection = tokio::spawn(connection);
-        Self { sender, connection }
+        let attempt = async || {
+            let stream = TokioIo::new(TcpStream::connect(address).await.unwrap());
+            let (sender, connection) = handshake(TokioExecutor::new(), stream).await?;
+            let connection = tokio::spawn(connection);
+            let client = Self { sender, connection };
+            let answer = client.try_get(path).await?;
+            hyper::Result::Ok((client, answer))
+        };
+        let until = Instant::now() + PATIENCE;
+        loop {
+            match attempt().await {
+                Ok(answered) => return answered,
+                Err(error) => assert!(Instant::now() < until, "{error}"),
+            }
+        }
+    }
+
+    async fn try_get(&self, path: &str) -> hyper::Result<Response<Incoming>> {
+        let request = Request::get(format!("http://localhost{path}"));
+        let request = request.body(Body::empty()).unwrap();
+        self.sender.clone().send_request(request).await
     }
 
     async fn get(&self, path: &str) -> Response<Incoming> {
-        let request = Request::get(format!("http://localhost{path}"));
-        let request = request.body(Body::empty()).unwrap();
-        self.sender.clone().send_request(request).await.unwrap()
+        self.try_get(path).await.unwrap()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_connection_is_closed_and_one_with_a_stream_of_events_is_not() {
     let running = Running::with(|service| service.idle_timeout = Duration::from_secs(4)).await;
-    let watching = Client::of(&running).await;
-    let events = watching.get("/v1/room/stream").await.into_body();
-    let mut events = Body::new(events).into_data_stream();
-    let idle = Client::of(&running).await;
-    assert_eq!(idle.get("/healthz").await.status(), 200);
+    let (watching, events) = Client::asking(&running, "/v1/room/stream").await;
+    let mut events = Body::new(events.into_body()).into_data_stream();
+    let (idle, health) = Client::asking(&running, "/healthz").await;
+    assert_eq!(health.status(), 200);
+    drop(health);
 
     let closed = timeout(PATIENCE, idle.connection).await;
     assert!(closed.is_ok(), "the idle connection is still open");
@@ -57,8 +73,7 @@ async fn an_idle_connection_is_closed_and_one_with_a_stream_of_events_is_not() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_request_in_flight_counts_as_a_client() {
     let running = Running::with(|service| service.clients = 2).await;
-    let client = Client::of(&running).await;
-    let first = client.get("/v1/room/stream").await;
+    let (client, first) = Client::asking(&running, "/v1/room/stream").await;
     let second = client.get("/v1/room/stream").await;
     assert!(first.status() == 200 && second.status() == 200);
     assert_eq!(client.get("/v1/stocks").await.status(), 503);

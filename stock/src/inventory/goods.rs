@@ -56,7 +56,9 @@ impl<'a> IntoFuture for Call<'a, Adjustment> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let options = self.options()?;
-            let key = self.inventory.key(self.action.name).await?;
+            let names = [self.action.name];
+            let keys = self.inventory.keys_of_request(&options.request_id, &names);
+            let key = keys.await.map_err(Error::without_line)?[0];
             let mut change = (self.action.change)(key, Quantity::new(self.action.quantity)?);
             change.reason = options.reason;
             change.reference = options.reference;

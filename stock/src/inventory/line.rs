@@ -5,6 +5,7 @@ use super::error::Error;
 use super::name::RecordName;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::order::OrderLine;
+use crate::domain::request::RequestId;
 
 /// Units that an order locks. The call that takes the line checks it.
 ///
@@ -50,9 +51,10 @@ impl Line {
     pub(super) async fn resolve(
         lines: &[Self],
         inventory: &Inventory,
+        id: &RequestId,
     ) -> Result<Vec<OrderLine>, Error> {
         let names: Vec<_> = lines.iter().map(|line| line.name.clone()).collect();
-        let keys = inventory.keys(&names).await?;
+        let keys = inventory.keys_of_request(id, &names).await?;
         let lines = lines.iter().zip(keys).enumerate();
         lines
             .map(|(index, (line, key))| line.checked(key).map_err(|error| error.at(index)))

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Inventory;
-use super::call::Call;
+use super::call::{Call, Options};
 use super::error::Error;
 use super::line::Line;
 use crate::domain::order::{OrderRequest, Verb};
@@ -94,8 +94,8 @@ impl<'a> Order<'a> {
         Call::new(self.inventory, lock)
     }
 
-    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has expired since the
-    /// latest [`lock`](Self::lock).
+    /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has expired, and neither
+    /// the [order](Self::lock) nor that record was locked again.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Reserve))
     }
@@ -146,11 +146,13 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
             if count > MAX_ORDER_RECORDS {
                 return Err(InvalidRequest::Lines { count }.into());
             }
+            let options = self.options()?;
             let verb = Verb::Lock {
                 expires_in: self.action.expires_in.map(whole_seconds).transpose()?,
-                lines: Line::resolve(&self.action.lines, self.inventory).await?,
+                lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id)
+                    .await?,
             };
-            let request = order_request(&self, &self.action.order_id, verb)?;
+            let request = order_request(options, &self.action.order_id, verb)?;
             self.inventory.apply_order(request).await
         })
     }
@@ -162,18 +164,14 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let request = order_request(&self, &self.action.order_id, self.action.verb.clone()?)?;
+            let verb = self.action.verb.clone()?;
+            let request = order_request(self.options()?, &self.action.order_id, verb)?;
             self.inventory.apply_order(request).await
         })
     }
 }
 
-fn order_request<Action>(
-    call: &Call<'_, Action>,
-    order_id: &str,
-    verb: Verb,
-) -> Result<OrderRequest, Error> {
-    let options = call.options()?;
+fn order_request(options: Options, order_id: &str, verb: Verb) -> Result<OrderRequest, Error> {
     let mut request = OrderRequest::new(OrderId::new(order_id)?, verb).id(options.request_id);
     request.reason = options.reason;
     request.reference = options.reference;

@@ -15,7 +15,9 @@ use super::error::{Error, ErrorKind};
 use super::name::{RecordName, VariantName};
 use crate::cache::Cached;
 use crate::domain::operation::{Id, StockKey};
+use crate::domain::request::RequestId;
 use crate::domain::sku::{Sku, WithSku};
+use crate::domain::unit_of_work::Rejection;
 use crate::store::MAX_PAGE;
 
 /// How many bindings are kept for each direction.
@@ -71,6 +73,29 @@ impl Inventory {
         keys.enumerate()
             .map(|(index, key)| key.map_err(|error| error.at(index)))
             .collect()
+    }
+
+    /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU repeats none that was
+    /// carried out, so it is a conflict if its id is used.
+    pub(crate) async fn keys_of_request(
+        &self,
+        id: &RequestId,
+        names: &[RecordName],
+    ) -> Result<Vec<StockKey>, Error> {
+        let is_unknown = |error: &Error| matches!(error.kind(), ErrorKind::UnknownSku { .. });
+        let keys = self.keys(names).await;
+        if !keys.as_ref().is_err_and(is_unknown) || self.instance.find_request(id).await?.is_empty()
+        {
+            return keys;
+        }
+        // The SKU may just have been created, and a twin of this request carried out.
+        match self.keys(names).await {
+            Err(error) if is_unknown(&error) => Err(Rejection::Conflict {
+                request_id: id.clone(),
+            }
+            .into()),
+            keys => keys,
+        }
     }
 
     /// Returns the variants of these SKUs. Unknown SKUs are left out.

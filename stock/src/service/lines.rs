@@ -6,6 +6,7 @@ use super::app::Shared;
 use super::numbers::{Number, optional_id};
 use super::problem::Problem;
 use crate::domain::operation::{Id, StockKey};
+use crate::domain::request::RequestId;
 use crate::domain::sku::Sku;
 use crate::inventory::RecordName;
 
@@ -73,9 +74,12 @@ impl NamedSkus {
 /// Returns the key of each line, and the SKUs that the lines have named.
 pub(super) async fn resolve(
     app: &Shared,
+    id: &RequestId,
     names: &[RecordName],
 ) -> Result<(Vec<StockKey>, NamedSkus), Problem> {
-    let keys = app.in_time(app.inventory.keys(names)).await?;
+    let keys = app
+        .in_time(app.inventory.keys_of_request(id, names))
+        .await?;
     let named = |(name, key): (&RecordName, &StockKey)| {
         Some((key.variant_id, Sku::new(name.named_sku()?).ok()?))
     };

@@ -205,7 +205,7 @@ async fn change_records(
         return Err(InvalidRequest::Changes { count }.into());
     }
     let names = each_line(&batch.operations, Part::record_name)?;
-    let (keys, skus) = resolve(&app, &names).await?;
+    let (keys, skus) = resolve(&app, &id, &names).await?;
     let lines = batch.operations.iter().zip(&keys);
     let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
     let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;

@@ -65,7 +65,7 @@ async fn lock_order(
     }
     let (expires_in, keep) = (body.expires_in()?, body.keep()?);
     let names = each_line(&body.lines, |line| line.record_name())?;
-    let (keys, skus) = resolve(&app, &names).await?;
+    let (keys, skus) = resolve(&app, &body.id(&sent)?, &names).await?;
     let lines = each_line(body.lines.iter().zip(&keys), |(line, &key)| {
         line.checked(key, keep)
             .map_err(|problem| problem.with_sku(skus.of(key)))
@@ -102,8 +102,8 @@ macro_rules! verb {
 verb! {
     /// Pay an order
     ///
-    /// Reserves all its locked units. Fails as a whole with `hold_expired` if a hold has expired since the order's latest
-    /// `/lock`.
+    /// Reserves all its locked units. Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor
+    /// that record was locked again.
     reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |_| Ok(Verb::Reserve)
 }
 
@@ -132,7 +132,7 @@ verb! {
     /// Set when an order expires
     ///
     /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for a sold-out article.
-    /// Fails as a whole with `hold_expired` if a hold has expired since the order's latest `/lock`.
+    /// Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor that record was locked again.
     extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::verb
 }
 

@@ -81,3 +81,17 @@ async fn a_dropped_inventory_leaves_no_task_with_its_database() {
     drop((inventory.clone(), inventory));
     eventually(Duration::from_secs(20), async || store.upgrade().is_none()).await;
 }
+
+#[tokio::test]
+async fn a_call_with_a_used_id_is_a_conflict_also_with_an_unknown_sku() {
+    let backend = Backend::sqlite().await;
+    let inventory = open(&backend).await;
+    inventory.create("TEE", 5).await.unwrap();
+    inventory.remove("TEE", 1).request_id("used").await.unwrap();
+    for (id, code) in [("used", "request_conflict"), ("new", "not_found")] {
+        let removed = inventory.remove("X", 1).request_id(id).await;
+        assert_eq!(removed.unwrap_err().code(), code);
+        let locked = inventory.order("1").lock([("X", 1)]).request_id(id).await;
+        assert_eq!(locked.unwrap_err().code(), code);
+    }
+}

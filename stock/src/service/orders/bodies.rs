@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::order::{OrderLine, OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, OrderId};
+use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 use crate::inventory::RecordName;
 use crate::service::lines::record_name;
 use crate::service::numbers::{IdInput, Number};
@@ -34,9 +34,12 @@ macro_rules! body {
         }
 
         impl $name {
+            pub(super) fn id(&self, sent: &HeaderMap) -> Result<RequestId, Problem> {
+                request_id(self.request_id.as_deref(), sent)
+            }
+
             pub(super) fn request(&self, order_id: OrderId, verb: Verb, sent: &HeaderMap) -> Result<OrderRequest, Problem> {
-                let id = request_id(self.request_id.as_deref(), sent)?;
-                let mut request = OrderRequest::new(order_id, verb).id(id);
+                let mut request = OrderRequest::new(order_id, verb).id(self.id(sent)?);
                 request.reason = self.reason.as_deref().map(Reason::new).transpose()?;
                 request.reference = self.reference.as_deref().map(Reference::new).transpose()?;
                 Ok(request)

@@ -225,3 +225,24 @@ async fn a_refused_creation_names_what_exists() {
     }
     assert_eq!(client.get("/v1/stocks").await.ok()["items"], known);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_used_request_id_is_a_conflict_also_with_an_unknown_sku() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 5).await;
+    let first = json!({"request_id": "used", "quantity": 1});
+    client.change(1, "lock", first).await.ok();
+    for (id, status, code) in [("used", 409, "request_conflict"), ("new", 404, "not_found")] {
+        let basket = json!({"request_id": id, "operations": [{"sku": "X", "operation": "add", "quantity": 1}]});
+        client
+            .post("/v1/operations", basket)
+            .await
+            .is_problem(status, code);
+        let order = json!({"request_id": id, "lines": [{"sku": "X", "quantity": 1}]});
+        client
+            .post("/v1/orders/1/lock", order)
+            .await
+            .is_problem(status, code);
+    }
+}

@@ -7,11 +7,12 @@ use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
 /// Blocks other than `console`: the file, the language, and the test that runs them.
-const ELSEWHERE: [(&str, &str, &str); 10] = [
+const ELSEWHERE: [(&str, &str, &str); 11] = [
     ("ARCHITECTURE.md", "", "none: drawings"),
     ("redlock/README.md", "rust", "doc tests"),
     ("redlock/README.md", "sql", "this file"),
     ("redlock/README.md", "toml", "examples/quickstart"),
+    ("redlock/docs/comparison.md", "rust", "redlock's tests"),
     ("redlock/docs/guide.md", "rust", "doc tests"),
     ("redlock/docs/guide.md", "text", "redlock's tests"),
     ("redlock/docs/reference.md", "crontab", "redlock's tests"),

@@ -42,7 +42,7 @@ pub struct Instance {
     cache: Option<Cached>,
     locks: Locks,
     /// Unlocks expired holds, and deletes old log entries.
-    background: JoinHandle<()>,
+    background: Option<JoinHandle<()>>,
 }
 
 impl Instance {
@@ -54,6 +54,15 @@ impl Instance {
     /// nodes than those of the other instances. Otherwise the error names the server that does not answer, and the
     /// cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
+        let instance = Self::open_without_background(settings, mode).await?;
+        Ok(instance.with_background(settings))
+    }
+
+    /// Like [`open`](Self::open), but the instance neither unlocks expired holds nor prunes the log.
+    pub(crate) async fn open_without_background(
+        settings: &Settings,
+        mode: Mode,
+    ) -> anyhow::Result<Self> {
         failpoint::plant();
         let database = settings.database()?;
         check(settings, &database, mode)?;
@@ -65,7 +74,8 @@ impl Instance {
         settings: &Settings,
         redlock: Redlock,
     ) -> anyhow::Result<Self> {
-        Self::open_store(settings, Mode::Service, Locks::of_caller(redlock)).await
+        let instance = Self::open_store(settings, Mode::Service, Locks::of_caller(redlock)).await?;
+        Ok(instance.with_background(settings))
     }
 
     async fn open_store(settings: &Settings, mode: Mode, locks: Locks) -> anyhow::Result<Self> {
@@ -112,11 +122,6 @@ impl Instance {
         if let Some(cache) = cache.clone().filter(|_| !settings.cache_warm.is_empty()) {
             tokio::spawn(warm_up(cache, settings.cache_warm.clone()));
         }
-        let expiry = HoldExpiry::new(inner.for_expiry(&store, cache.as_ref()));
-        let retention = retention::run(store.clone(), settings.retention);
-        let background = tokio::spawn(async move {
-            tokio::join!(expiry.run(), retention);
-        });
         Ok(Self {
             kind,
             store,
@@ -124,13 +129,24 @@ impl Instance {
             inner,
             cache,
             locks,
-            background,
+            background: None,
         })
+    }
+
+    fn with_background(mut self, settings: &Settings) -> Self {
+        let expiry = HoldExpiry::new(self.inner.for_expiry(&self.store, self.cache.as_ref()));
+        let retention = retention::run(self.store.clone(), settings.retention);
+        self.background = Some(tokio::spawn(async move {
+            tokio::join!(expiry.run(), retention);
+        }));
+        self
     }
 
     /// Stops unlocking expired holds and pruning the log.
     pub(crate) fn stop_background(&self) {
-        self.background.abort();
+        if let Some(background) = &self.background {
+            background.abort();
+        }
     }
 
     /// The repository with its cache.

@@ -22,7 +22,15 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
 /// How long to wait for the Redis of the cache.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// Like [`open`], for a command that only reads: tables of an older version are refused, not migrated.
+pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventory> {
+    let mut settings = settings.clone();
+    settings.migrate = false;
+    open(&settings).await
+}
+
 /// Opens the inventory, and waits until the database has the orders that were answered so far.
+/// Expired holds and old log entries are left to the instances.
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
     let mut settings = settings.clone();
     // Requests for many records take no leases, so lock nodes would only be one more thing to fail.
@@ -31,8 +39,8 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
     }
     settings.cache_capacity = 0;
     settings.cache_warm.clear();
-    settings.retention = None;
-    let inventory = Inventory::from(Instance::open(&settings, Mode::Service).await?);
+    let instance = Instance::open_without_background(&settings, Mode::Service).await?;
+    let inventory = Inventory::from(instance);
     inventory.write_back().await?;
     Ok(inventory)
 }

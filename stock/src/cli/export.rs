@@ -22,7 +22,7 @@ pub(crate) async fn export(settings: &Settings) -> anyhow::Result<()> {
     if let Some(file) = beside::missing_file(settings)? {
         anyhow::bail!("{} does not exist; set DATABASE_URL", file.display());
     }
-    let inventory = beside::open(settings).await?;
+    let inventory = beside::open_to_read(settings).await?;
     let bar = if io::stdout().is_terminal() {
         ProgressBar::hidden()
     } else {

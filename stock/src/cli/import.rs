@@ -63,7 +63,11 @@ impl Import {
             settings.redis_host = None;
             (settings.migrate, settings.no_migrate) = (true, false);
         }
-        let inventory = beside::open(&settings).await?;
+        let inventory = if self.apply || is_missing {
+            beside::open(&settings).await?
+        } else {
+            beside::open_to_read(&settings).await?
+        };
         let status = self.import(&inventory, &file).await;
         inventory.close().await;
         status

@@ -21,6 +21,8 @@ const LEVELS: &[&str] = &[
     "variantinventoryqty",
 ];
 const EXPECTED: &[&str] = &["expected", "expectedstock"];
+/// Headers that show a file of `stock export`, also if some of its columns were deleted.
+const OF_EXPORT: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
 /// Units of open orders.
 const COMMITTED: &[&str] = &[
     "locked",
@@ -180,14 +182,37 @@ impl Columns {
         if !has(Role::Quantity) {
             return Err("no column has quantities: use --column quantity=HEADER".into());
         }
-        Ok(())
+        let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
+        match self.renamed_count() {
+            Some(header) if !is_chosen => Err(format!(
+                "{} is where an export has `counted`: choose it or `stock` with --column \
+                 quantity=HEADER",
+                shown(header)
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// The unknown header in the place of an export's `counted`. To take the exported `stock` for
+    /// the quantity would bring back the units that were shipped since.
+    fn renamed_count(&self) -> Option<&str> {
+        let place = 1 + self.with_header(&["reservedstock"]).first()?;
+        let is_unknown = !self.positions.contains(&Some(place)) && !self.committed.contains(&place);
+        let is_export = self.has(&["stock"]) && self.has(&["availablestock"]);
+        let header = self
+            .headers
+            .get(place)
+            .filter(|header| !header.is_empty())?;
+        (is_export && is_unknown && !self.has(COUNTS)).then_some(header)
+    }
+
+    fn has(&self, headers: &[&str]) -> bool {
+        let mut simplified = self.simplified.iter();
+        simplified.any(|header| headers.contains(&header.as_str()))
     }
 
     fn known_headers(&self, role: Role) -> &'static [&'static str] {
-        let has = |headers: &[&str]| {
-            let mut simplified = self.simplified.iter();
-            simplified.any(|header| headers.contains(&header.as_str()))
-        };
+        let has = |headers: &[&str]| self.has(headers);
         match role {
             Role::Sku => SKUS,
             // In the product lists of Medusa and Shopify, these are the ids of that system.
@@ -197,8 +222,11 @@ impl Columns {
             Role::Warehouse => WAREHOUSES,
             Role::Quantity if has(COUNTS) => COUNTS,
             Role::Quantity => LEVELS,
-            Role::Expected if has(COUNTS) && !has(EXPECTED) => LEVELS,
-            Role::Expected => EXPECTED,
+            Role::Expected if has(EXPECTED) => EXPECTED,
+            Role::Expected if has(COUNTS) => LEVELS,
+            // An exported level that is not the quantity is the stock before the count.
+            Role::Expected if has(OF_EXPORT) => &["stock"],
+            Role::Expected => &["onhandcurrent"],
         }
     }
 

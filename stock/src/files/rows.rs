@@ -191,13 +191,21 @@ impl Cells<'_> {
         };
         let may_lack =
             |position: usize| columns.headers()[position].is_empty() || is_count(position);
-        if found <= expected && (found..expected).all(may_lack) {
+        let unnamed = columns
+            .headers()
+            .iter()
+            .rev()
+            .take_while(|header| header.is_empty());
+        let mut beyond = self.cells.iter().skip(expected - unnamed.count());
+        let fault = if found > expected || !(found..expected).all(may_lack) {
+            format!("expected {expected} cells, found {found}")
+        } else if let Some(cell) = beyond.find(|cell| !cell.is_empty()) {
+            format!("{} is in a column without a header", shown(cell))
+        } else {
             return Ok(());
-        }
+        };
         let delimiter = char::from(self.file.header.delimiter).to_string();
-        let cause = format!(
-            "expected {expected} cells, found {found}; a cell that contains the delimiter needs quotes"
-        );
+        let cause = format!("{fault}; a cell that contains the delimiter needs quotes");
         Err(columns.problem(self.line, None, self.cells.join(&delimiter), cause))
     }
 

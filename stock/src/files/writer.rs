@@ -3,6 +3,7 @@
 //! Each request is all or nothing. If the stock has changed since it was read and a row is refused,
 //! the request is sent again without that row.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use super::columns::{Columns, Role};
@@ -27,7 +28,12 @@ pub(super) async fn write(
     columns: &Columns,
     outcomes: &mut [Outcome],
 ) -> anyhow::Result<()> {
-    while let Some((places, records)) = select(outcomes, new_record) {
+    let named = select(outcomes, |plan| {
+        Some(plan.record.filter(|_| plan.names)?.id)
+    });
+    let (_, named) = named.unwrap_or_default();
+    let first_stocks = patiently(|| inventory.first_stocks(&named)).await?;
+    while let Some((places, records)) = select(outcomes, |plan| new_record(plan, &first_stocks)) {
         let Err(error) = patiently(|| inventory.create_all(records.clone())).await else {
             break;
         };
@@ -63,15 +69,18 @@ fn select<T>(
     (!places.is_empty()).then_some((places, lines))
 }
 
-/// To repeat the creation of a record with its present stock only gives it the SKU.
-fn new_record(plan: &Plan) -> Option<NewRecord> {
-    let present = plan.record.map(|record| record.levels.stock());
+/// To repeat the creation of a record only gives it the SKU. The repeat has the first stock, because
+/// a sale can change the present one. If the log has lost the first, any stock is accepted.
+fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord> {
+    let first = plan
+        .record
+        .and_then(|record| first_stocks.get(&record.id).copied());
     (plan.creates() || plan.names).then(|| NewRecord {
         sku: plan.row.sku.as_ref().map(ToString::to_string),
         variant_id: plan.row.variant_id.map(Id::get),
         warehouse_id: plan.row.warehouse_id.get(),
         product_id: plan.row.product_id.map(Id::get),
-        stock: present.unwrap_or(plan.stock.get()),
+        stock: first.unwrap_or(plan.stock.get()),
     })
 }
 

@@ -21,6 +21,11 @@ impl Inventory {
         Ok(records.collect())
     }
 
+    /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.
+    pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
+        Ok(self.store().first_stocks(ids).await?)
+    }
+
     /// Waits until the database has all orders that Redis has accepted for resident records.
     pub(crate) async fn write_back(&self) -> Result<(), Error> {
         Ok(self.repository().write_back(&[]).await?)

@@ -46,10 +46,10 @@ pub enum StoreError {
     #[error("the database does not exist on its server; create it and migrate it first")]
     MissingDatabase(#[source] Arc<Driver>),
     /// A table or a column is missing: the database was never migrated, or by an older version.
-    #[error("a table or a column is missing; migrate the database first")]
+    #[error("a table or a column is missing; migrate the database first, with `stock migrate`")]
     MissingTable(#[source] Arc<Driver>),
     /// The database was migrated by an older version, or a migration is unfinished.
-    #[error("migration {missing} of the database is missing or unfinished")]
+    #[error("migration {missing} of the database is missing or unfinished; run `stock migrate`")]
     OlderSchema {
         /// The first migration that is missing.
         missing: u64,

@@ -87,6 +87,33 @@ async fn a_shipment_between_reading_and_writing_refuses_only_its_row() {
 }
 
 #[tokio::test]
+async fn a_shipment_between_reading_and_writing_does_not_keep_a_variant_from_its_sku() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("variant_id,stock\n1,10\n2,10\n").await;
+    shop.apply("variant_id,stock\n1,8\n").await;
+    // For its second row the import reads the log, after it has read both records.
+    let file = "sku,variant_id,quantity,expected\nA,1,5,\n,2,10,11\n";
+    let mut blocker = MySqlConnection::connect(&backend.url).await.unwrap();
+    blocker
+        .execute("LOCK TABLES product_stock_logs WRITE")
+        .await
+        .unwrap();
+    let ship = async {
+        let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
+            WHERE db = DATABASE() AND state LIKE 'Waiting for table%'";
+        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        let shipment = "UPDATE product_stocks SET stock = 7, available_stock = 7, version = 2
+            WHERE variant_id = 1 AND warehouse_id = 0";
+        backend.by_hand(shipment).await;
+        blocker.execute("UNLOCK TABLES").await.unwrap();
+    };
+    let (said, ()) = tokio::join!(shop.apply(file), ship);
+    said.is(0, "0 created, 1 reset, 1 unchanged");
+    assert_eq!(shop.levels().await, levels(&[("A", 5), ("", 10)]));
+}
+
+#[tokio::test]
 async fn an_import_warns_if_the_caches_cannot_be_told() {
     let unused = Port::draw().unwrap();
     let port = unused.number().to_string();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
+use crate::support::backends::Backend;
 use crate::support::command::command;
 use crate::support::files::{self, Shop, counted, levels};
 
@@ -288,4 +289,77 @@ async fn an_interrupted_import_says_where_to_continue() {
     shop.import(&file, &flags).await;
     let levels = shop.levels().await;
     assert_eq!((levels.len(), levels[&("L100".into(), 0)]), (60, 0));
+}
+
+#[tokio::test]
+async fn a_count_under_another_header_does_not_bring_shipped_units_back() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock\nA,10\nB,10\n").await;
+    let file = counted(&shop.export().await, &[("A", 10), ("B", 9)]).replace("counted", "Gezählt");
+    let inventory = shop.inventory().await;
+    let order = inventory.order("42");
+    order.lock([("A", 2)]).await.unwrap();
+    order.reserve().await.unwrap();
+    order.deduct().await.unwrap();
+    inventory.close().await;
+
+    let said = shop.apply(&file).await;
+    said.complains("stock: file.csv: line 1: `Gezählt`", "--column quantity=");
+    let flags = ["--apply", "--column", "quantity=Gezählt"];
+    let said = shop.import(&file, &flags).await;
+    said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
+        .complains("refused: line 2, column `stock`", "a stock of 8");
+    let said = shop
+        .import("SKU,On hand (current),Gezählt\nA,10,10\n", &flags)
+        .await;
+    said.is(1, "0 created, 0 reset, 0 unchanged, 1 refused");
+    assert_eq!(shop.levels().await, levels(&[("A", 8), ("B", 9)]));
+}
+
+#[tokio::test]
+async fn a_delimiter_after_the_header_does_not_hide_a_split_number() {
+    let file = "sku,stock,\nA,1,000\nB,2,\nC,3\n";
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.is(1, "2 to create, 0 to reset, 0 unchanged, 1 invalid")
+        .complains("invalid: line 2", "`000` is in a column without a header");
+}
+
+#[tokio::test]
+async fn a_dry_run_and_an_export_do_not_migrate() {
+    let backend = Backend::sqlite().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,stock\nA,1\n").await;
+    backend.by_hand("DROP TABLE stock_skus").await;
+    backend
+        .by_hand("DELETE FROM _sqlx_migrations WHERE version = 7")
+        .await;
+    let dry_run = shop.import("sku,stock\nA,2\n", &[]).await;
+    for said in [dry_run, shop.run(&["export"]).await] {
+        said.complains("stock: the tables of", "`stock migrate`");
+    }
+    let migrated = "SELECT COUNT(*) FROM _sqlx_migrations WHERE version = 7";
+    assert_eq!(backend.by_hand(migrated).await, [Some(0)]);
+}
+
+#[tokio::test]
+async fn a_dry_run_and_an_export_leave_expired_holds_alone() {
+    let backend = Backend::sqlite().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    let rows: String = (0..1_000).map(|row| format!("{row}-A,5\n")).collect();
+    let file = format!("sku,stock\n{rows}");
+    shop.apply(&file).await;
+    let inventory = shop.inventory().await;
+    let order = inventory.order("42");
+    let lock = order.lock([("0-A", 2)]);
+    lock.expires_in(Duration::from_secs(3_600)).await.unwrap();
+    inventory.close().await;
+    backend
+        .by_hand("UPDATE stock_holds SET expires_at = created_at")
+        .await;
+
+    let said = shop.import(&file, &[]).await;
+    said.is(0, "0 to create, 0 to reset, 1000 unchanged");
+    shop.export().await;
+    let locked = "SELECT SUM(locked_stock) FROM product_stocks";
+    assert_eq!(backend.by_hand(locked).await, [Some(2)]);
 }

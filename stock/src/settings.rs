@@ -60,10 +60,10 @@ pub struct Settings {
     /// Maximum number of connections to a database server, 2 to 1000. Half of them are for changes. Has no effect on SQLite
     #[arg(long, env = "STOCK_DATABASE_CONNECTIONS", default_value = "32", value_parser = number(2..=1_000_u32))]
     pub database_connections: u32,
-    /// Whether `stock serve` migrates the database: on, or off for users without DDL rights (see `stock migrate`)
+    /// Whether `stock serve` and `stock import --apply` migrate the database: on, or off for users without DDL rights (see `stock migrate`)
     #[arg(long, env = "STOCK_MIGRATE", default_value = "on", value_parser = switch, action = ArgAction::Set)]
     pub migrate: bool,
-    /// Same as --migrate off
+    /// Do not create or update the tables, like STOCK_MIGRATE=off
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
     /// URLs of the lock nodes, separated by commas: redis://, rediss:// (TLS) or unix:// [default: in-process nodes, with SQLite

@@ -48,7 +48,7 @@ impl<T: DeserializeOwned> FromRequestParts<App> for InQuery<T> {
 #[into_params(parameter_in = Path)]
 pub(super) struct RecordPath {
     #[param(value_type = u64, maximum = 9_223_372_036_854_775_807_u64, example = 1)]
-    #[serde(deserialize_with = "id")]
+    #[serde(deserialize_with = "variant_in_path")]
     variant_id: Id,
     /// 0 is the default warehouse.
     #[param(value_type = u64, maximum = 9_223_372_036_854_775_807_u64, example = 0)]
@@ -106,6 +106,15 @@ pub(super) fn id<'de, D: Deserializer<'de>, T: From<Id>>(deserializer: D) -> Res
     parse_id(&String::deserialize(deserializer)?)
         .map(T::from)
         .map_err(D::Error::custom)
+}
+
+/// Parses the variant of a path, where a client may try a SKU.
+pub(super) fn variant_in_path<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Id, D::Error> {
+    id(deserializer).map_err(|error| {
+        D::Error::custom(format!(
+            "variant_id: {error}; for a SKU, use GET /v1/stocks?sku=… or POST /v1/operations"
+        ))
+    })
 }
 
 /// Parses 1 to 1000 ids, separated by commas.

@@ -35,7 +35,7 @@ pub(super) fn invalid_body(text: &str) -> Problem {
     };
     match index() {
         Some(index) => Problem::invalid(reason).in_line(index + 1),
-        None => Problem::invalid(text),
+        None => Problem::invalid(reason),
     }
 }
 

@@ -161,3 +161,23 @@ async fn a_refusal_stays_short_whatever_it_quotes() {
         assert!(length < 1_500, "{length} bytes");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sku_in_a_path_is_told_where_skus_go() {
+    let running = shop().await;
+    let (client, one) = (&running.client, json!({"quantity": 1}));
+    let read = client.get("/v1/stocks/MUG/0").await;
+    for refused in [read, client.post("/v1/stocks/MUG/0/remove", one).await] {
+        refused.is_problem(422, "invalid_request");
+        assert_says(&refused, &["variant_id", "?sku=", "/v1/operations"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missing_field_is_named_first() {
+    let running = shop().await;
+    let refused = running.client.post("/v1/orders/44/extend", json!({})).await;
+    refused.is_problem(422, "invalid_request");
+    let detail = refused.body["detail"].as_str().unwrap();
+    assert!(detail.starts_with("missing field `expires_in`"), "{detail}");
+}

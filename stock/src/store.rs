@@ -23,11 +23,13 @@ mod notes;
 mod orders;
 pub mod page;
 mod pruning;
+mod refusals;
 mod rows;
 pub(crate) mod skus;
 mod sqlite;
 mod statement;
 mod statements;
+mod timeout;
 pub mod transaction;
 pub mod url;
 
@@ -44,7 +46,8 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::RequestId;
 
-use self::connection::{Pool, Row};
+use self::connection::Pool;
+use self::rows::Row;
 use self::statement::{Sql, Statement};
 
 pub use self::error::StoreError;

@@ -9,7 +9,6 @@ use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::changes::Feed;
 use super::control_room::ControlRoom;
 use super::health::Readiness;
 use super::problem::{Code, Problem};
@@ -33,7 +32,6 @@ pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
-    pub(super) feed: Feed,
     /// Cancelled when the shutdown begins.
     pub(super) closing: CancellationToken,
     /// Changes that continue even if their clients disconnect.
@@ -60,7 +58,6 @@ impl Shared {
             inventory: instance.into(),
             readiness: Readiness::default(),
             room,
-            feed: Feed::default(),
             closing,
             tasks: TaskTracker::new(),
             is_leaving: AtomicBool::new(false),

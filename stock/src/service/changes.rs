@@ -6,16 +6,18 @@ mod feed;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use futures_util::{StreamExt as _, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
-use self::feed::Delivery;
+use self::feed::{Delivery, Feed};
 use super::App;
 use super::answer::ChangeList;
 use super::input::{InQuery, id};
@@ -23,10 +25,17 @@ use super::problem::Problem;
 use crate::domain::operation::Id;
 use crate::store::changes::ChangeCursor;
 
-pub(super) use self::feed::{Feed, keep_head};
+pub(super) use self::feed::keep_head;
 
 /// How long a request waits for changes at most.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
+
+pub(super) fn router() -> OpenApiRouter<App> {
+    let feed = Arc::new(Feed::default());
+    OpenApiRouter::new()
+        .routes(routes!(read_changes))
+        .route_layer(Extension(feed))
+}
 
 /// The parameters of the change feed.
 #[derive(Deserialize, IntoParams)]
@@ -54,26 +63,30 @@ pub(super) struct ChangesQuery {
     responses((status = 200, description = "The next changes, at most 1,000",
         content((ChangeList = "application/json"), (String = "text/event-stream"))))
 )]
-pub(super) async fn read_changes(
+async fn read_changes(
     State(app): State<App>,
+    Extension(feed): Extension<Arc<Feed>>,
     headers: HeaderMap,
     InQuery(query): InQuery<ChangesQuery>,
 ) -> Result<Response, Problem> {
     let first = if let Some(cursor) = cursor(&headers, &query)? {
         let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(LONGEST_WAIT);
-        app.feed.next(&app, cursor, wait).await?
+        feed.next(&app, cursor, wait).await?
     } else {
-        app.feed.newest(&app).await?
+        feed.newest(&app).await?
     };
     if !accept::prefers_stream(&headers) {
         return Ok(Json(&first.list).into_response());
     }
-    let later = stream::unfold((app, first.next.clone()), async |(app, cursor)| {
-        // An error ends the stream. The client reconnects and gets the error as an answer.
-        let delivery = app.feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
-        let cursor = delivery.next.clone();
-        (!app.closing.is_cancelled()).then_some((delivery, (app, cursor)))
-    });
+    let later = stream::unfold(
+        (app, feed, first.next.clone()),
+        async |(app, feed, cursor)| {
+            // An error ends the stream. The client reconnects and gets the error as an answer.
+            let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
+            let cursor = delivery.next.clone();
+            (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))
+        },
+    );
     let event = |delivery: Arc<Delivery>| {
         let list = &delivery.list;
         Event::default().id(&list.next_cursor).json_data(list)

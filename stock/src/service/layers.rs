@@ -2,10 +2,10 @@
 
 use std::any::Any;
 use std::future::poll_fn;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::body::{Body, BodyDataStream, HttpBody as _};
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::header::{
     CACHE_CONTROL, CONNECTION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, REFERRER_POLICY,
@@ -16,6 +16,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use metrics::{counter, gauge, histogram};
+use parking_lot::Mutex;
 use tracing::{Instrument as _, field};
 
 use super::App;
@@ -168,13 +169,13 @@ pub(super) async fn finish(
         parts.extensions.insert(allowance.clone());
         let body = Arc::new(Mutex::new(body.into_data_stream()));
         let lent = body.clone();
-        let lent = stream::poll_fn(move |context| lock(&lent).poll_next_unpin(context));
+        let lent = stream::poll_fn(move |context| lent.lock().poll_next_unpin(context));
         let response = next
             .run(Request::from_parts(parts, Body::from_stream(lent)))
             .await;
         drop(allowance);
         let rest = async {
-            while let Some(Ok(_)) = poll_fn(|context| lock(&body).poll_next_unpin(context)).await {}
+            while let Some(Ok(_)) = poll_fn(|context| body.lock().poll_next_unpin(context)).await {}
         };
         (response, tokio::time::timeout(REST, rest).await.is_ok())
     };
@@ -184,10 +185,6 @@ pub(super) async fn finish(
             .insert(CONNECTION, HeaderValue::from_static("close"));
     }
     response
-}
-
-fn lock(body: &Mutex<BodyDataStream>) -> std::sync::MutexGuard<'_, BodyDataStream> {
-    body.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(list_logs))
         .routes(routes!(list_open_holds))
         .routes(routes!(list_holds))
-        .routes(routes!(super::changes::read_changes))
+        .merge(super::changes::router())
 }
 
 /// Get a record

@@ -7,6 +7,7 @@
 mod cursor;
 mod head;
 pub(super) mod pruned;
+mod stored;
 mod writers;
 
 use super::connection::{Pool, Session};

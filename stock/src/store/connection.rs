@@ -3,35 +3,29 @@
 //! Each answer is awaited for a limited time. A connection that is dropped in the middle of a statement or a transaction is
 //! closed, and the database rolls back. A pool would wait until it can be used again, which may never happen.
 
-use std::io;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use sqlx::mysql::{MySql, MySqlConnection, MySqlPool, MySqlRow};
+use sqlx::mysql::{MySql, MySqlConnection, MySqlPool};
 use sqlx::pool::PoolConnection;
 use sqlx::query::Query;
-use sqlx::sqlite::{Sqlite, SqlitePool, SqliteRow};
-use sqlx::{AssertSqlSafe, Database, Encode, Executor as _, Row as _, Type};
+use sqlx::sqlite::{Sqlite, SqlitePool};
+use sqlx::{AssertSqlSafe, Database, Encode, Executor as _, Type};
 
 use super::StoreError;
-use super::mysql::Refusals;
 use super::mysql::literals::{append, filled, insert};
-use super::rows;
+use super::refusals::Refusals;
+use super::rows::{self, Row};
 use super::statement::{Sql, Statement, Value};
 use super::statements::{APPEND_ENTRIES, APPEND_GROUP, GROUP};
+use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
 use crate::domain::log::LogEntry;
 
 /// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if another one wrote in between.
 pub(super) const BEGIN_SQLITE: &str = "BEGIN IMMEDIATE";
 
-/// How long an answer is awaited. The server waits for locks for a shorter time, and says so when it gives up.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
-
 /// How long a rollback is awaited. Then the connection is closed, which has the same effect.
 const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// How long a ping is awaited. Then the connection is replaced.
-pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The connections for one purpose. They are made when they are needed.
 #[derive(Debug)]
@@ -293,28 +287,6 @@ impl Drop for Session {
     }
 }
 
-/// A row that was read. [`rows`] makes records of it.
-pub(super) enum Row {
-    MySql(MySqlRow),
-    Sqlite(SqliteRow),
-}
-
-impl Row {
-    pub(super) fn number(&self, column: &str) -> Result<Option<i64>, sqlx::Error> {
-        match self {
-            Self::MySql(row) => row.try_get(column),
-            Self::Sqlite(row) => row.try_get(column),
-        }
-    }
-
-    pub(super) fn text(&self, column: &str) -> Result<Option<String>, sqlx::Error> {
-        match self {
-            Self::MySql(row) => row.try_get(column),
-            Self::Sqlite(row) => row.try_get(column),
-        }
-    }
-}
-
 /// Executes texts in one round trip, up to the first that fails. Returns how many rows the first and the last one have
 /// found.
 async fn texts(
@@ -358,19 +330,4 @@ where
             }
             Value::Text(text) => query.bind(text.as_deref()),
         })
-}
-
-/// The answer, if it comes within `limit`. Otherwise an error like that of a broken connection.
-pub(super) async fn within<T>(
-    limit: Duration,
-    answer: impl Future<Output = Result<T, sqlx::Error>>,
-) -> Result<T, sqlx::Error> {
-    match tokio::time::timeout(limit, answer).await {
-        Ok(answer) => answer,
-        Err(_) => Err(io::Error::new(
-            io::ErrorKind::TimedOut,
-            format!("no answer within {limit:?}"),
-        )
-        .into()),
-    }
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use super::conflict::Cause;
-use super::connection::Row;
+use super::rows::Row;
 use super::skus::Binding;
 use super::statement::{Sql, Statement};
 use super::transaction::first_entry;

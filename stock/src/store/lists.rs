@@ -3,7 +3,7 @@
 mod holds;
 mod records;
 
-use super::connection::Row;
+use super::rows::Row;
 use super::statement::Statement;
 use super::{Page, PageSize, Store, StoreError, rows, statements};
 use crate::domain::hold::Hold;

@@ -7,8 +7,7 @@ mod topology;
 
 use std::io::ErrorKind::TimedOut;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -16,7 +15,9 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOpti
 use sqlx::{AssertSqlSafe, Connection, Executor as _};
 
 use self::topology::Topology;
-use super::connection::{ANSWER_TIMEOUT, PING_TIMEOUT, Pool, within};
+use super::connection::Pool;
+use super::refusals::{Latest, Refusals};
+use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
 use super::url::MySqlUrl;
 use super::{Access, DatabaseLock, StoreError, Writers};
 
@@ -92,44 +93,6 @@ pub(super) async fn expiry_lock(
     }
     lock.end().await;
     Ok(None)
-}
-
-/// The time of the latest event of one kind. Clones share it.
-#[derive(Debug, Clone, Default)]
-struct Latest(Arc<Mutex<Option<Instant>>>);
-
-impl Latest {
-    fn set(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
-    }
-
-    fn is_within(&self, time: Duration) -> bool {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .is_some_and(|latest| latest.elapsed() <= time)
-    }
-}
-
-/// The time at which the server last refused to work, although it answered.
-///
-/// After a failover the old server may be read-only, and keep its connections. New ones lead to the new server. So older
-/// connections are not used again.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Refusals(Latest);
-
-impl Refusals {
-    /// Each connection is replaced at most once a second, also if there is no other server.
-    const PAUSE: Duration = Duration::from_secs(1);
-
-    pub(super) fn note(&self, error: &StoreError) {
-        let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else {
-            return;
-        };
-        if source.as_database_error().is_some() && !self.0.is_within(Self::PAUSE) {
-            self.0.set();
-        }
-    }
 }
 
 /// Connections are made when they are needed.

@@ -5,7 +5,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::changes::pruned::Account;
 use super::changes::{ChangeCursor, Head};
-use super::connection::{Row, Session};
+use super::connection::Session;
+use super::rows::Row;
 use super::statement::Statement;
 use super::{MAX_PAGE, PageSize, Store, StoreError, rows, statements};
 use crate::domain::operation::StockKey;

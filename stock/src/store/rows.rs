@@ -2,7 +2,10 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use super::connection::Row;
+use sqlx::Row as _;
+use sqlx::mysql::MySqlRow;
+use sqlx::sqlite::SqliteRow;
+
 use super::statement::Value;
 use super::{LockNodes, StoreError};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
@@ -13,7 +16,27 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 
+/// A row that was read.
+pub(super) enum Row {
+    MySql(MySqlRow),
+    Sqlite(SqliteRow),
+}
+
 impl Row {
+    pub(super) fn number(&self, column: &str) -> Result<Option<i64>, sqlx::Error> {
+        match self {
+            Self::MySql(row) => row.try_get(column),
+            Self::Sqlite(row) => row.try_get(column),
+        }
+    }
+
+    pub(super) fn text(&self, column: &str) -> Result<Option<String>, sqlx::Error> {
+        match self {
+            Self::MySql(row) => row.try_get(column),
+            Self::Sqlite(row) => row.try_get(column),
+        }
+    }
+
     /// A number that is not negative; `None` for NULL.
     pub(super) fn optional(&self, column: &str) -> Result<Option<u64>, StoreError> {
         let number = self.number(column)?;

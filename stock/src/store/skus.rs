@@ -1,6 +1,6 @@
 //! The table of SKUs.
 
-use super::connection::Row;
+use super::rows::Row;
 use super::statement::{Sql, Statement};
 use super::{Store, StoreError};
 use crate::domain::operation::Id;

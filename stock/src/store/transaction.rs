@@ -1,7 +1,8 @@
 //! One transaction.
 
 use super::conflict::Cause;
-use super::connection::{Row, Session};
+use super::connection::Session;
+use super::rows::Row;
 use super::statement::Statement;
 use super::{StoreError, of_keys, rows, statements};
 use crate::domain::hold::{Held, Hold};

@@ -1,8 +1,9 @@
 //! Prints the events of a sale. On a terminal, the last line shows the current figures.
 
 use std::io::{IsTerminal as _, Write as _};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 /// Erases the line that shows the figures.
 const ERASE: &str = "\r\x1b[2K";
@@ -35,13 +36,13 @@ impl Screen {
     pub(super) fn say(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
         let line = format!("{:02}:{:02} {line}\n", seconds / 60, seconds % 60);
-        let figures = self.figures.lock().unwrap_or_else(PoisonError::into_inner);
+        let figures = self.figures.lock();
         self.write(&line, &figures);
     }
 
     /// Replaces the last line on a terminal. Prints nothing elsewhere.
     pub(super) fn show(&self, line: &str) {
-        let mut figures = self.figures.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut figures = self.figures.lock();
         line.clone_into(&mut figures);
         self.write("", &figures);
     }

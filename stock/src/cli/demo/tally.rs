@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::domain::operation::Operation;
@@ -80,7 +80,7 @@ impl Tally {
 
     /// Counts a request. Until it is answered, its units may be on either side.
     pub(super) fn asked(&self, operation: Operation, units: u64) {
-        let mut told = self.lock();
+        let mut told = self.0.lock();
         *told.unsettled.entry(operation).or_default() += units;
         if operation == Operation::Add {
             // Buyers may get these units before the answer comes.
@@ -90,7 +90,7 @@ impl Tally {
 
     /// Counts the answer to a request.
     pub(super) fn answered(&self, operation: Operation, units: u64, outcome: Outcome) {
-        let mut told = self.lock();
+        let mut told = self.0.lock();
         if !matches!(outcome, Outcome::Unknown(_)) {
             *told.unsettled.entry(operation).or_default() -= units;
             if operation == Operation::Add && outcome != Outcome::Done {
@@ -108,11 +108,7 @@ impl Tally {
 
     /// The current sums.
     pub(super) fn told(&self) -> Told {
-        self.lock().clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Told> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().clone()
     }
 }
 

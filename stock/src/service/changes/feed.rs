@@ -21,7 +21,7 @@ const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The latest read of the head.
 #[derive(Debug, Default)]
-pub(in crate::service) struct Feed(Mutex<Option<Arc<Reading>>>);
+pub(super) struct Feed(Mutex<Option<Arc<Reading>>>);
 
 /// An answer to a consumer.
 #[derive(Debug)]

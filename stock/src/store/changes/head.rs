@@ -2,14 +2,12 @@
 //!
 //! What a head says stays true. So any instance may store its head over that of another one, without a lock.
 
+use super::stored::{MAX_GAPS, numbers_in};
 use super::{ChangeCursor, Head, pruned, writers};
 use crate::failpoint::planted;
-use crate::store::connection::{Row, Session};
+use crate::store::connection::Session;
 use crate::store::statement::{Sql, Statement};
 use crate::store::{StoreError, rows};
-
-/// Most gaps in the head, so that a cursor fits into a URL. Newer entries wait until older gaps are closed.
-pub(super) const MAX_GAPS: usize = 200;
 
 /// How many numbers are read at once.
 const PAGE: usize = 2_000;
@@ -45,13 +43,6 @@ pub(super) async fn advance(session: &mut Session, earlier: &Head) -> Result<Hea
         pruned: pruned::numbers(session, &decided).await?,
         decided,
         newest,
-    })
-}
-
-/// Reads a set of numbers from a column of `stock_feed`.
-pub(super) fn numbers_in(row: &Row, column: &str) -> Result<ChangeCursor, StoreError> {
-    ChangeCursor::parse(&row.string(column)?).ok_or_else(|| StoreError::Damaged {
-        reason: format!("stock_feed, {column}: not a set of numbers"),
     })
 }
 

@@ -5,7 +5,7 @@
 //! unless the versions of the records show that no entry is missing.
 
 use super::ChangeCursor;
-use super::head::{MAX_GAPS, numbers_in};
+use super::stored::{MAX_GAPS, numbers_in};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
 use crate::store::connection::Session;

@@ -6,7 +6,7 @@
 use crate::domain::operation::{Id, MAX_INTEGER};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::WithSku;
-use crate::store::connection::Row;
+use crate::store::rows::Row;
 use crate::store::statement::{Sql, Statement};
 use crate::store::{Filter, Page, PageSize, Store, StoreError, rows, skus};
 

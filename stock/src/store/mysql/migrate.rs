@@ -11,7 +11,7 @@ use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
 use super::topology::refuses_named_locks;
-use crate::store::connection::{ANSWER_TIMEOUT, within};
+use crate::store::timeout::{ANSWER_TIMEOUT, within};
 use crate::store::{StoreError, migrations};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.

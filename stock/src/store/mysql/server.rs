@@ -4,7 +4,7 @@ use sqlx::mysql::MySqlPool;
 use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
-use crate::store::connection::{ANSWER_TIMEOUT, within};
+use crate::store::timeout::{ANSWER_TIMEOUT, within};
 
 /// Servers that can skip locked rows and unpack JSON.
 const NEEDED: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";

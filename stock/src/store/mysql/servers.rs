@@ -1,6 +1,7 @@
 //! The settings of sessions.
 
 use std::collections::HashMap;
+use std::time::Instant;
 
 use sqlx::Row as _;
 use testkit::{Proxy, SqlDatabase, eventually};

@@ -1,0 +1,25 @@
+//! How long the store waits for the database.
+
+use std::io;
+use std::time::Duration;
+
+/// How long an answer is awaited. The server waits for locks for a shorter time, and says so when it gives up.
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How long a ping is awaited. Then the connection is replaced.
+pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The answer, if it comes within `limit`. Otherwise an error like that of a broken connection.
+pub(super) async fn within<T>(
+    limit: Duration,
+    answer: impl Future<Output = Result<T, sqlx::Error>>,
+) -> Result<T, sqlx::Error> {
+    match tokio::time::timeout(limit, answer).await {
+        Ok(answer) => answer,
+        Err(_) => Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("no answer within {limit:?}"),
+        )
+        .into()),
+    }
+}

@@ -7,7 +7,8 @@ use stock::request::{OrderId, RequestId};
 /// them.
 #[test]
 fn what_cannot_be_asked_for_is_named() {
-    assert!(Quantity::new(1 << 53).is_err() && Id::new(1 << 53).is_err());
+    assert!(Quantity::new(1 << 53).is_err() && Id::new(1 << 63).is_err());
+    assert!(Quantity::new((1 << 53) - 1).is_ok() && Id::new((1 << 63) - 1).is_ok());
     let large = "x".repeat(100_000);
     for error in [
         RequestId::new(&large).unwrap_err(),

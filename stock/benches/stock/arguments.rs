@@ -124,7 +124,7 @@ async fn measure_import() -> anyhow::Result<()> {
 impl Arguments {
     fn includes_import(&self) -> bool {
         let has_mariadb = self.database.is_none() && self.engine.contains(&Engine::Mariadb);
-        has_mariadb && self.scene.len() == Scene::ALL.len()
+        has_mariadb && !self.feed && self.scene.len() == Scene::ALL.len()
     }
 
     async fn run(

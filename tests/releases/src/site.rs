@@ -156,6 +156,13 @@ impl Site {
         programs::output(command).await
     }
 
+    /// Runs a statement on its MariaDB.
+    pub async fn execute(&self, statement: &str) -> anyhow::Result<()> {
+        let sql = self.sql.as_ref().context("this site has no MariaDB")?;
+        sql.query("stock", statement).await?;
+        Ok(())
+    }
+
     /// Removes the leases of killed instances, which would last ten seconds.
     pub async fn forget_leases(&self) -> anyhow::Result<()> {
         if let Some(redis) = &self.redis {

@@ -18,6 +18,13 @@ async fn both(site: &Site) -> anyhow::Result<[Instance; 2]> {
     Ok([old, site.serve(stock(), &[]).await?])
 }
 
+/// This release refuses later migrations, and has neither the feed nor `/v1/requests`.
+fn is_cbd55d1() -> anyhow::Result<bool> {
+    let program = programs::of_release("stock")?;
+    let commit = program.parent().and_then(|folder| folder.file_name());
+    Ok(commit.is_some_and(|commit| commit.to_string_lossy().starts_with("cbd55d1")))
+}
+
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Result<()> {
@@ -107,6 +114,13 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
 
     let reconciled = site.run(stock(), &["reconcile"]).await?;
     assert!(reconciled.status.success(), "{reconciled:?}");
+    if is_cbd55d1()? {
+        // The manual's step for a rollback that far.
+        site.execute("CREATE TABLE later SELECT * FROM _sqlx_migrations WHERE version > 5")
+            .await?;
+        site.execute("DELETE FROM _sqlx_migrations WHERE version > 5")
+            .await?;
+    }
 
     let old = site.serve(&release, &waiting).await?;
     let record = old
@@ -154,6 +168,9 @@ async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> 
     old.expect(&create("1/1", 1, 30)).await?;
     for request in requests_that_the_release_lacks() {
         let answer = new.expect(&request).await?;
+        if is_cbd55d1()? {
+            continue;
+        }
         let id = request["body"]["request_id"].as_str().unwrap();
         let earlier = old.expect(&get(&format!("/v1/requests/{id}"))).await?;
         let records = answer
@@ -162,21 +179,19 @@ async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> 
             .unwrap_or_else(|| json!([answer]));
         assert_knows(&earlier["records"], &records);
     }
-    // The two creations, the removal, and 13 requests with two records each.
-    let changes = get("/v1/changes?after=0");
-    assert_eq!(
-        old.expect(&changes).await?["items"]
-            .as_array()
-            .unwrap()
-            .len(),
-        3 + 13 * 2
-    );
-    for list in [
-        changes,
+    let mut lists = vec![
         get("/v1/stocks/1/0/logs"),
         get("/v1/stocks/1/1/logs"),
         get("/v1/orders/unpaid/holds"),
-    ] {
+    ];
+    if !is_cbd55d1()? {
+        let changes = get("/v1/changes?after=0");
+        let seen = old.expect(&changes).await?;
+        // The two creations, the removal, and 13 requests with two records each.
+        assert_eq!(seen["items"].as_array().unwrap().len(), 3 + 13 * 2);
+        lists.push(changes);
+    }
+    for list in lists {
         assert_knows(
             &old.expect(&list).await?["items"],
             &new.expect(&list).await?["items"],

@@ -34,7 +34,7 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
     Ok(())
 }
 
-/// Prints an error in the format of the log, whatever its filter is.
+/// Prints an error in the format of the log. The log's filter does not apply.
 pub(super) fn report(message: &str) {
     if !is_json() {
         eprintln!("stock: {message}");

@@ -14,8 +14,8 @@ use crate::domain::request::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderRequest {
-    /// The request is carried out only once under this id. If it is repeated, it gets the first answer again, whatever
-    /// the order holds by then.
+    /// The repository carries the request out only once under this id. A repeated request gets the first answer, even
+    /// if the order has changed since.
     pub request_id: RequestId,
     /// The order.
     pub order_id: OrderId,

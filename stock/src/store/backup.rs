@@ -1,7 +1,7 @@
 //! Backups of a SQLite file.
 //!
-//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks them, and a log that
-//! is left over is applied to whatever file has the database's name. So SQLite makes each copy, and a restore removes
+//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks them, and SQLite
+//! applies a left-over log to any file with the database's name. So SQLite makes each copy, and a restore removes
 //! the log. A copy gets its name only when it is whole, checked and on the disk.
 
 use std::fs::{self, File};

@@ -237,7 +237,7 @@ pub(crate) async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Sub
     assert_eq!(explained(&subject.store, near).await.holds, Held::default());
 }
 
-/// A repeat moves nothing, whatever the order holds by then. Every other request under the id is a conflict.
+/// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
 pub(crate) async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
     let repository = subject.repository();
     let [a, b] = two_records(subject, 10).await;

@@ -142,6 +142,12 @@ impl Lease {
         resource.get_or_init(|| Box::new(Resource::of_keys(grant.claim.keys(), grant.prefix_len)))
     }
 
+    /// Whether another process held this lock or waited for it in the second before the nodes granted it. It is a hint
+    /// for holders that can keep their turn short. It is false after a request that does not wait.
+    pub fn was_contended(&self) -> bool {
+        self.inner.grant.was_contended
+    }
+
     /// Returns the remaining validity. Zero once the lease is lost or released.
     pub fn validity(&self) -> Duration {
         self.remaining(self.inner.nodes.clock.now())

@@ -23,6 +23,8 @@ pub(crate) struct Grant {
     pub(crate) token: FencingToken,
     /// The reserved tokens, for the leases that follow in this process.
     pub(crate) range: TokenRange,
+    /// Whether other processes wanted the lock when it was asked for.
+    pub(crate) was_contended: bool,
     pub(crate) holders: Holders,
     /// The nodes that did not grant the claim, and are not known to hold it yet.
     pub(crate) gaps: Arc<Gaps>,

@@ -226,6 +226,7 @@ impl Attempt<'_> {
             deadline: self.start.after(elapsed + validity),
             token,
             range: TokenRange::new(top, now, plan.is_contended),
+            was_contended: plan.is_contended,
             holders: Holders::first(options.access),
             gaps: Gaps::of(&self.round, &verdict, now),
         };

@@ -29,3 +29,24 @@ async fn a_waiting_process_gets_the_lock_within_two_leases_of_any_length() {
         busy.abort();
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_lease_says_whether_another_process_wanted_its_lock() {
+    let nodes = three_nodes();
+    let (first, second) = (process(&nodes, 1), process(&nodes, 2));
+    let guard = first.lock("job").await.unwrap();
+    assert!(!guard.was_contended());
+    let wait = async { second.lock("job").await.unwrap().was_contended() };
+    let work = async {
+        sleep(millis(50)).await;
+        guard.release().await.unwrap();
+    };
+    assert!(tokio::join!(wait, work).0, "it has waited");
+    assert!(
+        first.lock("job").await.unwrap().was_contended(),
+        "another has waited for it"
+    );
+
+    sleep(2 * SECOND).await;
+    assert!(!first.lock("job").await.unwrap().was_contended());
+}

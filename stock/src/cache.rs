@@ -21,7 +21,6 @@
 //! compares the generation. So the Redis must be a single server and no Redis Cluster.
 
 mod cached;
-mod finish_on_drop;
 mod local;
 mod pending;
 mod redis;

@@ -51,6 +51,7 @@ pub mod domain;
 pub mod expiry;
 mod failpoint;
 mod files;
+mod finish_on_drop;
 pub mod instance;
 pub mod inventory;
 pub mod metrics;

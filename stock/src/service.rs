@@ -1,7 +1,7 @@
 //! The HTTP service.
 //!
 //! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `creation`,
-//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `control_room`. `docs`
+//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `room`. `docs`
 //! makes the OpenAPI description from the handlers.
 
 mod answer;
@@ -24,6 +24,8 @@ mod operations;
 mod orders;
 mod page;
 mod problem;
+mod readiness;
+mod room;
 mod scope;
 mod starting;
 mod stocks;
@@ -34,14 +36,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use axum::Router;
 use axum::extract::MatchedPath;
-use axum::middleware::{from_fn, from_fn_with_state};
-use axum::{Router, middleware};
+use axum::middleware::from_fn_with_state;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
-use tower_http::catch_panic::CatchPanicLayer;
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
@@ -49,9 +50,8 @@ use self::app::{App, Shared};
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
-use self::guard::Guard;
+use self::layers::Front;
 use self::listen::Connections;
-use self::memory::BodyMemory;
 pub(crate) use self::starting::Starting;
 use crate::instance::{Instance, Mode};
 use crate::settings::{Settings, Token, Tokens};
@@ -206,6 +206,7 @@ impl Service {
     /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT` at most. True if no
     /// client was cut off. The instance stays open.
     pub async fn close(self) -> bool {
+        self.app.leave();
         self.app.closing.cancel();
         let until = Instant::now() + self.app.settings.shutdown_timeout;
         let answered = self.serving.await.unwrap_or(false);
@@ -234,14 +235,14 @@ fn described(description: OpenApi, is_demo: bool) -> OpenApiRouter<App> {
         .merge(stocks::router())
         .merge(operations::router())
         .merge(orders::router())
-        .merge(control_room::router(is_demo))
+        .merge(room::router(is_demo))
         .merge(health::router())
 }
 
 /// All routes, and the answers to other requests.
 fn routes(description: OpenApi, is_demo: bool) -> Router<App> {
     let (router, mut description) = described(description, is_demo).split_for_parts();
-    problem::describe(&mut description);
+    docs::problems::describe(&mut description);
     let paths = Arc::new(description.paths.clone());
     let refuse = async move |route: MatchedPath| {
         problem::method_not_allowed(paths.get_path_item(route.as_str()))
@@ -253,25 +254,12 @@ fn routes(description: OpenApi, is_demo: bool) -> Router<App> {
         .method_not_allowed_fallback(refuse)
 }
 
-/// The routes inside their layers.
+/// The routes inside their layer.
 fn router(app: App, tokens: Vec<Token>) -> Router {
     let description = docs::description(!tokens.is_empty());
-    let guard = Arc::new(Guard::new(&app.settings, tokens));
-    let memory = BodyMemory::new(app.settings.body_limit);
-    let router = routes(description, app.room.is_open)
-        .layer(from_fn_with_state(guard, guard::admit))
-        .layer(middleware::map_response(problem::to_problem))
-        .layer(CatchPanicLayer::custom(layers::panicked));
-    let origins = &app.settings.origins;
-    let router = if origins.is_empty() {
-        router
-    } else {
-        router.layer(guard::cross_origin(origins))
-    };
-    router
-        .layer(from_fn(layers::add_headers))
-        .layer(from_fn(layers::observe))
-        .layer(from_fn_with_state((app.clone(), memory), layers::finish))
+    let front = Arc::new(Front::new(app.clone(), tokens));
+    routes(description, app.room.is_open)
+        .layer(from_fn_with_state(front, layers::serve))
         .with_state(app)
 }
 

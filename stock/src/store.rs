@@ -16,6 +16,7 @@ pub(crate) mod creation;
 mod due_holds;
 pub mod error;
 mod lists;
+mod literals;
 pub mod lock_nodes;
 mod migrations;
 mod mysql;

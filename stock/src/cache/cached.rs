@@ -9,7 +9,6 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Settings;
-use super::finish_on_drop::FinishOnDrop;
 use super::local::ReadStamp;
 use super::redis_task;
 use super::shared::Shared;
@@ -18,6 +17,7 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository};
 use crate::store::{Creation, MAX_PAGE, Store};
@@ -162,6 +162,11 @@ impl Cached {
                 level: Level::Local,
             });
         }
+        // In a box, so that a hit does not copy the state of a query.
+        Box::pin(self.look_further(key)).await
+    }
+
+    async fn look_further(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
             // A read that began before this caller came may bring an older version.
@@ -203,7 +208,7 @@ impl Cached {
         let outcome = self.inner.apply(request).await;
         match &outcome {
             Err(RepositoryError::Rejected(rejection)) if !self.explains(rejection, &changes) => {
-                self.catch_up(keys).await;
+                Box::pin(self.catch_up(keys)).await;
             }
             outcome => self.learn(outcome, keys, stamp),
         }

@@ -1,10 +1,11 @@
 //! The cache level in this process: records, and for each the smallest version that may be kept.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use moka::ops::compute::Op;
 use moka::sync::Cache;
+use parking_lot::Mutex;
 
 use super::Settings;
 use crate::domain::operation::StockKey;
@@ -13,7 +14,8 @@ use crate::domain::record::StockRecord;
 /// The records in this process.
 #[derive(Debug)]
 pub(super) struct Local {
-    known: Cache<StockKey, Known>,
+    /// Entries are changed in place, which is several times faster than to replace them.
+    known: Cache<StockKey, Arc<Mutex<Known>>>,
     /// Rises when messages from other instances begin or cease to arrive. Records of an earlier epoch are not used.
     epoch: AtomicU64,
     /// Rises when the cache is cleared. Then the known versions are invalid too.
@@ -33,6 +35,18 @@ struct Known {
     record: Option<StockRecord>,
     epoch: u64,
     until: Instant,
+    /// When all of this is forgotten. The database may have been restored, and lack that version.
+    expires: Instant,
+}
+
+impl Known {
+    fn min_version(&self, now: Instant) -> u64 {
+        if now < self.expires {
+            self.min_version
+        } else {
+            0
+        }
+    }
 }
 
 /// Taken before a record is read. The record is kept only if the cache was not reset since.
@@ -48,7 +62,7 @@ impl Local {
         Self {
             known: Cache::builder()
                 .max_capacity(settings.capacity)
-                .time_to_live(settings.ttl)
+                .time_to_idle(settings.ttl)
                 .build(),
             epoch: AtomicU64::new(0),
             era: AtomicU64::new(0),
@@ -72,7 +86,7 @@ impl Local {
 
     /// Returns the record, if it is here and may be used.
     pub(super) fn get(&self, key: StockKey) -> Option<StockRecord> {
-        let known = self.known.get(&key)?;
+        let known = self.known(key)?;
         let is_good =
             known.epoch == self.epoch.load(Ordering::SeqCst) && Instant::now() < known.until;
         known.record.filter(|_| is_good)
@@ -80,53 +94,63 @@ impl Local {
 
     /// The record with the largest known version, also if it is too old to be used.
     pub(super) fn newest(&self, key: StockKey) -> Option<StockRecord> {
-        self.known.get(&key)?.record
+        self.known(key)?.record
     }
 
     /// The largest version of the record that this instance knows, or 0.
     pub(super) fn min_version(&self, key: StockKey) -> u64 {
-        self.known.get(&key).map_or(0, |known| known.min_version)
+        self.known(key).map_or(0, |known| known.min_version)
     }
 
     /// Keeps a record, unless there is a newer version.
     pub(super) fn put(&self, record: StockRecord, stamp: ReadStamp) {
-        let until = Instant::now() + if stamp.hears { self.ttl } else { self.blind };
-        self.known.entry(record.key).and_compute_with(|known| {
-            let min_version = known.map_or(0, |known| known.value().min_version);
-            if record.version < min_version || stamp.era != self.era.load(Ordering::SeqCst) {
-                return Op::Nop;
-            }
-            Op::Put(Known {
+        let now = Instant::now();
+        let until = now + if stamp.hears { self.ttl } else { self.blind };
+        let entry = self.entry(record.key);
+        let mut known = entry.lock();
+        if record.version >= known.min_version(now) && stamp.era == self.era() {
+            *known = Known {
                 min_version: record.version,
                 record: Some(record),
                 epoch: stamp.epoch,
                 until,
-            })
-        });
+                expires: now + self.ttl,
+            };
+        }
     }
 
     /// Drops the record if it is older than this version.
     pub(super) fn raise(&self, key: StockKey, version: u64) {
-        self.known.entry(key).and_compute_with(|known| match known {
-            Some(known) if known.value().min_version >= version => Op::Nop,
-            _ => Op::Put(Known {
-                min_version: version,
-                record: None,
-                epoch: 0,
-                until: Instant::now(),
-            }),
-        });
+        let entry = self.entry(key);
+        let mut known = entry.lock();
+        let now = Instant::now();
+        if known.min_version(now) < version {
+            (known.min_version, known.record) = (version, None);
+            known.expires = now + self.ttl;
+        }
     }
 
     /// Drops the record, because its version is unknown.
     pub(super) fn forget(&self, key: StockKey) {
-        self.known.entry(key).and_compute_with(|known| match known {
-            Some(known) => Op::Put(Known {
-                record: None,
-                ..*known.value()
-            }),
-            None => Op::Nop,
-        });
+        if let Some(entry) = self.known.get(&key) {
+            entry.lock().record = None;
+        }
+    }
+
+    fn known(&self, key: StockKey) -> Option<Known> {
+        let known = *self.known.get(&key)?.lock();
+        (Instant::now() < known.expires).then_some(known)
+    }
+
+    fn entry(&self, key: StockKey) -> Arc<Mutex<Known>> {
+        let nothing = || Known {
+            min_version: 0,
+            record: None,
+            epoch: 0,
+            until: Instant::now(),
+            expires: Instant::now(),
+        };
+        self.known.get_with(key, || Arc::new(nothing().into()))
     }
 
     /// Starts or stops the use of messages from other instances. Changes may have been missed, so all records are
@@ -257,6 +281,23 @@ mod tests {
         );
         local.put(record(2), local.stamp());
         assert_eq!(local.get(key()), Some(record(2)));
+    }
+
+    #[test]
+    fn a_version_that_the_database_lacks_is_forgotten_although_the_record_is_read() {
+        let local = Local::new(&Settings {
+            ttl: Duration::from_millis(200),
+            ..Settings::default()
+        });
+        local.raise(key(), 9);
+        let began = Instant::now();
+        while local.get(key()).is_none() {
+            assert!(
+                began.elapsed() < Duration::from_secs(20),
+                "it is never cached"
+            );
+            local.put(record(5), local.stamp());
+        }
     }
 
     #[test]

@@ -46,7 +46,10 @@ impl SingleFlight {
 
     /// Later callers do not join a read that began before this call.
     pub(super) fn cut(&self, key: StockKey) {
-        self.0.invalidate(&key);
+        // Every change calls this, and to look is cheaper than to remove nothing.
+        if self.0.contains_key(&key) {
+            self.0.invalidate(&key);
+        }
     }
 }
 

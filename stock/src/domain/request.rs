@@ -62,8 +62,13 @@ impl Request {
     /// Makes a request with several changes and a new id.
     #[must_use]
     pub fn batch(changes: Vec<Change>) -> Self {
+        Self::with_id(RequestId::make(), changes)
+    }
+
+    /// Makes a request whose id is known.
+    pub(crate) fn with_id(request_id: RequestId, changes: Vec<Change>) -> Self {
         Self {
-            request_id: RequestId::make(),
+            request_id,
             changes,
             resident_access: ResidentAccess::Denied,
             order: None,

@@ -84,7 +84,8 @@ impl Inventory {
     ) -> Result<Vec<StockKey>, Error> {
         let is_unknown = |error: &Error| matches!(error.kind(), ErrorKind::UnknownSku { .. });
         let keys = self.keys(names).await;
-        if !keys.as_ref().is_err_and(is_unknown) || self.instance.find_request(id).await?.is_empty()
+        if !keys.as_ref().is_err_and(is_unknown)
+            || Box::pin(self.instance.find_request(id)).await?.is_empty()
         {
             return keys;
         }
@@ -103,7 +104,7 @@ impl Inventory {
         let (cache, era) = (&self.skus.variants, self.era());
         let (mut found, missing) = cache.split(skus, era);
         for skus in missing.chunks(MAX_PAGE as usize) {
-            for binding in self.store().bindings_of_skus(skus).await? {
+            for binding in Box::pin(self.store().bindings_of_skus(skus)).await? {
                 cache.keep(binding.sku.clone(), binding.variant_id, era);
                 found.insert(binding.sku, binding.variant_id);
             }

@@ -1,20 +1,23 @@
 //! The state that all handlers share, and how they run reads and changes.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::JoinError;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::control_room::ControlRoom;
-use super::health::Readiness;
 use super::problem::{Code, Problem};
+use super::readiness::Readiness;
 use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
+use crate::finish_on_drop::FinishOnDrop;
 use crate::instance::Instance;
 use crate::inventory::{Error, Inventory};
 use crate::settings::Settings;
@@ -75,7 +78,7 @@ impl Shared {
 
     /// Whether the service shuts down, now or soon.
     pub(super) fn is_leaving(&self) -> bool {
-        self.is_leaving.load(Ordering::Relaxed) || self.closing.is_cancelled()
+        self.is_leaving.load(Ordering::Relaxed)
     }
 
     /// A permit to watch the control room, kept as long as the client watches.
@@ -114,7 +117,7 @@ impl Shared {
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
-        Ok(tokio::time::timeout(self.settings.request_timeout, read)
+        Ok(timeout(self.settings.request_timeout, read)
             .await
             .map_err(|_| too_slow())??)
     }
@@ -142,12 +145,10 @@ impl Shared {
     ) -> Result<Answer, Problem> {
         failpoint::leak();
         let requests = self.room.requests.clone();
-        let work = async move {
-            let began = Instant::now();
-            let answer = work.await;
+        let began = Instant::now();
+        let work = work.inspect(move |answer| {
             requests.count(answer.as_ref().map_err(Error::kind), began.elapsed());
-            answer
-        };
+        });
         match self.begin(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
             // A panic may come after the commit.
@@ -163,19 +164,14 @@ impl Shared {
     }
 
     /// `None` after the request timeout. An error if the work has panicked.
-    async fn begin<T: Send + 'static>(
+    fn begin<T: Send + 'static>(
         &self,
         permit: OwnedSemaphorePermit,
         work: impl Future<Output = T> + Send + 'static,
-    ) -> Option<Result<T, JoinError>> {
-        let work = self.tasks.spawn(async move {
-            let done = work.await;
-            drop(permit);
-            done
-        });
-        tokio::time::timeout(self.settings.request_timeout, work)
-            .await
-            .ok()
+    ) -> impl Future<Output = Option<std::thread::Result<T>>> {
+        let work = AssertUnwindSafe(work).catch_unwind();
+        let work = self.tasks.track_future(work.inspect(|_| drop(permit)));
+        timeout(self.settings.request_timeout, FinishOnDrop::new(work)).map(Result::ok)
     }
 }
 

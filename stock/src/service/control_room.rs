@@ -4,7 +4,6 @@
 
 pub(super) mod nodes;
 mod requests;
-mod routes;
 mod snapshot;
 
 use std::collections::VecDeque;
@@ -18,8 +17,8 @@ use tokio_util::sync::CancellationToken;
 
 use self::nodes::Watch;
 pub use self::requests::Requests;
-pub(super) use self::routes::router;
-use self::snapshot::{Batches, Cache, Lease, Operations, Snapshot};
+pub(super) use self::snapshot::Snapshot;
+use self::snapshot::{Batches, Cache, Lease, Operations};
 use super::answer::Record;
 use crate::instance::Instance;
 use crate::metrics::{Figures, upkeep};

@@ -1,5 +1,7 @@
 //! The OpenAPI description, made from the handlers, and a page to try requests.
 
+pub(super) mod problems;
+
 use axum::Router;
 use axum::response::Html;
 use axum::routing::get;

@@ -5,13 +5,9 @@
 //! request, or one of `STOCK_ORIGINS`. Other websites do not know the token, and browsers do not send it by themselves,
 //! unlike cookies. So with a token any Origin is allowed, and host names are only checked if `STOCK_HOSTS` is set.
 
-use std::sync::Arc;
-
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, HeaderName, ORIGIN, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
 use subtle::ConstantTimeEq as _;
 use tower_http::cors::CorsLayer;
 
@@ -44,22 +40,14 @@ impl Guard {
             origins: settings.origins.clone(),
         }
     }
-}
 
-/// Lets a request pass with the scope of its token, or refuses it with the reason.
-pub(super) async fn admit(
-    State(guard): State<Arc<Guard>>,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    match check(&guard, &request) {
-        Ok(Some(scope)) => {
+    /// Lets a request pass with the scope of its token, or refuses it with the reason.
+    pub(super) fn admit(&self, request: &mut Request) -> Result<(), Problem> {
+        if let Some(scope) = check(self, request)? {
             request.extensions_mut().insert(scope);
         }
-        Ok(None) => {}
-        Err(problem) => return problem.into_response(),
+        Ok(())
     }
-    next.run(request).await
 }
 
 /// Lets pages of these origins read answers.
@@ -185,6 +173,8 @@ fn scope_of(tokens: &[Token], headers: &HeaderMap) -> Option<Scope> {
 
 #[cfg(test)]
 mod tests {
+    use axum::response::IntoResponse as _;
+
     use super::*;
     use crate::settings::{Secret, Tokens};
 

@@ -2,6 +2,7 @@
 
 mod body;
 mod fields;
+mod idempotency_key;
 
 use axum::extract::{FromRequestParts, Path, Query};
 use axum::http::request::Parts;
@@ -10,6 +11,7 @@ use serde::{Deserialize, Deserializer};
 use utoipa::IntoParams;
 
 pub(super) use self::body::Body;
+pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
 use super::App;
 use super::problem::Problem;
 use crate::domain::operation::{Id, StockKey};
@@ -78,27 +80,6 @@ pub(super) struct PageQuery {
     #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
     #[serde(default, deserialize_with = "limit")]
     pub(super) limit: PageSize,
-}
-
-/// The header for the request id, if the body has none.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "only described")]
-pub(super) struct IdempotencyKey {
-    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the same id without them.
-    #[param(
-        rename = "idempotency-key",
-        min_length = 1,
-        max_length = 64,
-        pattern = "^[!-~]+$"
-    )]
-    idempotency_key: Option<String>,
-}
-
-/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft writes it.
-pub(super) fn is_key_of(id: &str, header: &str) -> bool {
-    let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
-    header == id || header == format!("\"{}\"", escaped())
 }
 
 /// Parses an id.

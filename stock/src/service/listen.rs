@@ -15,9 +15,9 @@ use axum::Router;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use self::activity::Activity;
 use self::connection::Connection;
@@ -57,9 +57,8 @@ impl Connections {
         grace: Duration,
     ) -> bool {
         let places = Arc::new(Places::new(clients));
-        let tasks = TaskTracker::new();
-        let cut = CancellationToken::new();
-        let _cut_at_the_end = cut.clone().drop_guard();
+        // Connections that are left at the end are cut off with it.
+        let mut tasks = JoinSet::new();
         let accepted = async || io::Result::Ok((listener.accept().await?.0, places.take().await));
         while let Some(accepted) = closing.run_until_cancelled(accepted()).await {
             match accepted {
@@ -72,8 +71,8 @@ impl Connections {
                         activity: Activity::new(),
                         closing: closing.child_token(),
                     };
-                    let served = Box::pin(connection.serve(stream, self.tls.clone()));
-                    tasks.spawn(cut.child_token().run_until_cancelled_owned(served));
+                    tasks.spawn(connection.serve(stream, self.tls.clone()));
+                    while tasks.try_join_next().is_some() {}
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a connection cannot be accepted");
@@ -82,8 +81,8 @@ impl Connections {
             }
         }
         drop(listener);
-        tasks.close();
-        tokio::time::timeout(grace, tasks.wait()).await.is_ok()
+        let ended = async { while tasks.join_next().await.is_some() {} };
+        tokio::time::timeout(grace, ended).await.is_ok()
     }
 }
 
@@ -115,6 +114,10 @@ pub(super) fn acceptor(files: &TlsFiles) -> anyhow::Result<TlsAcceptor> {
     );
     let key = PrivateKeyDer::from_pem_file(&files.key)
         .with_context(|| files.key.display().to_string())?;
+    #[allow(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but builds quickly"
+    )]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?;

@@ -1,8 +1,8 @@
 //! Changes: single operations, several operations all or nothing, and the answers to earlier requests.
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use axum::{Extension, Json};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
@@ -10,11 +10,12 @@ use utoipa_axum::routes;
 
 use super::App;
 use super::answer::{Changed, Records};
-use super::input::{Body, IdempotencyKey, InPath, RecordPath};
+use super::input::{Body, IdempotencyKey, InPath, RecordPath, SentKeys};
 use super::lines::{NamedSkus, each_line, record_name, resolve};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation_name::OperationName;
 use super::problem::{Code, Problem};
+use super::scope::check_lines;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::StockKey;
 use crate::domain::request::{
@@ -22,12 +23,10 @@ use crate::domain::request::{
 };
 use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, RecordName};
+use crate::settings::Scope;
 
 /// The header with the request id, under which the log has the request.
 const REQUEST: HeaderName = HeaderName::from_static("stock-request-id");
-
-/// The header for the request id, if the body has none.
-const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// Says that the request had been carried out before.
 const REPLAYED: HeaderName = HeaderName::from_static("stock-replayed");
@@ -168,11 +167,11 @@ async fn change_record(
     State(app): State<App>,
     InPath(record): InPath<RecordPath>,
     InPath(path): InPath<OperationPath>,
-    sent: HeaderMap,
+    sent: SentKeys,
     Body(new, permit): Body<NewOperation>,
 ) -> Result<(HeaderMap, Json<Changed>), Problem> {
-    let id = request_id(new.request_id.as_deref(), &sent)?;
-    let request = Request::one(new.change(record.key(), &path.operation)?).id(id.clone());
+    let id = sent.request_id(new.request_id.as_deref())?;
+    let request = Request::with_id(id.clone(), vec![new.change(record.key(), &path.operation)?]);
     let orders = orders_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
@@ -196,10 +195,14 @@ async fn change_record(
 )]
 async fn change_records(
     State(app): State<App>,
-    sent: HeaderMap,
+    sent: SentKeys,
+    scope: Option<Extension<Scope>>,
     Body(batch, permit): Body<Batch>,
 ) -> Result<(HeaderMap, Json<Records>), Problem> {
-    let id = request_id(batch.request_id.as_deref(), &sent)?;
+    if let Some(Extension(scope)) = scope {
+        check_lines(scope, batch.operations.iter().map(|part| &*part.operation))?;
+    }
+    let id = sent.request_id(batch.request_id.as_deref())?;
     let count = batch.operations.len();
     if count > MAX_CHANGES {
         return Err(InvalidRequest::Changes { count }.into());
@@ -209,7 +212,7 @@ async fn change_records(
     let lines = batch.operations.iter().zip(&keys);
     let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
     let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;
-    let request = Request::batch(changes).id(id.clone());
+    let request = Request::with_id(id.clone(), changes);
     let orders = orders_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await };
@@ -266,29 +269,11 @@ pub(super) async fn respond(
         let places = places
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
-        holds = Some(app.read(app.inventory.present_holds(places)).await?);
+        holds = Some(
+            app.read(Box::pin(app.inventory.present_holds(places)))
+                .await?,
+        );
     }
     let records = Records::new(answer.records, |record| skus.of(record.key).cloned(), holds);
     Ok((headers, records))
-}
-
-/// The request id, from the body or the header. It is required, because many clients repeat a request automatically
-/// after a 503, and would change the stock twice.
-pub(super) fn request_id(body: Option<&str>, headers: &HeaderMap) -> Result<RequestId, Problem> {
-    let mut keys = headers.get_all(IDEMPOTENCY_KEY).iter();
-    let header = keys.next().map(|key| key.to_str().unwrap_or_default());
-    if keys.next().is_some()
-        || body
-            .zip(header)
-            .is_some_and(|(body, header)| !super::input::is_key_of(body, header))
-    {
-        return Err(Problem::invalid(
-            "`request_id` and the header `Idempotency-Key` have different ids",
-        ));
-    }
-    let id = body.or(header);
-    let id = id.ok_or_else(|| {
-        Problem::invalid("a `request_id` is needed, or the header `Idempotency-Key`")
-    })?;
-    Ok(RequestId::new(id)?)
 }

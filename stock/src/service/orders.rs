@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 use self::bodies::{OrderExtension, OrderLock, OrderMove};
 use super::App;
 use super::answer::Records;
-use super::input::{Body, IdempotencyKey, InPath};
+use super::input::{Body, IdempotencyKey, InPath, SentKeys};
 use super::lines::{NamedSkus, each_line, resolve};
 use super::operations::respond;
 use super::problem::Problem;
@@ -55,7 +55,7 @@ struct OrderPath {
 async fn lock_order(
     State(app): State<App>,
     InPath(path): InPath<OrderPath>,
-    sent: HeaderMap,
+    sent: SentKeys,
     Body(body, permit): Body<OrderLock>,
 ) -> Answered {
     let order_id = OrderId::new(&path.order_id)?;
@@ -89,7 +89,7 @@ macro_rules! verb {
         async fn $handler(
             State(app): State<App>,
             InPath(path): InPath<OrderPath>,
-            sent: HeaderMap,
+            sent: SentKeys,
             Body(body, permit): Body<$body>,
         ) -> Answered {
             let verb: fn(&$body) -> Result<Verb, Problem> = $verb;

@@ -1,6 +1,5 @@
 //! Error answers: `application/problem+json` with a stable code. The only place that turns errors into statuses.
 
-mod description;
 mod detail;
 
 use std::time::Duration;
@@ -12,7 +11,6 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::PathItem;
 
-pub(super) use self::description::describe;
 use self::detail::shortened;
 use super::answer::Record;
 use super::code::ProblemCode;
@@ -100,6 +98,10 @@ impl Problem {
             body: Box::new(body),
             retry_after: None,
         }
+    }
+
+    pub(super) fn body(&self) -> &ProblemBody {
+        &self.body
     }
 
     /// An invalid request.
@@ -257,7 +259,7 @@ impl From<RepositoryError> for Problem {
 }
 
 /// Turns error answers of libraries into problems.
-pub(super) async fn to_problem(response: Response) -> Response {
+pub(super) fn to_problem(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
     if !is_error || response.extensions().get::<ProblemCode>().is_some() {

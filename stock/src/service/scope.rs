@@ -2,7 +2,6 @@
 
 use axum::extract::{MatchedPath, Request};
 use axum::http::Method;
-use serde_json::Value;
 
 use super::code::ProblemCode;
 use super::problem::Problem;
@@ -40,11 +39,12 @@ pub(super) fn check_route(scope: Scope, request: &Request) -> Result<(), Problem
     Err(forbidden(scope, &format!("{method} {path}")))
 }
 
-/// Checks the operation of each line, if the body is a basket.
-pub(super) fn check_lines(scope: Scope, body: &Value) -> Result<(), Problem> {
-    let lines = body["operations"].as_array().into_iter().flatten();
-    for (index, line) in lines.enumerate() {
-        let operation = line["operation"].as_str().unwrap_or_default();
+/// Checks the operation of each line of a basket.
+pub(super) fn check_lines<'a>(
+    scope: Scope,
+    operations: impl Iterator<Item = &'a str>,
+) -> Result<(), Problem> {
+    for (index, operation) in operations.enumerate() {
         let is_allowed = match scope {
             Scope::Admin => true,
             Scope::Order => ORDER_OPERATIONS.contains(&operation),

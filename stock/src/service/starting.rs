@@ -141,6 +141,5 @@ fn not_open() -> Router {
         .fallback(async move || {
             Problem::unavailable(Code::NotReady, detail, Duration::from_secs(1))
         })
-        .layer(from_fn(layers::add_headers))
-        .layer(from_fn(layers::observe))
+        .layer(from_fn(layers::serve_early))
 }

@@ -13,7 +13,7 @@ use sqlx::sqlite::{Sqlite, SqlitePool};
 use sqlx::{AssertSqlSafe, Database, Encode, Executor as _, Type};
 
 use super::StoreError;
-use super::mysql::literals::{append, filled, insert};
+use super::literals::{append, filled, insert};
 use super::refusals::Refusals;
 use super::rows::{self, Row};
 use super::statement::{Sql, Statement, Value};
@@ -37,9 +37,12 @@ pub(super) enum Pool {
 impl Pool {
     /// A free connection.
     pub(super) async fn session(&self) -> Result<Session, StoreError> {
+        // In boxes, because these futures are large, and every request would have room for them.
         let driver = match self {
-            Self::MySql(pool, refusals) => Driver::MySql(pool.acquire().await?, refusals.clone()),
-            Self::Sqlite(pool) => Driver::Sqlite(pool.acquire().await?),
+            Self::MySql(pool, refusals) => {
+                Driver::MySql(Box::pin(pool.acquire()).await?, refusals.clone())
+            }
+            Self::Sqlite(pool) => Driver::Sqlite(Box::pin(pool.acquire()).await?),
         };
         Ok(Session {
             driver,

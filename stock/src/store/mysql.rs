@@ -1,6 +1,5 @@
 //! Connections to a MySQL or MariaDB server.
 
-pub(super) mod literals;
 mod migrate;
 mod server;
 mod topology;

@@ -14,8 +14,7 @@ use utoipa::ToSchema;
 use super::fields;
 use crate::service::memory::Allowance;
 use crate::service::problem::{Code, Problem};
-use crate::service::{App, lines, scope};
-use crate::settings::Scope;
+use crate::service::{App, lines};
 
 /// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
 const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
@@ -37,18 +36,14 @@ impl<T: DeserializeOwned + ToSchema> FromRequest<App> for Body<T> {
         let permit = app.permit_write()?;
         check_headers(request.headers())?;
         fields::refuse_in_query::<T>(request.uri())?;
-        let scope = request.extensions().get::<Scope>().copied();
         let read = read(request, app.settings.body_limit);
         let bytes = tokio::time::timeout(app.settings.request_timeout, read)
             .await
             .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
         let text = utf8(&bytes)?;
         let body = parse(text)?;
-        // Most bodies have no list, and are parsed only once.
-        if text.contains(&b'[') {
-            let tree = parse(text)?;
-            refuse_fields_by_position(&tree)?;
-            scope.map_or(Ok(()), |scope| scope::check_lines(scope, &tree))?;
+        if may_have_unnamed_list(text) {
+            refuse_fields_by_position(&parse(text)?)?;
         }
         Ok(Self(body, permit))
     }
@@ -122,11 +117,21 @@ fn compressed(compression: &str) -> Problem {
 }
 
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
+    if let Ok(body) = serde_json::from_slice(text) {
+        return Ok(body);
+    }
+    // axum's parser names the path of a mistake, and is slower for it.
     match Json::from_bytes(text) {
         Ok(Json(body)) => Ok(body),
         Err(JsonRejection::JsonDataError(error)) => Err(lines::invalid_body(&error.body_text())),
         Err(error) => Err(Problem::new(Code::InvalidJson, error.body_text())),
     }
+}
+
+/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further look then.
+fn may_have_unnamed_list(text: &[u8]) -> bool {
+    let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
+    before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
 }
 
 /// Refuses a list in place of the body or of one of its lines. serde would fill the fields in their order.
@@ -145,4 +150,24 @@ fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_list_that_is_the_value_of_a_field_needs_no_further_look() {
+        for named in ["{}", r#"{"lines": [{"warehouse_ids" :  [1, 2]}]}"#] {
+            assert!(!may_have_unnamed_list(named.as_bytes()), "{named}");
+        }
+        for unnamed in [
+            "[1]",
+            " [1]",
+            r#"{"lines": [ [1]]}"#,
+            r#"{"lines": [{}, [1]]}"#,
+        ] {
+            assert!(may_have_unnamed_list(unnamed.as_bytes()), "{unnamed}");
+        }
+    }
 }

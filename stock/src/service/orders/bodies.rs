@@ -1,6 +1,5 @@
 //! The bodies of requests for whole orders.
 
-use axum::http::HeaderMap;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -9,9 +8,9 @@ use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::order::{OrderLine, OrderRequest, Verb};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 use crate::inventory::RecordName;
+use crate::service::input::SentKeys;
 use crate::service::lines::record_name;
 use crate::service::numbers::{IdInput, Number};
-use crate::service::operations::request_id;
 use crate::service::problem::Problem;
 
 /// Makes a type for the body of a request: the given fields, and those of every request for an order.
@@ -34,11 +33,11 @@ macro_rules! body {
         }
 
         impl $name {
-            pub(super) fn id(&self, sent: &HeaderMap) -> Result<RequestId, Problem> {
-                request_id(self.request_id.as_deref(), sent)
+            pub(super) fn id(&self, sent: &SentKeys) -> Result<RequestId, Problem> {
+                sent.request_id(self.request_id.as_deref())
             }
 
-            pub(super) fn request(&self, order_id: OrderId, verb: Verb, sent: &HeaderMap) -> Result<OrderRequest, Problem> {
+            pub(super) fn request(&self, order_id: OrderId, verb: Verb, sent: &SentKeys) -> Result<OrderRequest, Problem> {
                 let mut request = OrderRequest::new(order_id, verb).id(self.id(sent)?);
                 request.reason = self.reason.as_deref().map(Reason::new).transpose()?;
                 request.reference = self.reference.as_deref().map(Reference::new).transpose()?;

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use crate::store::statement::Sql;
 
-/// Adds log entries. On MySQL and MariaDB only the beginning: the rows follow as literals (see `mysql/literals.rs`).
+/// Adds log entries. On MySQL and MariaDB only the beginning: the rows follow as literals (see `store/literals.rs`).
 pub(in crate::store) const APPEND_ENTRIES: Sql = Sql {
     mysql: "INSERT INTO product_stock_logs (
             stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,

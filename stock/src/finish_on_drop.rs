@@ -7,14 +7,14 @@ use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
 /// Runs in the task of its caller. Only a future that is dropped before its end costs a task of its own.
-pub(super) struct FinishOnDrop<T: Send + 'static> {
+pub(crate) struct FinishOnDrop<T: Send + 'static> {
     /// `None` after the end, and after a panic.
     work: Option<BoxFuture<'static, T>>,
     runtime: Handle,
 }
 
 impl<T: Send + 'static> FinishOnDrop<T> {
-    pub(super) fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
+    pub(crate) fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
         Self {
             work: Some(Box::pin(work)),
             runtime: Handle::current(),

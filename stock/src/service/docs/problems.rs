@@ -5,9 +5,9 @@ use utoipa::openapi::{
     ResponseBuilder, Type,
 };
 
-use super::{MEDIA_TYPE, Problem};
 use crate::service::code::ProblemCode;
 use crate::service::guard::HEALTH;
+use crate::service::problem::{MEDIA_TYPE, Problem};
 
 /// Adds the possible errors of each request to its description.
 pub(in crate::service) fn describe(description: &mut OpenApi) {
@@ -46,7 +46,7 @@ fn document(status: u16) -> Documented {
     let code = ProblemCode::all()
         .into_iter()
         .find(|code| code.status() == status);
-    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body));
+    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body()));
     let content = ContentBuilder::new()
         .schema(Some(Ref::from_schema_name("Problem")))
         .example(example)

@@ -11,11 +11,11 @@ use futures_util::stream::{self, Stream};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::snapshot::Snapshot;
-use crate::service::App;
-use crate::service::problem::{Code, Problem};
+use super::App;
+use super::control_room::Snapshot;
+use super::problem::{Code, Problem};
 
-pub(in crate::service) fn router(is_open: bool) -> OpenApiRouter<App> {
+pub(super) fn router(is_open: bool) -> OpenApiRouter<App> {
     let router = OpenApiRouter::new()
         .routes(routes!(look))
         .routes(routes!(watch));

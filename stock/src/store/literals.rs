@@ -1,4 +1,4 @@
-//! Statements with their values written into them.
+//! Statements for MySQL and MariaDB with their values written into them.
 //!
 //! The server takes several such texts in one round trip. Numbers are written as digits and texts as hexadecimal, so no
 //! input can become SQL.
@@ -12,7 +12,7 @@ use crate::store::statements::APPEND_ENTRIES;
 const ROW: usize = 300;
 
 /// A statement with its values in the places of the question marks.
-pub(in crate::store) fn filled(statement: &Statement<'_>) -> String {
+pub(super) fn filled(statement: &Statement<'_>) -> String {
     let sql = statement.sql.mysql;
     debug_assert_eq!(sql.matches('?').count(), statement.values.len(), "{sql}");
     let mut text = String::with_capacity(2 * sql.len());
@@ -26,12 +26,12 @@ pub(in crate::store) fn filled(statement: &Statement<'_>) -> String {
 }
 
 /// A statement that adds entries to the log.
-pub(in crate::store) fn append(entries: &[LogEntry]) -> String {
+pub(super) fn append(entries: &[LogEntry]) -> String {
     insert(APPEND_ENTRIES.mysql, entries.iter().map(rows::of_entry))
 }
 
 /// An `INSERT` that ends with `VALUES`, followed by these rows.
-pub(in crate::store) fn insert<'a, R: AsRef<[Value<'a>]>>(
+pub(super) fn insert<'a, R: AsRef<[Value<'a>]>>(
     beginning: &str,
     rows: impl ExactSizeIterator<Item = R>,
 ) -> String {

@@ -1,0 +1,91 @@
+//! The metrics of requests.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use axum::http::Method;
+use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
+use parking_lot::Mutex;
+
+use crate::metrics::Counted;
+
+/// The methods that metrics name. Clients may invent others.
+const METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"];
+
+/// Keeps the handles of the metrics, because the recorder needs long to find one by its labels.
+#[derive(Debug)]
+pub(super) struct Meters {
+    in_flight: Gauge,
+    answers: Mutex<HashMap<Labels, Handles>>,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct Labels {
+    method: &'static str,
+    route: String,
+    status: u16,
+    code: Option<&'static str>,
+}
+
+#[derive(Debug)]
+struct Handles {
+    seconds: Histogram,
+    requests: Counter,
+    problems: Counter,
+}
+
+impl Meters {
+    pub(super) fn new() -> Self {
+        Self {
+            in_flight: gauge!("stock_http_requests_in_flight"),
+            answers: Mutex::default(),
+        }
+    }
+
+    /// Counts a request for as long as the result lives.
+    pub(super) fn in_flight(&self) -> Counted {
+        Counted::new(self.in_flight.clone())
+    }
+
+    /// Counts and times an answer. Requests without a route are counted together.
+    pub(super) fn answered(
+        &self,
+        method: &Method,
+        route: Option<&str>,
+        status: u16,
+        code: Option<&'static str>,
+        took: Duration,
+    ) {
+        let method = METHODS.into_iter().find(|known| method == *known);
+        let labels = Labels {
+            method: method.unwrap_or("other"),
+            route: route.unwrap_or("none").to_owned(),
+            status,
+            code,
+        };
+        let mut answers = self.answers.lock();
+        let handles = answers.entry(labels).or_insert_with_key(Handles::new);
+        handles.seconds.record(took.as_secs_f64());
+        handles.requests.increment(1);
+        handles.problems.increment(1);
+    }
+}
+
+impl Handles {
+    fn new(labels: &Labels) -> Self {
+        let of_route = [
+            ("method", labels.method.to_owned()),
+            ("route", labels.route.clone()),
+        ];
+        let status = [("status", labels.status.to_string())];
+        let problems = |code| counter!("stock_http_problems_total", "code" => code);
+        Self {
+            seconds: histogram!("stock_http_request_seconds", &of_route),
+            requests: counter!(
+                "stock_http_requests_total",
+                &[&of_route[..], &status].concat()
+            ),
+            problems: labels.code.map_or_else(Counter::noop, problems),
+        }
+    }
+}

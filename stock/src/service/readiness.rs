@@ -1,0 +1,245 @@
+//! Checks whether the database, the lock nodes and the Redis of resident records work.
+
+use std::fmt::Display;
+use std::time::{Duration, Instant};
+
+use redlock::{Cause, LockError, NodeState};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+use crate::domain::code::Code;
+use crate::instance::Instance;
+use crate::repository::RepositoryError;
+use crate::settings::RepositoryKind;
+
+/// Time limit for the database and the lock nodes. Orchestrators give a health check one second.
+const PATIENCE: Duration = Duration::from_millis(800);
+
+/// How long a result is reused.
+const FRESH: Duration = Duration::from_millis(250);
+
+/// How long a new instance stays unready while no quorum of lock nodes has voted.
+const FIRST_VOTE: Duration = Duration::from_secs(30);
+
+/// Locked for a moment, to check whether the lock nodes grant locks.
+const PROBE: &str = "lock:product_stock:readiness";
+
+/// The last result.
+#[derive(Debug)]
+pub(super) struct Readiness {
+    opened: Instant,
+    last: Mutex<Option<(Instant, Found)>>,
+}
+
+/// The state of the parts.
+#[derive(Debug, Clone)]
+pub(super) struct Found {
+    /// How many lock nodes vote, and how many are needed.
+    pub(super) votes: Option<(usize, usize)>,
+    /// Whether a quorum has voted now or before.
+    has_voted: bool,
+    /// Whether a newer version has migrated the database.
+    pub(super) is_schema_newer: bool,
+    pub(super) faults: Vec<Fault>,
+}
+
+/// A part that does not work.
+#[derive(Debug, Clone)]
+pub(super) struct Fault {
+    /// The part and its state, for the answer.
+    pub(super) why: String,
+    /// The full cause, for the log.
+    cause: String,
+    pub(super) retry_after: Duration,
+    /// Whether requests should go to other instances. If not, only writes do not work.
+    pub(super) is_fatal: bool,
+}
+
+impl Default for Readiness {
+    fn default() -> Self {
+        Self {
+            opened: Instant::now(),
+            last: Mutex::default(),
+        }
+    }
+}
+
+impl Readiness {
+    /// The present state of the instance. Concurrent requests share one check.
+    pub(super) async fn of(&self, instance: &Instance) -> Found {
+        let mut last = self.last.lock().await;
+        if let Some((at, found)) = &*last
+            && at.elapsed() < FRESH
+        {
+            return found.clone();
+        }
+        let (had_voted, had_faults) = last.as_ref().map_or((false, 0), |(_, found)| {
+            (found.has_voted, found.faults.len())
+        });
+        let found = look(instance, had_voted, self.opened.elapsed() < FIRST_VOTE).await;
+        if found.faults.len() > had_faults {
+            for Fault {
+                cause, is_fatal, ..
+            } in &found.faults
+            {
+                tracing::warn!(
+                    cause,
+                    is_ready = !is_fatal,
+                    "a part of the service does not work"
+                );
+            }
+        }
+        *last = Some((Instant::now(), found.clone()));
+        found
+    }
+}
+
+/// Checks all parts at the same time.
+async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
+    let mut is_schema_newer = false;
+    let schema = async {
+        is_schema_newer = instance.store().check_schema().await?;
+        Ok(())
+    };
+    let database = answers("database", instance.store().url(), schema);
+    let (database, levels, locks) = tokio::join!(database, levels(instance), locks(instance));
+    let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
+    let has_voted = had_voted || missing.is_none();
+    let missing = missing.map(|fault| Fault {
+        is_fatal: is_new && !has_voted,
+        ..fault
+    });
+    let faults = database.into_iter().chain(levels).chain(missing).collect();
+    Found {
+        votes,
+        has_voted,
+        is_schema_newer,
+        faults,
+    }
+}
+
+/// The problem of the Redis of resident records, if it has one.
+async fn levels(instance: &Instance) -> Option<Fault> {
+    let resident = instance.resident()?;
+    let mut is_full = false;
+    let answer = async {
+        resident.ping().await?;
+        is_full = resident.is_full().await;
+        Ok(())
+    };
+    let silent = answers("levels", &"their Redis", answer).await;
+    // Reads still work, and other instances have the same Redis.
+    let full = is_full.then(|| Fault {
+        why: "levels: Redis is full".to_owned(),
+        cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
+        retry_after: Duration::from_secs(1),
+        is_fatal: false,
+    });
+    silent.or(full)
+}
+
+/// The problem of a part, if it has one.
+async fn answers(
+    part: &str,
+    place: &(dyn Display + Sync),
+    answer: impl Future<Output = Result<(), RepositoryError>>,
+) -> Option<Fault> {
+    let (state, cause) = match timeout(PATIENCE, answer).await {
+        Ok(Ok(())) => return None,
+        Ok(Err(error)) => (
+            error.code().name(),
+            format!("{place}: {:#}", anyhow::Error::from(error)),
+        ),
+        Err(_) => ("no answer", format!("{place}: no answer")),
+    };
+    // Reads still work.
+    let is_fatal = ![Code::StoreReadOnly, Code::StoreFull]
+        .iter()
+        .any(|code| code.name() == state);
+    Some(Fault {
+        why: format!("{part}: {state}"),
+        cause,
+        retry_after: Duration::from_secs(1),
+        is_fatal,
+    })
+}
+
+/// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no lock is needed.
+async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
+    if instance.kind() != RepositoryKind::Redlock {
+        return None;
+    }
+    let redlock = &instance.locks().redlock;
+    let status = redlock.node_status();
+    let (nodes, quorum) = (status.len(), status.len() / 2 + 1);
+    let asked = tokio::join!(
+        timeout(PATIENCE, redlock.inspect(PROBE)),
+        timeout(PATIENCE, redlock.try_lock(PROBE))
+    );
+    let (inspection, lock) = match asked {
+        (Ok(inspection), Ok(lock)) => (inspection, lock),
+        // The inspection waits for a node that is still connecting. A lock with a holder shows that a quorum votes.
+        (
+            _,
+            Ok(
+                Ok(_)
+                | Err(LockError::Contended {
+                    holder: Some(_), ..
+                }),
+            ),
+        ) => return Some(((quorum, quorum), None)),
+        _ => {
+            return Some((
+                (0, quorum),
+                Some(Fault::of_locks(
+                    "too few lock nodes vote in time".to_owned(),
+                    None,
+                )),
+            ));
+        }
+    };
+    // A node can answer and still refuse every lock, for example because its memory is full.
+    let refusing = match &lock {
+        Err(LockError::Unavailable { nodes, .. }) => {
+            nodes.iter().map(|failure| &failure.node).collect()
+        }
+        _ => Vec::new(),
+    };
+    let (mut waits, mut silent, mut refused): (Vec<Duration>, _, _) = (Vec::new(), 0, 0);
+    for ((_, ineligible), node) in status.iter().zip(&inspection.nodes) {
+        match (&node.state, ineligible) {
+            (NodeState::Error(_), _) => silent += 1,
+            (_, Some(Cause::Quarantined { remaining })) => waits.push(*remaining),
+            (_, None) if refusing.contains(&&node.node) => refused += 1,
+            (_, None) => waits.push(Duration::ZERO),
+            _ => {}
+        }
+    }
+    waits.sort_unstable();
+    let voting = waits.iter().filter(|wait| wait.is_zero()).count();
+    let wait = waits.get(quorum - 1).copied();
+    if wait == Some(Duration::ZERO) {
+        return Some(((voting, quorum), None));
+    }
+    let mut why = format!(
+        "{voting} of {nodes} lock nodes vote, the quorum is {quorum}; without an answer: {silent}"
+    );
+    if refused > 0 {
+        why += &format!("; {refused} grant no locks");
+    }
+    if let Some(wait) = wait {
+        why += &format!("; enough will vote in {:.0} s", wait.as_secs_f64().ceil());
+    }
+    Some(((voting, quorum), Some(Fault::of_locks(why, wait))))
+}
+
+impl Fault {
+    fn of_locks(why: String, wait: Option<Duration>) -> Self {
+        Self {
+            cause: why.clone(),
+            why,
+            retry_after: wait.unwrap_or(Duration::from_secs(1)),
+            is_fatal: false,
+        }
+    }
+}

@@ -28,8 +28,8 @@
 //! is. Two cases escape: the database does not answer, or another kind of repository uses the id
 //! while the order waits. The order then keeps its units, and is logged under a new id.
 
+mod batcher;
 mod journal;
-mod log_search;
 mod order;
 mod reconcile;
 mod redis;
@@ -47,8 +47,8 @@ use futures_util::future::join_all;
 use redlock::Redlock;
 use tokio_util::task::TaskTracker;
 
-use self::log_search::LogSearch;
-use self::redis::ResidentRedis;
+use self::batcher::Batcher;
+use self::redis::{NewOrder, ResidentRedis, Taken};
 use self::request_ids::IdUse;
 use self::residence::Residences;
 use self::sync::SyncTask;
@@ -104,7 +104,9 @@ impl ResidentConfig {
 pub struct Resident {
     writer: Redlocked,
     redis: Arc<ResidentRedis>,
-    log: LogSearch,
+    /// Says whether the log has a request.
+    log: Batcher<RequestId, bool>,
+    orders: Batcher<NewOrder, Taken>,
     residences: Residences,
     sync: Arc<SyncTask>,
     tasks: TaskTracker,
@@ -134,21 +136,18 @@ impl Resident {
         let redis = Arc::new(ResidentRedis::new(redis, config.database, config.backlog));
         redis.backlog().await?;
         journal::carry_over(&redis, &store).await?;
-        let log = LogSearch::new(store.clone());
+        let (searched, taking) = (store.clone(), redis.clone());
+        let log = Batcher::new(move |ids| request::are_logged(searched.clone(), ids));
+        let orders = Batcher::new(move |orders| taking.clone().take(orders));
         let writer = Redlocked::new(store, redlock.clone());
-        let sync = SyncTask::new(
-            redis.clone(),
-            writer.clone(),
-            redlock,
-            config.lag,
-            config.backlog,
-        );
+        let sync = SyncTask::new(redis.clone(), writer.clone(), redlock, config.lag);
         let (sync, tasks) = (Arc::new(sync), TaskTracker::new());
         tasks.spawn(sync.clone().run());
         Ok(Self {
             writer,
             redis,
             log,
+            orders,
             residences: Residences::new(),
             sync,
             tasks,

@@ -1,6 +1,7 @@
 //! The resident repository, which sells from Redis.
 
 mod cached_copies;
+mod crowds;
 mod epochs;
 mod full_redis;
 mod lag;

@@ -43,66 +43,42 @@ type Wire = Vec<(u64, u64, u64, Option<String>, Option<u64>)>;
 /// The text from which [`PlacedOrder::parse`] makes the order again.
 pub(super) fn text(request: &Request) -> String {
     let change = |change: &Change| {
-        let StockKey {
-            variant_id,
-            warehouse_id,
-        } = change.key;
-        let order = change
-            .order_id
-            .as_ref()
-            .map(|order| order.as_str().to_owned());
-        let expires_in = change.expires_in.map(ExpiresIn::get);
         (
-            variant_id.get(),
-            warehouse_id.get(),
+            change.key.variant_id.get(),
+            change.key.warehouse_id.get(),
             change.quantity.get(),
-            order,
-            expires_in,
+            change.order_id.as_ref().map(OrderId::to_string),
+            change.expires_in.map(ExpiresIn::get),
         )
     };
     let wire: Wire = request.changes.iter().map(change).collect();
     serde_json::to_string(&wire).unwrap_or_default()
 }
 
+/// The request of an entry of the stream.
+fn request(fields: &HashMap<String, String>) -> Option<Request> {
+    let mut changes = Vec::with_capacity(1);
+    let wire: Wire = serde_json::from_str(fields.get("order")?).ok()?;
+    for (variant, warehouse, quantity, order, expires_in) in wire {
+        let key = StockKey::new(variant, warehouse).ok()?;
+        let mut change = Change::new(key, Operation::Lock, Quantity::new(quantity).ok()?);
+        change.order_id = order.map(OrderId::stored);
+        change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
+        changes.push(change);
+    }
+    // `take.lua` adds one field for each record, named `<Redis key> <epoch>`.
+    let epoch = |name: &String| name.split_once(' ')?.1.parse().ok();
+    Some(Request {
+        resident_access: ResidentAccess::InEpochs(fields.keys().filter_map(epoch).collect()),
+        ..Request::with_id(RequestId::stored(fields.get("request")?.clone()), changes)
+    })
+}
+
 impl PlacedOrder {
     /// Reads an entry of the stream.
     pub(super) fn parse(place: Place, fields: &HashMap<String, String>) -> Self {
-        let read = || {
-            let wire: Wire = serde_json::from_str(fields.get("order")?).ok()?;
-            let changes =
-                wire.into_iter()
-                    .map(|(variant, warehouse, quantity, order, expires_in)| {
-                        let quantity = Quantity::new(quantity).ok()?;
-                        let mut change = Change::new(
-                            StockKey::new(variant, warehouse).ok()?,
-                            Operation::Lock,
-                            quantity,
-                        );
-                        change.order_id = order.map(OrderId::stored);
-                        change.expires_in = expires_in.map(ExpiresIn::seconds).transpose().ok()?;
-                        Some(change)
-                    });
-            let (request_id, changes) = (
-                fields.get("request")?.clone(),
-                changes.collect::<Option<_>>()?,
-            );
-            // `take.lua` adds one field for each record, named `<Redis key> <epoch>`.
-            let epochs = fields
-                .keys()
-                .filter_map(|name| name.split_once(' ')?.1.parse().ok());
-            let resident_access = ResidentAccess::InEpochs(epochs.collect());
-            Some(Request {
-                request_id: RequestId::stored(request_id),
-                changes,
-                resident_access,
-                order: None,
-                refused_line: Default::default(),
-            })
-        };
-        Self {
-            place,
-            request: read(),
-        }
+        let request = request(fields);
+        Self { place, request }
     }
 
     /// Whether it takes units of one of these records.

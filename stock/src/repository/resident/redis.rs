@@ -1,27 +1,30 @@
-//! The commands for the Redis of resident records. Three scripts do most of the work: `take` places an order, `sync`
-//! updates Redis from the database, `load` makes a record resident.
+//! The commands for the Redis of resident records, except for `take`.
 //!
 //! NOTE: a server that has reached `maxmemory` must refuse only new orders, or it could never be
 //! emptied. So no command here uses MULTI, and all other scripts begin with a removal.
 
 mod connection;
 mod row;
+mod take;
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis::aio::MultiplexedConnection;
-use redis::{Cmd, ConnectionInfo, FromRedisValue, RedisError, RedisResult, Script, Value};
+use redis::{
+    Cmd, ConnectionInfo, FromRedisValue, RedisError, RedisResult, Script, ToRedisArgs, Value,
+};
+use serde_json::{Value as Json, json};
 
 pub(super) use self::row::CachedRow;
+pub(super) use self::take::{NewOrder, Share, Taken};
 
 use self::connection::Connector;
 use self::row::{EXTRA, LEAVING};
-use super::order::{self, Place, PlacedOrder};
+use super::order::{Place, PlacedOrder};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::request::Request;
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::repository::error::RepositoryError;
 
@@ -42,38 +45,9 @@ const RELEASE_MS: i64 = 2_000;
 pub(super) struct ResidentRedis {
     connector: Connector,
     /// The most orders that the stream may contain.
-    backlog: u64,
+    pub(super) most_orders: u64,
     /// Whether the server has refused a command for lack of memory.
     was_full: AtomicBool,
-    take: Script,
-    sync: Script,
-    load: Script,
-    close: Script,
-    unmark: Script,
-    snapshot: Script,
-}
-
-/// The result of an order.
-#[derive(Debug)]
-pub(super) enum Taken {
-    /// The units are promised. The records are those before the order.
-    Placed(Vec<CachedRow>),
-    /// A record has too few units.
-    Short(Vec<CachedRow>),
-    /// Redis knows the request id.
-    Known,
-    /// A record has to be loaded.
-    Unusable,
-    /// The stream is full.
-    Full,
-}
-
-/// The units that an order takes of a record, in the epoch in which Redis promises them.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Share {
-    pub(super) key: StockKey,
-    pub(super) epoch: u64,
-    pub(super) units: u64,
 }
 
 /// An order that can leave the stream, with the reason if the database has refused it.
@@ -92,17 +66,11 @@ pub struct RefusedOrder {
 
 impl ResidentRedis {
     /// Connects when it is first used.
-    pub(super) fn new(redis: ConnectionInfo, database: Option<String>, backlog: u64) -> Self {
+    pub(super) fn new(redis: ConnectionInfo, database: Option<String>, most_orders: u64) -> Self {
         Self {
             connector: Connector::new(redis, database),
-            backlog,
+            most_orders,
             was_full: AtomicBool::new(false),
-            take: Script::new(include_str!("take.lua")),
-            sync: Script::new(include_str!("sync.lua")),
-            load: Script::new(include_str!("load.lua")),
-            close: Script::new(include_str!("close.lua")),
-            unmark: Script::new(include_str!("unmark.lua")),
-            snapshot: Script::new(include_str!("snapshot.lua")),
         }
     }
 
@@ -115,7 +83,8 @@ impl ResidentRedis {
         let outcome = work(&mut connection.link.commands, &connection.run_id).await;
         outcome.map_err(|error| {
             connection.report(&error);
-            self.note_if_full(&error);
+            self.was_full
+                .fetch_or(is_out_of_memory(&error), Ordering::Relaxed);
             unavailable(error)
         })
     }
@@ -125,10 +94,18 @@ impl ResidentRedis {
             .await
     }
 
-    fn note_if_full(&self, error: &RedisError) {
-        if is_out_of_memory(error) {
-            self.was_full.store(true, Ordering::Relaxed);
-        }
+    /// Runs a script.
+    pub(super) async fn eval<T: FromRedisValue>(
+        &self,
+        script: &str,
+        keys: impl ToRedisArgs,
+        arguments: impl ToRedisArgs,
+    ) -> Result<T, RepositoryError> {
+        let script = Script::new(script);
+        let mut call = script.key(keys);
+        call.arg(arguments);
+        self.run(async |commands, _| call.invoke_async(commands).await)
+            .await
     }
 
     /// Whether the server has refused a command for lack of memory since the last call.
@@ -145,57 +122,6 @@ impl ResidentRedis {
             Err(RepositoryError::ResidentUnavailable { source }) => is_out_of_memory(&source),
             _ => false,
         }
-    }
-
-    /// Places an order, or does nothing.
-    ///
-    /// # Errors
-    ///
-    /// [`RepositoryError::ResidentUnavailable`] if nothing was done, [`RepositoryError::ResidentUnknown`] if the answer
-    /// was lost.
-    pub(super) async fn take(
-        &self,
-        request: &Request,
-        shares: &[Share],
-    ) -> Result<Taken, RepositoryError> {
-        let mut connection = self.connector.get().await.map_err(unavailable)?;
-        let mut call = self.take.key(ORDERS);
-        call.key(REQUESTS);
-        for share in shares {
-            call.key(hash(share.key));
-        }
-        call.arg(&*connection.run_id)
-            .arg(self.backlog)
-            .arg(request.request_id.as_str())
-            .arg(order::text(request));
-        for share in shares {
-            call.arg(share.epoch).arg(share.units);
-        }
-        let answer: RedisResult<(String, Vec<Vec<Value>>)> =
-            call.invoke_async(&mut connection.link.commands).await;
-        let (word, rows) = answer.map_err(|error| {
-            connection.report(&error);
-            self.note_if_full(&error);
-            // The script writes only at its end, so a server that refuses it has done nothing.
-            if error.code().is_some() {
-                return unavailable(error);
-            }
-            RepositoryError::ResidentUnknown {
-                request_id: request.request_id.clone(),
-                source: error,
-            }
-        })?;
-        let rows = rows
-            .iter()
-            .zip(shares)
-            .map(|(row, share)| CachedRow::parse(share.key, &connection.run_id, row));
-        Ok(match word.as_str() {
-            "placed" => Taken::Placed(rows.collect()),
-            "short" => Taken::Short(rows.collect()),
-            "known" => Taken::Known,
-            "full" => Taken::Full,
-            _ => Taken::Unusable,
-        })
     }
 
     /// Reads the state of a record.
@@ -217,7 +143,8 @@ impl ResidentRedis {
         &self,
         key: StockKey,
     ) -> Result<(CachedRow, u64), RepositoryError> {
-        let mut call = self.snapshot.key(hash(key));
+        let script = Script::new(include_str!("snapshot.lua"));
+        let mut call = script.key(hash(key));
         call.key(ORDERS).arg(&EXTRA).arg(&FIELDS);
         self.run(async |commands, run_id| {
             let (fields, orders): (Vec<_>, Vec<Entry>) = call.invoke_async(commands).await?;
@@ -238,12 +165,7 @@ impl ResidentRedis {
         keys: &[StockKey],
     ) -> Result<(Option<Place>, Vec<StockKey>), RepositoryError> {
         let mut all = redis::pipe();
-        all.cmd("XREVRANGE")
-            .arg(ORDERS)
-            .arg("+")
-            .arg("-")
-            .arg("COUNT")
-            .arg(1);
+        all.cmd("XREVRANGE").arg((ORDERS, "+", "-", "COUNT", 1));
         for key in keys {
             all.cmd("HGET").arg(hash(*key)).arg("pending");
         }
@@ -273,14 +195,7 @@ impl ResidentRedis {
 
     /// The oldest orders of the stream.
     pub(super) async fn orders(&self, most: usize) -> Result<Vec<PlacedOrder>, RepositoryError> {
-        let command = redis::cmd("XRANGE")
-            .arg(ORDERS)
-            .arg("-")
-            .arg("+")
-            .arg("COUNT")
-            .arg(most)
-            .to_owned();
-        let entries: Vec<Entry> = self.ask(&command).await?;
+        let entries = self.range((ORDERS, "-", "+", "COUNT", most)).await?;
         let order =
             |(place, fields): &Entry| Some(PlacedOrder::parse(Place::parse(place)?, fields));
         Ok(entries.iter().filter_map(order).collect())
@@ -289,17 +204,12 @@ impl ResidentRedis {
     /// Whether the stream has an order at this place.
     pub(super) async fn has_order(&self, place: Place) -> Result<bool, RepositoryError> {
         let place = place.to_string();
-        Ok(!self
-            .ask::<Vec<Entry>>(redis::cmd("XRANGE").arg(ORDERS).arg(&place).arg(&place))
-            .await?
-            .is_empty())
+        Ok(!self.range((ORDERS, &place, &place)).await?.is_empty())
     }
 
     /// The orders that the database has refused.
     pub(super) async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
-        let entries: Vec<Entry> = self
-            .ask(redis::cmd("XRANGE").arg(REFUSED).arg("-").arg("+"))
-            .await?;
+        let entries = self.range((REFUSED, "-", "+")).await?;
         let read = |(_, mut fields): Entry| {
             let mut field = |name| fields.remove(name).unwrap_or_default();
             RefusedOrder {
@@ -311,8 +221,12 @@ impl ResidentRedis {
         Ok(entries.into_iter().map(read).collect())
     }
 
-    /// Replaces older rows in Redis, and removes orders from the stream. Tells instances that have copies of these
-    /// records.
+    async fn range(&self, arguments: impl ToRedisArgs) -> Result<Vec<Entry>, RepositoryError> {
+        self.ask(redis::cmd("XRANGE").arg(arguments)).await
+    }
+
+    /// Replaces older rows in Redis, and removes orders from the stream, which are given in its order. Tells instances
+    /// that have copies of these records.
     pub(super) async fn sync(
         &self,
         rows: &[StockRecord],
@@ -323,19 +237,19 @@ impl ResidentRedis {
         rows.dedup_by_key(|record| record.key);
         let row = |record: &StockRecord| {
             // As text, because Lua would round large ids.
-            let fields = record::fields(record).map(|(name, value)| (name, value.to_string()));
-            (hash(record.key), record.version, fields)
+            let fields = record::fields(record).map(|(name, it)| [name.to_owned(), it.to_string()]);
+            json!([hash(record.key), record.version, fields.as_flattened()])
         };
-        let order =
-            |(place, refused): &Settled| (place.to_string(), refused.clone().unwrap_or_default());
         let hint = |record: &StockRecord| Hint::Changed(record.key, record.version).to_string();
-        let mut call = self.sync.key(ORDERS);
-        call.key(REFUSED)
-            .arg(json(&rows, row))
-            .arg(json(orders, order));
-        call.arg(channel(self.connector.db()))
-            .arg(json(&rows, hint));
-        self.run(async |commands, _| call.invoke_async(commands).await)
+        let reason = |(place, reason): &Settled| Some((place.to_string(), reason.clone()?));
+        let arguments = (
+            Json::from_iter(rows.iter().map(row)).to_string(),
+            channel(self.connector.db()),
+            Json::from_iter(rows.iter().map(hint)).to_string(),
+            json!(HashMap::<_, _>::from_iter(orders.iter().filter_map(reason))).to_string(),
+            Vec::from_iter(orders.iter().map(|(place, _)| place.to_string())),
+        );
+        self.eval(include_str!("sync.lua"), (ORDERS, REFUSED), arguments)
             .await
     }
 
@@ -346,13 +260,10 @@ impl ResidentRedis {
         epoch: u64,
         seen: Option<u64>,
     ) -> Result<bool, RepositoryError> {
-        let mut call = self.load.key(hash(record.key));
+        let script = Script::new(include_str!("load.lua"));
+        let mut call = script.key(hash(record.key));
         call.arg(seen.map(|epoch| epoch.to_string()).unwrap_or_default());
-        call.arg("epoch")
-            .arg(epoch)
-            .arg("pending")
-            .arg(0)
-            .arg(&record::fields(record)[..]);
+        call.arg(("epoch", epoch, "pending", 0, &record::fields(record)[..]));
         self.run(async |commands, run_id| {
             call.arg("run_id").arg(run_id).invoke_async(commands).await
         })
@@ -361,16 +272,13 @@ impl ResidentRedis {
 
     /// Ends the sale of a record that is about to be released.
     pub(super) async fn close(&self, key: StockKey) -> Result<(), RepositoryError> {
-        let mut call = self.close.key(hash(key));
-        call.arg(LEAVING).arg(RELEASE_MS);
-        self.run(async |commands, _| call.invoke_async(commands).await)
+        self.eval(include_str!("close.lua"), hash(key), (LEAVING, RELEASE_MS))
             .await
     }
 
     /// Removes a record that is still [closed](Self::close). Its orders stay in the stream.
     pub(super) async fn remove(&self, key: StockKey) -> Result<(), RepositoryError> {
-        let mut call = self.unmark.key(hash(key));
-        self.run(async |commands, _| call.arg(LEAVING).invoke_async(commands).await)
+        self.eval(include_str!("unmark.lua"), hash(key), LEAVING)
             .await
     }
 }
@@ -384,11 +292,6 @@ fn hash(key: StockKey) -> String {
         "product_stock:resident:{}:{}",
         key.variant_id, key.warehouse_id
     )
-}
-
-fn json<T, U: serde::Serialize>(items: &[T], item: impl Fn(&T) -> U) -> String {
-    // Only texts and numbers.
-    serde_json::to_string(&items.iter().map(item).collect::<Vec<_>>()).unwrap_or_default()
 }
 
 /// In an error of a script, Redis 6 has the code OOM only somewhere in the text.

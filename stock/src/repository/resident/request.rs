@@ -1,27 +1,30 @@
 //! Carries out requests: in Redis if they only lock, otherwise in the database.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::Resident;
-use super::redis::{CachedRow, Share, Taken};
+use super::redis::{CachedRow, NewOrder, Share, Taken};
 use super::request_ids::IdUse;
 use super::route::Route;
+use super::{Resident, order};
 use crate::domain::code::Code;
-use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
-use crate::store::StoreError;
 use crate::store::conflict::Cause;
+use crate::store::{Store, StoreError};
 
 /// The pause before another attempt.
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// How long an order that finds too few units waits until pending orders are written.
 const REFUSAL: Duration = Duration::from_secs(1);
+
+/// How long a new order waits for the search of the log. Redis takes orders without the database, too.
+const SEARCH: Duration = Duration::from_secs(2);
 
 impl Resident {
     /// Carries out a request, and tries again after temporary errors.
@@ -104,24 +107,29 @@ impl Resident {
     /// Places an order in Redis.
     async fn order(&self, request: &Request) -> Result<Answer, RepositoryError> {
         // The log also has ids that Redis has lost, and those of other repositories.
-        if self.log.finds(&request.request_id).await {
+        if let Ok(Ok(true)) = tokio::time::timeout(SEARCH, self.is_logged(request)).await {
             return self.answer_from_log(request).await;
         }
         let mut shares = Vec::with_capacity(1);
         for key in request.keys() {
             let changes = request.changes.iter().filter(|change| change.key == key);
             let units = changes.map(|change| change.quantity.get()).sum();
-            shares.push(Share {
-                key,
-                epoch: self.epoch(key).await?,
-                units,
-            });
+            let epoch = self.epoch(key).await?;
+            shares.push(Share { key, epoch, units });
         }
-        let mut taken = self.redis.take(request, &shares).await?;
+        let place = || {
+            let order = NewOrder {
+                id: request.request_id.clone(),
+                text: order::text(request),
+                shares: shares.clone(),
+            };
+            self.orders.ask(order, shares.len())
+        };
+        let mut taken = place().await?;
         if let Taken::Short(rows) = &taken
             && self.refresh(&shares, rows).await?
         {
-            taken = self.redis.take(request, &shares).await?;
+            taken = place().await?;
         }
         match taken {
             Taken::Placed(rows) => {
@@ -134,7 +142,7 @@ impl Resident {
                 })
             }
             // The units may be missing because this very order has them.
-            Taken::Short(_) if self.log.has(&request.request_id).await? => {
+            Taken::Short(_) if self.is_logged(request).await? => {
                 self.answer_from_log(request).await
             }
             Taken::Short(rows) => records_after(request, &rows).and(Err(again())),
@@ -180,13 +188,17 @@ impl Resident {
         if id_use == IdUse::Waiting {
             self.settle(self.patience).await?;
         }
-        if self.log.has(id).await? {
+        if self.is_logged(request).await? {
             return self.answer_from_log(request).await;
         }
         if let IdUse::Idle { score } = id_use {
             self.redis.forget(id, score).await?;
         }
         Err(Cause::IdInUse.into())
+    }
+
+    async fn is_logged(&self, request: &Request) -> Result<bool, RepositoryError> {
+        self.log.ask(request.request_id.clone(), 1).await
     }
 
     /// The first answer to a request that the log has, or a conflict. Changes no resident record.
@@ -241,16 +253,29 @@ impl Resident {
     }
 }
 
-/// The records after each change of an order, from the records before it.
+/// Says of each id whether the log has it.
+pub(super) async fn are_logged(
+    store: Arc<Store>,
+    ids: Vec<RequestId>,
+) -> Vec<Result<bool, RepositoryError>> {
+    match store.find_requests(&ids).await {
+        Ok(entries) => {
+            let logged: HashSet<_> = entries.iter().map(|entry| &entry.request_id).collect();
+            ids.iter().map(|id| Ok(logged.contains(id))).collect()
+        }
+        Err(error) => vec![Err(error.into()); ids.len()],
+    }
+}
+
+/// The records after each change of an order, from the records before it, which are sorted by key.
 fn records_after(
     request: &Request,
     rows: &[CachedRow],
 ) -> Result<Vec<StockRecord>, RepositoryError> {
-    let records = rows.iter().filter_map(CachedRow::promised);
-    let mut records: HashMap<StockKey, StockRecord> =
-        records.map(|record| (record.key, record)).collect();
+    let mut records: Vec<_> = rows.iter().filter_map(CachedRow::promised).collect();
     let changes = request.changes.iter().enumerate().map(|(index, change)| {
-        let record = records.get_mut(&change.key).ok_or_else(again)?;
+        let found = records.binary_search_by_key(&change.key, |record| record.key);
+        let record = &mut records[found.map_err(|_| again())?];
         let levels = record.levels.apply(change.operation, change.quantity);
         let levels = levels.inspect_err(|_| request.refused_line.note(index));
         record.levels = levels.map_err(|reason| Rejection::refused(change.key, reason))?;

@@ -3,15 +3,11 @@
 //! `take.lua` places no order under a known id. A request that runs in the database claims its id
 //! first. So of two requests with one id, Redis decides which comes first.
 
-use std::sync::LazyLock;
-
-use redis::{FromRedisValue, Script, ToRedisArgs};
+use redis::{FromRedisValue, ToRedisArgs};
 
 use super::redis::{ORDERS, REQUESTS, ResidentRedis};
 use crate::domain::request::RequestId;
 use crate::repository::error::RepositoryError;
-
-static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("request_ids.lua")));
 
 /// The score of an id that Redis does not know.
 const UNKNOWN: u64 = 0;
@@ -80,9 +76,11 @@ impl ResidentRedis {
         &self,
         arguments: impl ToRedisArgs,
     ) -> Result<T, RepositoryError> {
-        let mut call = SCRIPT.key(ORDERS);
-        call.key(REQUESTS).arg(arguments);
-        self.run(async |commands, _| call.invoke_async(commands).await)
-            .await
+        self.eval(
+            include_str!("request_ids.lua"),
+            (ORDERS, REQUESTS),
+            arguments,
+        )
+        .await
     }
 }

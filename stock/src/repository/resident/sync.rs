@@ -55,9 +55,8 @@ pub(super) struct SyncTask {
     writer: Redlocked,
     redlock: Redlock,
     meters: Meters,
-    /// How long orders may wait, and how many of them.
+    /// How long orders may wait.
     lag: Duration,
-    backlog: u64,
     wake: Notify,
     /// Callers that wait for orders to be written receive from it.
     unwritten: watch::Sender<Unwritten>,
@@ -69,7 +68,7 @@ pub(super) struct SyncTask {
 struct Unwritten {
     /// When the task began to read them.
     at: Option<Instant>,
-    orders: Vec<PlacedOrder>,
+    orders: Arc<[PlacedOrder]>,
 }
 
 impl Unwritten {
@@ -93,24 +92,16 @@ impl SyncTask {
         writer: Redlocked,
         redlock: Redlock,
         lag: Duration,
-        backlog: u64,
     ) -> Self {
-        let (wake, unwritten, stop) = (
-            Notify::new(),
-            watch::Sender::default(),
-            CancellationToken::new(),
-        );
-        let writer = writer.wait(WAIT);
         Self {
             redis,
-            writer,
+            writer: writer.wait(WAIT),
             redlock,
             meters: Meters::new("resident"),
             lag,
-            backlog,
-            wake,
-            unwritten,
-            stop,
+            wake: Notify::new(),
+            unwritten: watch::Sender::default(),
+            stop: CancellationToken::new(),
         }
     }
 
@@ -207,7 +198,7 @@ impl SyncTask {
         if !is_writer && !self.is_asked() {
             return Ok(false);
         }
-        let orders = self.redis.orders(ORDERS).await?;
+        let orders: Arc<[_]> = self.redis.orders(ORDERS).await?.into();
         self.unwritten.send_replace(Unwritten {
             at: Some(at),
             orders: orders.clone(),
@@ -216,7 +207,7 @@ impl SyncTask {
             return Ok(false);
         }
         self.meters.batches.record(orders.len() as f64);
-        self.write(orders).await?;
+        self.write(&orders).await?;
         Ok(true)
     }
 
@@ -227,13 +218,13 @@ impl SyncTask {
         }
         let since = *waiting_since.get_or_insert_with(Instant::now);
         self.is_asked()
-            || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.backlog / 2))
+            || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.redis.most_orders / 2))
     }
 
     /// Writes orders to the database. Those that it has by now, or has refused, leave the stream.
-    async fn write(&self, orders: Vec<PlacedOrder>) -> Result<(), RepositoryError> {
+    async fn write(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
         let (mut records, mut settled, mut failure) = (Vec::new(), Vec::new(), None);
-        for outcome in join_all(orders.into_iter().map(|order| self.write_one(order))).await {
+        for outcome in join_all(orders.iter().map(|order| self.write_one(order))).await {
             match outcome {
                 Ok((after, order)) => {
                     records.extend(after);
@@ -254,10 +245,10 @@ impl SyncTask {
     /// Writes an order. Returns its records after that, and the order as it leaves the stream.
     async fn write_one(
         &self,
-        order: PlacedOrder,
+        order: &PlacedOrder,
     ) -> Result<(Vec<StockRecord>, Settled), RepositoryError> {
         let place = order.place;
-        let reason = match order.request {
+        let reason = match &order.request {
             _ if planted("resident-orders-dropped") => return Ok((Vec::new(), (place, None))),
             None => "the entry cannot be read".to_owned(),
             Some(request) => match self.apply_under_free_id(place, request).await {
@@ -276,9 +267,9 @@ impl SyncTask {
     async fn apply_under_free_id(
         &self,
         place: Place,
-        request: Request,
+        request: &Request,
     ) -> Result<Vec<StockRecord>, RepositoryError> {
-        match self.apply(place, request.clone()).await {
+        match self.apply(place, request).await {
             Err(error) if error.code() == Code::RequestConflict => {
                 let logged_as = RequestId::stored(format!("resident:{place}"));
                 tracing::warn!(
@@ -286,7 +277,7 @@ impl SyncTask {
                     %logged_as,
                     "an accepted order has the id of another request, and is written under a new one"
                 );
-                self.apply(place, request.id(logged_as)).await
+                self.apply(place, &request.clone().id(logged_as)).await
             }
             outcome => outcome,
         }
@@ -297,7 +288,7 @@ impl SyncTask {
     async fn apply(
         &self,
         place: Place,
-        request: Request,
+        request: &Request,
     ) -> Result<Vec<StockRecord>, RepositoryError> {
         match self.writer.apply(request.clone()).await {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
@@ -307,17 +298,10 @@ impl SyncTask {
         // NOTE: the rows must be read before the stream, or an epoch that begins after another loss would be accepted.
         let rows = self.writer.store().read_many(&request.keys()).await?;
         if self.redis.has_order(place).await? {
-            let resident_access = ResidentAccess::InEpochs(
-                rows.iter().filter_map(|row| row.resident_epoch).collect(),
-            );
-            return Ok(self
-                .writer
-                .apply(Request {
-                    resident_access,
-                    ..request
-                })
-                .await?
-                .records);
+            let mut request = request.clone();
+            let epochs = rows.iter().filter_map(|row| row.resident_epoch);
+            request.resident_access = ResidentAccess::InEpochs(epochs.collect());
+            return Ok(self.writer.apply(request).await?.records);
         }
         tracing::warn!(request_id = %request.request_id, "Redis has lost an accepted order; it is not written");
         Ok(Vec::new())

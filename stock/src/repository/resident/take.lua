@@ -1,29 +1,65 @@
--- Promises the units of an order and adds the order to the stream, or does nothing.
+-- Decides orders one after another. Each gets all its units and an entry in the stream, or nothing.
 --
 -- KEYS: the stream of orders, the known request ids, then the hash of each record
--- ARGV: run_id of this server, most orders in the stream, request id, the order, then epoch and
---       units of each record
--- Returns 'known', 'full', 'unusable' (a record has to be loaded), or 'placed' or 'short' (too few
--- units), and the fields of each record as they were before.
+-- ARGV: run_id of this server, most orders in the stream, the epoch of each record, then of each
+--       order its request id, its text, its number of records, and for each record its index (from
+--       0) and the units
+-- Returns the fields of each record as they were before the call, and a word for each order:
+-- 'known', 'full', 'unusable' (a record has to be loaded), 'short' (too few units) or 'placed'.
 
-if redis.call('ZSCORE', KEYS[2], ARGV[3]) then return {'known', {}} end
-local waiting = redis.call('XLEN', KEYS[1])
-if waiting >= tonumber(ARGV[2]) then return {'full', {}} end
+local ORDERS, IDS = KEYS[1], KEYS[2]
 
-local word, records, shares = 'placed', {}, {}
+local rows, records = {}, {}
 for n = 3, #KEYS do
-  local epoch, units = ARGV[2 * n - 1], ARGV[2 * n]
-  local record = redis.call('HMGET', KEYS[n], 'run_id', 'epoch', 'pending', 'id', 'product_id',
+  local row = redis.call('HMGET', KEYS[n], 'run_id', 'epoch', 'pending', 'id', 'product_id',
     'stock', 'available_stock', 'locked_stock', 'reserved_stock', 'version')
-  if record[1] ~= ARGV[1] or record[2] ~= epoch then return {'unusable', {}} end
-  if tonumber(record[7]) - tonumber(record[3]) < tonumber(units) then word = 'short' end
-  records[n - 2], shares[2 * n - 5], shares[2 * n - 4] = record, KEYS[n] .. ' ' .. epoch, units
+  local pending, available = tonumber(row[3]), tonumber(row[7])
+  rows[n - 2] = row
+  if row[1] == ARGV[1] and row[2] == ARGV[n] and pending and available then
+    local share, free = KEYS[n] .. ' ' .. ARGV[n], available - pending
+    records[tostring(n - 3)] = {hash = KEYS[n], share = share, free = free, taken = 0}
+  end
 end
-if word == 'short' then return {word, records} end
 
--- First, because it is what a server without memory refuses.
-local id = redis.call('XADD', KEYS[1], '*', 'request', ARGV[3], 'order', ARGV[4], unpack(shares))
-redis.call('ZADD', KEYS[2], string.match(id, '^%d+'), ARGV[3])
-redis.call('ZREMRANGEBYRANK', KEYS[2], 0, -1 - math.max(500000, waiting + 1))
-for n = 3, #KEYS do redis.call('HINCRBY', KEYS[n], 'pending', ARGV[2 * n]) end
-return {word, records}
+local waiting, most = redis.call('XLEN', ORDERS), tonumber(ARGV[2])
+local is_placed, scored_ids = {}, {}
+
+-- The records and units of the order are ARGV[first] to ARGV[last].
+local function take(id, text, first, last)
+  if is_placed[id] or redis.call('ZSCORE', IDS, id) then return 'known' end
+  if waiting >= most then return 'full' end
+  local is_short, shares = false, {}
+  for n = first, last, 2 do
+    local record = records[ARGV[n]]
+    if not record then return 'unusable' end
+    is_short = is_short or record.free - record.taken < tonumber(ARGV[n + 1])
+    shares[n - first + 1], shares[n - first + 2] = record.share, ARGV[n + 1]
+  end
+  if is_short then return 'short' end
+  -- The first write of the call, and so the only one that a server without memory refuses.
+  local place = redis.call('XADD', ORDERS, '*', 'request', id, 'order', text, unpack(shares))
+  for n = first, last, 2 do
+    local record = records[ARGV[n]]
+    record.taken = record.taken + tonumber(ARGV[n + 1])
+  end
+  is_placed[id], waiting = true, waiting + 1
+  scored_ids[#scored_ids + 1] = string.match(place, '^%d+')
+  scored_ids[#scored_ids + 1] = id
+  return 'placed'
+end
+
+local words, at = {}, #KEYS + 1
+while ARGV[at] do
+  local last = at + 2 + 2 * tonumber(ARGV[at + 2])
+  words[#words + 1] = take(ARGV[at], ARGV[at + 1], at + 3, last)
+  at = last + 1
+end
+
+if #scored_ids > 0 then
+  for _, record in pairs(records) do
+    redis.call('HINCRBY', record.hash, 'pending', string.format('%.0f', record.taken))
+  end
+  redis.call('ZADD', IDS, unpack(scored_ids))
+  redis.call('ZREMRANGEBYRANK', IDS, 0, -1 - math.max(500000, waiting))
+end
+return {rows, table.concat(words, ' ')}

@@ -222,6 +222,18 @@ async fn reconcile_finds_what_was_planted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn orders_are_written_although_the_user_may_not_publish() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let no_channels = ["ACL", "SETUSER", "default", "resetchannels"];
+    redis.command(&no_channels).await.unwrap();
+    let resident = open(&backend, &redis, &sim_locks()).await;
+    let key = records::make(resident.as_ref(), 10).await;
+    resident.change(lock(key, 3)).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    assert_eq!(resident.get(key).await.unwrap().levels.locked(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_redis_that_evicts_is_refused() {
     let backend = Backend::sqlite().await;
     let evicting = RedisServer::builder().arg("--maxmemory").arg("100mb");

@@ -78,7 +78,8 @@ impl Connector {
         {
             return Err(error.clone());
         }
-        match self.connect(state.newest.as_ref()).await {
+        // In a box, because this future is large, and every request would have room for it.
+        match Box::pin(self.connect(state.newest.as_ref())).await {
             Ok(connection) => {
                 *state = State {
                     newest: Some(connection.clone()),

@@ -1,0 +1,70 @@
+//! Orders that arrive together share a call of Redis, and are decided one after another.
+
+use futures_util::future::join_all;
+use stock::repository::StockRepository;
+use stock::request::Request;
+use testkit::RedisServer;
+
+use crate::support::backends::Backend;
+use crate::support::records::{self, lock};
+use crate::support::resident::{SOON, open_lagging};
+
+async fn script_calls(redis: &RedisServer) -> u64 {
+    let info = redis.command(&["INFO", "commandstats"]).await.unwrap();
+    let (_, calls) = info.text().unwrap().split_once("evalsha:calls=").unwrap();
+    calls.split(',').next().unwrap().parse().unwrap()
+}
+
+#[tokio::test]
+async fn a_crowd_shares_calls_and_each_order_sees_those_before_it() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let key = records::make(&resident, 1_000).await;
+    resident.change(lock(key, 1)).await.unwrap();
+    let before = script_calls(&redis).await;
+
+    let answers = join_all((0..200).map(|_| resident.change(lock(key, 1)))).await;
+    let calls = script_calls(&redis).await - before;
+    assert!(calls <= 10, "{calls} calls");
+    let locked = answers.into_iter().map(|it| it.unwrap().levels.locked());
+    let mut locked = Vec::from_iter(locked);
+    locked.sort_unstable();
+    assert_eq!(locked, Vec::from_iter(2..=201));
+    assert!(resident.reconcile(key).await.unwrap().unwrap().agrees());
+}
+
+#[tokio::test]
+async fn baskets_in_one_call_get_all_their_units_or_none() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let plenty = records::make(&resident, 1_000).await;
+    let scarce = records::make(&resident, 11).await;
+    let basket = || Request::batch(vec![lock(plenty, 3), lock(scarce, 1)]);
+    resident.apply(basket()).await.unwrap();
+
+    let answers = join_all((0..50).map(|_| resident.apply(basket()))).await;
+    let refusals: Vec<_> = answers.iter().filter_map(|it| it.as_ref().err()).collect();
+    assert_eq!(refusals.len(), 40);
+    assert!(refusals.iter().all(|it| it.code() == "insufficient_stock"));
+    resident.settle(SOON).await.unwrap();
+    for (key, units) in [(plenty, 33), (scarce, 11)] {
+        let audit = records::explained(resident.store(), key).await;
+        assert_eq!(audit.record.levels.locked(), units);
+        assert_eq!(resident.get(key).await.unwrap(), audit.record);
+    }
+    assert_eq!(resident.refused().await.unwrap(), []);
+}
+
+#[tokio::test]
+async fn twins_in_one_call_are_placed_once() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let key = records::make(&resident, 100).await;
+    resident.change(lock(key, 1)).await.unwrap();
+
+    let request = Request::one(lock(key, 2));
+    let answers = join_all((0..5).map(|_| resident.apply(request.clone()))).await;
+    let answers: Vec<_> = answers.into_iter().map(Result::unwrap).collect();
+    assert_eq!(answers.iter().filter(|it| !it.replayed).count(), 1);
+    assert!(answers.iter().all(|it| it.records[0].levels.locked() == 3));
+}

@@ -40,6 +40,8 @@ pub(super) struct BatchRequest {
     /// Sorted, without duplicates.
     pub(super) keys: Vec<StockKey>,
     pub(super) arrived: Instant,
+    /// False if the request may do without the lease of its only record.
+    pub(super) takes_lease: bool,
     /// Set at the end of the batch.
     pub(super) outcome: Option<Outcome>,
 }
@@ -48,6 +50,7 @@ impl BatchRequest {
     pub(super) fn new(request: Request) -> Self {
         Self {
             keys: request.keys(),
+            takes_lease: request.resident_access == ResidentAccess::Denied,
             request,
             arrived: Instant::now(),
             outcome: None,
@@ -58,7 +61,7 @@ impl BatchRequest {
     /// records need none either, so that a killed instance does not delay the others.
     pub(super) fn leased_key(&self) -> Option<StockKey> {
         match self.keys[..] {
-            [key] if self.request.resident_access == ResidentAccess::Denied => Some(key),
+            [key] if self.takes_lease => Some(key),
             _ => None,
         }
     }

@@ -41,6 +41,7 @@ const WAIT: Duration = Duration::from_secs(15);
 pub struct Redlocked {
     store: Arc<Store>,
     wait: Duration,
+    takes_leases: bool,
     /// The way to the commit loop. The loop ends with the last sender.
     commands: mpsc::UnboundedSender<Command>,
 }
@@ -60,6 +61,7 @@ impl Redlocked {
         Self {
             store,
             wait: WAIT,
+            takes_leases: true,
             commands,
         }
     }
@@ -69,6 +71,14 @@ impl Redlocked {
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
+        self
+    }
+
+    /// Treats single changes like baskets, which take no lease. Benchmarks measure what leases cost with it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_leases(mut self) -> Self {
+        self.takes_leases = false;
         self
     }
 
@@ -93,7 +103,8 @@ impl StockRepository for Redlocked {
         Box::pin(async {
             request.check()?;
             let request_id = request.request_id.clone();
-            let (request, answer) = QueuedRequest::new(request, self.wait);
+            let (mut request, answer) = QueuedRequest::new(request, self.wait);
+            request.batch.takes_lease &= self.takes_leases;
             self.commands
                 .send(Command::Apply(Box::new(request)))
                 .map_err(|_| RepositoryError::Overloaded)?;

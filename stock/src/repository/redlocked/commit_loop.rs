@@ -340,10 +340,13 @@ impl CommitLoop {
     }
 
     /// A lease was granted or refused.
-    fn take_lease(&mut self, LeaseAnswer { key, lease, waited }: LeaseAnswer) {
+    fn take_lease(&mut self, LeaseAnswer { key, lease }: LeaseAnswer) {
         let now = Instant::now();
         let error = match lease {
-            Ok(guard) => return self.leases.grant(key, guard, waited, now),
+            Ok(guard) => {
+                let is_contended = guard.was_contended();
+                return self.leases.grant(key, guard, is_contended, now);
+            }
             Err(error) => error,
         };
         let is_contended = matches!(error, RepositoryError::LockContended { .. });

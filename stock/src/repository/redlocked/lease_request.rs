@@ -17,7 +17,6 @@ const ATTEMPT: Duration = Duration::from_secs(1);
 pub(super) struct LeaseAnswer {
     pub(super) key: StockKey,
     pub(super) lease: Result<Guard, RepositoryError>,
-    pub(super) waited: Duration,
 }
 
 /// Requests a lease, after the release of the one before it.
@@ -26,13 +25,9 @@ pub(super) async fn request_lease(
     store: &Store,
     redlock: &Redlock,
 ) -> LeaseAnswer {
-    let (key, began) = (wanted.key, Instant::now());
+    let key = wanted.key;
     let lease = lock(wanted, store, redlock).await;
-    LeaseAnswer {
-        key,
-        lease,
-        waited: began.elapsed(),
-    }
+    LeaseAnswer { key, lease }
 }
 
 async fn lock(

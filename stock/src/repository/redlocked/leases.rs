@@ -18,11 +18,9 @@ use crate::metrics::Meters;
 /// The turn of a process, and how long it keeps an unused lease, while no other process wants the record.
 const ALONE: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(200));
 
-/// The same while other processes seem to want the record.
-const SHARED: (Duration, Duration) = (Duration::from_millis(30), Duration::from_millis(10));
-
-/// A lease that took longer than this belonged to another process before.
-const IMMEDIATE: Duration = Duration::from_millis(5);
+/// The same while other processes want the record. Their requests wait for the turns of all others. Nothing is written
+/// while a lease changes hands, which takes about as long as a transaction, so a much shorter turn costs rate.
+const SHARED: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(2));
 
 /// The leases of all records.
 #[derive(Debug)]
@@ -137,9 +135,9 @@ impl LeaseTable {
         });
     }
 
-    /// A requested lease was granted after `waited`.
-    pub(super) fn grant(&mut self, key: StockKey, guard: Guard, waited: Duration, now: Instant) {
-        let (turn, linger) = if waited > IMMEDIATE { SHARED } else { ALONE };
+    /// A requested lease was granted. It is contended if other processes want it.
+    pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
+        let (turn, linger) = if is_contended { SHARED } else { ALONE };
         let held = HeldLease {
             guard,
             turn_ends: now + turn,

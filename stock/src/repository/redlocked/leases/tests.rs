@@ -104,8 +104,8 @@ impl World {
             .wait(Duration::from_secs(5))
             .await
             .expect("the record has no other lease");
-        let waited = Duration::from_millis(self.rng.random_range(0..10));
-        self.table.grant(wanted.key, guard, waited, self.now);
+        let is_contended = self.rng.random();
+        self.table.grant(wanted.key, guard, is_contended, self.now);
     }
 
     /// A batch uses the lease of a record, and may find that it is stale or lost.

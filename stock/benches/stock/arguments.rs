@@ -4,14 +4,19 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
-use clap::Parser;
-use stock::settings::RestartGuard;
+use clap::{Parser, ValueEnum};
 use testkit::{RedisServer, SqlServer};
 
-use super::{BURST, Contender, Imported, Plan, Scene, Sheet, feed, import, run};
+use super::contender::Contender;
+use super::feed;
+use super::import::{self, Imported};
+use super::plan::Plan;
+use super::run::run;
+use super::scene::Scene;
+use super::sheet::Sheet;
 
 /// Databases to measure on.
-#[derive(Debug, Clone, Copy, PartialEq, clap::ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
 enum Engine {
     Mariadb,
     Mysql9,
@@ -24,19 +29,19 @@ struct Arguments {
     /// The databases.
     #[arg(long, value_delimiter = ',', default_values = ["mariadb", "mysql9"])]
     engine: Vec<Engine>,
-    /// Use this database instead: a mysql:// or mariadb:// URL. Its commits must be durable. The bench creates records
-    /// in it, and leaves them there with their log.
+    /// Use this database instead: a mysql:// or mariadb:// URL. Its commits must be durable, and no service may use it.
+    /// The bench creates records in it, and leaves them there with their log.
     #[arg(long, value_name = "URL", conflicts_with = "engine")]
     database: Option<String>,
     /// The contenders.
-    #[arg(long, value_delimiter = ',', default_values = ["row-lock", "redlock", "conditional-update", "unit-rows", "resident", "whole-orders"])]
+    #[arg(long, value_delimiter = ',', default_values_t = Contender::value_variants().to_vec())]
     repository: Vec<Contender>,
     /// The scenes: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-2 and hot-4 (one record,
-    /// two or four instances), alone (one client), burst (ten seconds, redlock and resident), burst-behind (the same,
-    /// written back afterwards), http (one record, clients over HTTP), baskets (three records a request, one of them in
-    /// all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against whole orders by SKU),
-    /// baskets-2 and baskets-4 (two or four instances), baskets-cold (three of
-    /// 10,000 records), arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what is possible).
+    /// two or four instances), alone (one client), burst (redlock and resident), burst-behind (the same, written back
+    /// afterwards), http (one record, 256 clients over HTTP), http-sold-out, http-reads, baskets (three records a
+    /// request, one of them in all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against
+    /// whole orders by SKU), baskets-2 and baskets-4 (two or four instances), baskets-cold (three of 10,000 records),
+    /// arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what is possible).
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_values = Scene::ALL.map(|(name, _)| name))]
     scene: Vec<Scene>,
     /// Measures only the change feed, in under a minute for each database. A run of all scenes includes it.
@@ -49,10 +54,10 @@ struct Arguments {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=99))]
     rounds: u16,
     /// The length of each turn in seconds, 1 to 600.
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=600))]
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     /// The length of bursts in seconds, 1 to 600.
-    #[arg(long, default_value_t = BURST.as_secs(), value_parser = clap::value_parser!(u64).range(1..=600))]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
     burst_seconds: u64,
     /// Measures only `stock import`, with 100,000 and 1,000,000 rows on MariaDB. A run of all scenes includes it.
     #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json"])]
@@ -145,9 +150,7 @@ impl Arguments {
         let plan = Plan {
             database,
             nodes: nodes.to_vec(),
-            redis: Some(redis),
-            // The bench has just started these nodes, so they cannot have forgotten a lease.
-            restart_guard: RestartGuard::Off,
+            redis,
             contenders: self.repository.clone(),
             scenes: self.scene.clone(),
             clients: self.clients.map(usize::from),

@@ -9,7 +9,6 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::instance::READY;
 use super::orders::{Orders, Record};
 
 /// The environment variable that makes the program an instance.
@@ -19,19 +18,19 @@ pub(crate) const INSTANCE: &str = "STOCK_BENCH_INSTANCE";
 pub(super) const MARK: &str = "instance: ";
 
 /// How long an instance may take to connect, and to end after its work.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running instance.
 pub(super) struct Instance {
     // Killed when dropped.
-    _process: Child,
+    process: Child,
     input: ChildStdin,
     output: Lines<BufReader<ChildStdout>>,
 }
 
 impl Instance {
-    /// Starts an instance, and returns when it has opened its repository.
-    pub(super) async fn start(orders: &Orders) -> anyhow::Result<Self> {
+    /// Starts an instance, and returns when it is ready, with the line that says so.
+    pub(super) async fn start(orders: &Orders) -> anyhow::Result<(Self, String)> {
         let mut command = Command::new(std::env::current_exe()?);
         // These arguments make the test runner start the test that is an instance.
         command
@@ -52,15 +51,19 @@ impl Instance {
         )
         .lines();
         let mut instance = Self {
-            _process: process,
+            process,
             input,
             output,
         };
         // Sent over standard input, because other users can see arguments, and the orders contain passwords.
         instance.say(&serde_json::to_string(orders)?).await?;
         let line = instance.line(PATIENCE).await?;
-        anyhow::ensure!(line == READY, "an instance said `{line}`");
-        Ok(instance)
+        Ok((instance, line))
+    }
+
+    /// The id of the process, unless it has ended.
+    pub(super) fn id(&self) -> Option<u32> {
+        self.process.id()
     }
 
     /// Starts the measurement.

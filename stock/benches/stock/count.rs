@@ -25,7 +25,7 @@ pub(super) async fn reconcile(
         .buffer_unordered(AT_ONCE)
         .try_fold(0, async |sum, entries| Ok(sum + entries))
         .await?;
-    let lines = orders.lines as u64;
+    let lines = orders.scene.lines as u64;
     let done = lines * records.iter().map(|record| record.done).sum::<u64>();
     let unknown = lines * records.iter().map(|record| record.unknown).sum::<u64>();
     ensure!(

@@ -69,21 +69,39 @@ impl Database {
         Ok(format!("{name}{version}"))
     }
 
+    /// Refuses the database of a service, because the bench stores and removes lock nodes of its own.
+    pub(super) async fn check_unused(&self) -> anyhow::Result<()> {
+        let question = sqlx::query_scalar("SELECT COUNT(*) FROM stock_lock_nodes");
+        let lists: i64 = question.fetch_one(&mut self.connect().await?).await?;
+        ensure!(
+            lists == 0,
+            "a service has used this database: its table stock_lock_nodes is not empty. Give the bench one of its own"
+        );
+        Ok(())
+    }
+
+    /// Removes the lock nodes that a service of the bench has stored. The next run has others.
+    pub(super) async fn forget_lock_nodes(&self) -> anyhow::Result<()> {
+        let removal = sqlx::query("DELETE FROM stock_lock_nodes");
+        removal.execute(&mut self.connect().await?).await?;
+        Ok(())
+    }
+
     /// Creates records with unused variants, in the order of their variants.
-    pub(super) async fn new_records(&self, count: u64) -> anyhow::Result<Vec<u64>> {
+    pub(super) async fn new_records(&self, count: u64, units: u64) -> anyhow::Result<Vec<u64>> {
         let first = rand::random_range(0..MAX_INTEGER - count);
         let making = futures_util::stream::iter(first..first + count)
-            .map(|variant| self.new_record(variant));
+            .map(|variant| self.new_record(variant, units));
         making.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
         Ok((first..first + count).collect())
     }
 
-    async fn new_record(&self, variant: u64) -> anyhow::Result<()> {
+    async fn new_record(&self, variant: u64, units: u64) -> anyhow::Result<()> {
         self.store
             .create(
                 Id::new(variant)?,
                 StockKey::new(variant, 0)?,
-                Quantity::new(PLENTY)?,
+                Quantity::new(units)?,
             )
             .await?;
         Ok(())

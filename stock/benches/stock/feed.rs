@@ -19,9 +19,9 @@ use stock::service::BoundListener;
 use stock::settings::Settings;
 use tokio::task::JoinSet;
 
-use super::WARM_UP;
-use super::database::Database;
-use super::sheet::median;
+use super::database::{Database, PLENTY};
+use super::plan::WARM_UP;
+use super::ratio::median;
 use super::times::Times;
 
 const WRITERS: usize = 64;
@@ -79,7 +79,7 @@ pub(crate) async fn run(
     for round in 1..=rounds {
         for (case, figures) in CASES.iter().zip(&mut measured) {
             eprintln!("feed, round {round} of {rounds}: {}", case.name);
-            let variant = database.new_records(1).await?[0];
+            let variant = database.new_records(1, PLENTY).await?[0];
             figures.push(measure(&settings, variant, *case, length).await?);
         }
     }

@@ -11,6 +11,7 @@ use anyhow::ensure;
 use tokio::process::Command;
 
 use super::database::Database;
+use super::usage::Usage;
 
 /// The sizes of the files, in rows.
 pub(super) const SIZES: [u64; 2] = [100_000, 1_000_000];
@@ -44,7 +45,8 @@ impl Imported {
         let mut import = command.stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
         let mut peak = None;
         while import.try_wait()?.is_none() {
-            peak = peak.max(import.id().and_then(peak_memory));
+            let usage = import.id().and_then(Usage::of);
+            peak = peak.max(usage.map(|usage| usage.peak_memory));
             tokio::time::sleep(SAMPLE).await;
         }
         let time = started.elapsed();
@@ -92,13 +94,4 @@ fn write_file(path: &Path, rows: u64) -> anyhow::Result<()> {
         )?;
     }
     Ok(file.flush()?)
-}
-
-fn peak_memory(process: u32) -> Option<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmHWM:"))?;
-    let kibibytes: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(kibibytes * 1024)
 }

@@ -1,29 +1,27 @@
 //! An instance process: opens a repository, and runs its clients when the parent starts the measurement.
 
 use std::io::BufRead as _;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use rand::seq::IndexedRandom;
+use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use super::bare_axum;
 use super::child::MARK;
+use super::contender::Contender;
+use super::opened::Opened;
 use super::orders::{Orders, Record};
-use super::times::Times;
+use super::plan::DRAIN;
 use stock::error::RepositoryError;
 use stock::operation::{Operation, Quantity, StockKey};
 use stock::repository::StockRepository;
-use stock::request::{Change, Request, RequestId};
+use stock::request::{Change, Request};
 use stock::unit_of_work::Answer;
-
-/// The line of an instance that is ready.
-pub(super) const READY: &str = "ready";
-
-/// Time limit for writing resident orders to the database.
-pub(super) const DRAIN: Duration = Duration::from_secs(120);
 
 /// The shortest pause of the thread that sends requests.
 const PAUSE: Duration = Duration::from_micros(200);
@@ -38,20 +36,19 @@ pub(crate) async fn serve() -> anyhow::Result<()> {
     let mut lines = listen();
     let orders = lines.recv().await.context("no orders")?;
     let orders: Orders = serde_json::from_str(&orders)?;
-    let opened = orders.contender.open(&orders).await?;
+    if orders.contender == Contender::BareAxum {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        println!("{MARK}{}", listener.local_addr()?);
+        return Ok(bare_axum::serve(listener).await?);
+    }
+    let opened = Opened::open(&orders).await?;
     let repository = opened.repository();
-    let keys: Result<Vec<_>, _> = orders
-        .variants
-        .iter()
-        .map(|&variant| StockKey::new(variant, 0))
-        .collect();
-    let keys: Arc<[StockKey]> = keys?.into();
-    println!("{MARK}{READY}");
+    println!("{MARK}ready");
     lines
         .recv()
         .await
         .context("the bench closed standard input before the start")?;
-    let mut record = rush(&repository, &keys, &orders).await?;
+    let mut record = rush(repository.clone(), orders).await?;
     let since = Instant::now();
     opened.close(DRAIN).await?;
     record.drained_ms = u64::try_from(since.elapsed().as_millis())?;
@@ -75,20 +72,12 @@ fn listen() -> mpsc::Receiver<String> {
     receiver
 }
 
-async fn rush(
-    repository: &Arc<dyn StockRepository>,
-    keys: &Arc<[StockKey]>,
-    orders: &Orders,
-) -> anyhow::Result<Record> {
-    let from = Instant::now() + Duration::from_millis(orders.warm_up_ms);
-    let until = from + Duration::from_millis(orders.measured_ms);
+async fn rush(repository: Arc<dyn StockRepository>, orders: Orders) -> anyhow::Result<Record> {
+    let orders = Arc::new(orders);
     let client = Client {
-        repository: repository.clone(),
-        keys: keys.clone(),
-        lines: orders.lines,
-        has_hot: orders.has_hot,
-        from,
-        until,
+        repository,
+        period: orders.period(),
+        orders: orders.clone(),
     };
     if orders.arrivals > 0 {
         return arrive(client, orders.arrivals).await;
@@ -109,7 +98,7 @@ async fn arrive(client: Client, per_second: u64) -> anyhow::Result<Record> {
         let (began, mut record, mut requests) = (Instant::now(), Record::new(), JoinSet::new());
         for number in 0.. {
             let planned = began + Duration::from_nanos(number * 1_000_000_000 / per_second);
-            if planned >= client.until {
+            if planned >= client.period.end {
                 break;
             }
             let early = planned.saturating_duration_since(Instant::now());
@@ -141,18 +130,15 @@ struct Answered {
 #[derive(Clone)]
 struct Client {
     repository: Arc<dyn StockRepository>,
-    keys: Arc<[StockKey]>,
-    lines: usize,
-    has_hot: bool,
-    from: Instant,
-    until: Instant,
+    orders: Arc<Orders>,
+    period: Range<Instant>,
 }
 
 impl Client {
     /// Sends the next request as soon as the last one is answered.
     async fn rush(self) -> Record {
         let mut record = Record::new();
-        while Instant::now() < self.until {
+        while Instant::now() < self.period.end {
             let answered = self.ask(Instant::now()).await;
             if !self.note(answered, &mut record) {
                 // Without a pause, refused clients would retry a million times a second.
@@ -177,7 +163,7 @@ impl Client {
         match answered.answer {
             Ok(_) => {
                 record.done += 1;
-                if answered.planned >= self.from {
+                if answered.planned >= self.period.start {
                     record.times.record(answered.took);
                 }
                 true
@@ -195,13 +181,9 @@ impl Client {
 
     /// Locks a unit of each of some random records.
     fn request(&self) -> Request {
-        let (hot, others) = self.keys.split_at(usize::from(self.has_hot));
-        let others = others.sample(&mut rand::rng(), self.lines - hot.len());
         let one = Quantity::new(1).expect("small");
-        let changes = hot
-            .iter()
-            .chain(others)
-            .map(|key| Change::new(*key, Operation::Lock, one));
-        Request::batch(changes.collect()).id(RequestId::make())
+        let key = |variant| StockKey::new(variant, 0).expect("the record exists");
+        let lock = |variant| Change::new(key(variant), Operation::Lock, one);
+        Request::batch(self.orders.choose().map(lock).collect())
     }
 }

@@ -1,6 +1,5 @@
 //! The ratio between the figures of two contenders.
 
-use super::sheet::median;
 use super::turn::Measured;
 
 /// The ratios of the rounds. A disturbance in one round affects both sides of its ratio.
@@ -12,18 +11,30 @@ pub(super) struct Ratio {
 }
 
 impl Ratio {
-    /// Divides a figure round by round. `None` if a contender has no rounds.
+    /// Divides a figure round by round. `None` if a contender has no rounds, or lacks the figure.
     pub(super) fn new(
         of: &[Measured],
         to: &[Measured],
-        figure: fn(&Measured) -> f64,
+        figure: fn(&Measured) -> Option<f64>,
     ) -> Option<Self> {
         let rounds = of.iter().zip(to);
-        let ratios: Vec<_> = rounds.map(|(of, to)| figure(of) / figure(to)).collect();
+        let ratios = rounds.map(|(of, to)| Some(figure(of)? / figure(to)?));
+        let ratios: Vec<_> = ratios.collect::<Option<_>>()?;
         Some(Self {
             least: ratios.iter().copied().reduce(f64::min)?,
             most: ratios.iter().copied().reduce(f64::max)?,
             median: median(ratios),
         })
+    }
+}
+
+/// The median of these figures. Zero without any.
+pub(super) fn median(mut figures: Vec<f64>) -> f64 {
+    figures.sort_by(f64::total_cmp);
+    let sorted = figures;
+    match (sorted.len() / 2, sorted.len() % 2) {
+        (0, 0) => 0.0,
+        (middle, 1) => sorted[middle],
+        (middle, _) => f64::midpoint(sorted[middle - 1], sorted[middle]),
     }
 }

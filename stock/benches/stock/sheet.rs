@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use comfy_table::{CellAlignment, Table, presets};
 use serde::Serialize;
-use stock::settings::RepositoryKind;
 
 use super::contender::Contender;
-use super::orders::{CLIENTS, Scene};
-use super::ratio::Ratio;
+use super::plan::{Plan, WARM_UP};
+use super::ratio::{Ratio, median};
+use super::scene::{CLIENTS, Scene};
 use super::turn::Measured;
-use super::{Plan, WARM_UP};
 
 /// The figures of a run.
 #[derive(Debug, Serialize)]
@@ -77,6 +76,8 @@ impl Sheet {
             "least share",
             "drained s",
             "sustained/s",
+            "processor µs",
+            "memory MB",
             "failed",
         ]);
         for Row {
@@ -86,6 +87,10 @@ impl Sheet {
         } in &self.rows
         {
             let figure = |of: fn(&Measured) -> f64| median(rounds.iter().map(of).collect());
+            let of_service = |of: fn(&Measured) -> Option<f64>| {
+                let figures: Option<_> = rounds.iter().map(of).collect();
+                figures.map_or_else(String::new, |figures| format!("{:.0}", median(figures)))
+            };
             table.add_row([
                 scene.to_string(),
                 contender.to_string(),
@@ -95,24 +100,34 @@ impl Sheet {
                 format!("{:.2}", figure(|one| one.least_share)),
                 format!("{:.1}", figure(|one| one.drained)),
                 format!("{:.0}", figure(|one| one.sustained)),
+                of_service(|one| one.processor),
+                of_service(|one| one.memory),
                 rounds.iter().map(|one| one.failed).sum::<u64>().to_string(),
             ]);
         }
         table
     }
 
-    /// Compares `redlock` with each other contender of the same scene. Whole orders are compared with its baskets.
+    /// Compares `redlock` with each other contender of the same scene. Those that build on it come first.
     fn ratios(&self) -> Table {
-        let mut table = table(["", "ratio", "requests/s", "in the rounds", "p99"]);
-        let redlock = Contender::Repository(RepositoryKind::Redlock);
+        let mut table = table([
+            "",
+            "ratio",
+            "requests/s",
+            "in the rounds",
+            "p99",
+            "processor",
+        ]);
+        let redlock = Contender::Redlock;
         for other in self.rows.iter().filter(|row| row.contender != redlock) {
             let [ours, theirs] = match other.contender {
-                Contender::WholeOrders => [other.contender, redlock],
+                Contender::WholeOrders | Contender::Resident => [other.contender, redlock],
                 _ => [redlock, other.contender],
             };
             let [of, to] = [ours, theirs].map(|contender| self.rounds_of(other.scene, contender));
-            let rate = Ratio::new(of, to, |one| one.rate);
-            let p99 = Ratio::new(of, to, |one| one.p99);
+            let rate = Ratio::new(of, to, |one| Some(one.rate));
+            let p99 = Ratio::new(of, to, |one| Some(one.p99));
+            let processor = Ratio::new(of, to, |one| one.processor);
             let Some((rate, p99)) = rate.zip(p99) else {
                 continue;
             };
@@ -122,6 +137,7 @@ impl Sheet {
                 format!("{:.2}", rate.median),
                 format!("{:.2} … {:.2}", rate.least, rate.most),
                 format!("{:.2}", p99.median),
+                processor.map_or_else(String::new, |ratio| format!("{:.2}", ratio.median)),
             ]);
         }
         table
@@ -159,17 +175,6 @@ fn table<const N: usize>(header: [&str; N]) -> Table {
     table
 }
 
-/// The median of these figures. Zero without any.
-pub(super) fn median(mut figures: Vec<f64>) -> f64 {
-    figures.sort_by(f64::total_cmp);
-    let sorted = figures;
-    match (sorted.len() / 2, sorted.len() % 2) {
-        (0, 0) => 0.0,
-        (middle, 1) => sorted[middle],
-        (middle, _) => f64::midpoint(sorted[middle - 1], sorted[middle]),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -183,6 +188,8 @@ mod tests {
             least_share: 1.0,
             drained,
             sustained,
+            processor: None,
+            memory: None,
             failed: 0,
             error: None,
         }
@@ -197,16 +204,8 @@ mod tests {
             rows: Vec::new(),
         };
         for rate in redlock {
-            sheet.add(
-                Scene::HOT,
-                Contender::Repository(RepositoryKind::RowLock),
-                measured(100.0, 80.0),
-            );
-            sheet.add(
-                Scene::HOT,
-                Contender::Repository(RepositoryKind::Redlock),
-                measured(rate, 8.0),
-            );
+            sheet.add(Scene::HOT, Contender::RowLock, measured(100.0, 80.0));
+            sheet.add(Scene::HOT, Contender::Redlock, measured(rate, 8.0));
         }
         sheet
     }

@@ -8,12 +8,12 @@ use futures_util::future::try_join_all;
 
 use super::child::Instance;
 use super::contender::Contender;
-use super::count;
-use super::database::Database;
-use super::instance::DRAIN;
-use super::orders::{Orders, Record, Scene};
+use super::database::{Database, PLENTY};
+use super::orders::{Orders, Record};
+use super::plan::{DRAIN, Plan, WARM_UP};
+use super::scene::{Asks, Scene};
 use super::times::Times;
-use super::{Plan, WARM_UP, unit_rows};
+use super::{count, load, unit_rows};
 
 /// The settings of a turn.
 pub(super) struct Turn<'a> {
@@ -47,30 +47,46 @@ impl Turn<'_> {
     }
 
     async fn rush(&self, database: &Database, orders: &Orders) -> anyhow::Result<Measured> {
+        let place = || format!("{} in scene `{}`", self.contender, self.scene);
+        let records = if self.scene.http {
+            let record = load::measure(orders).await;
+            database.forget_lock_nodes().await?;
+            vec![record.with_context(place)?]
+        } else {
+            self.in_instances(orders).await.with_context(place)?
+        };
+        if self.contender != Contender::BareAxum {
+            let reconciled = count::reconcile(database, orders, &records).await;
+            reconciled.with_context(place)?;
+        }
+        Ok(Measured::new(&records, self.plan.length(self.scene)))
+    }
+
+    /// Lets clients call the library, in processes of their own.
+    async fn in_instances(&self, orders: &Orders) -> anyhow::Result<Vec<Record>> {
         let starting = (0..self.scene.instances).map(|_| Instance::start(orders));
-        let mut instances = try_join_all(starting)
-            .await
-            .with_context(|| format!("{} could not begin", self.contender))?;
-        for instance in &mut instances {
+        let mut instances = try_join_all(starting).await?;
+        for (instance, _) in &mut instances {
             instance.go().await?;
         }
-        let measured = self.scene.measured(self.plan);
-        let work = WARM_UP + measured + DRAIN;
-        let records =
-            try_join_all(instances.into_iter().map(|instance| instance.record(work))).await?;
-        let reconciled = count::reconcile(database, orders, &records).await;
-        reconciled.with_context(|| format!("{} in scene `{}`", self.contender, self.scene))?;
-        Ok(Measured::new(&records, measured))
+        let work = WARM_UP + self.plan.length(self.scene) + DRAIN;
+        let instances = instances.into_iter();
+        try_join_all(instances.map(|(instance, _)| instance.record(work))).await
     }
 
     /// Creates the records, and the orders for the instances.
     async fn orders(&self, database: &Database) -> anyhow::Result<Orders> {
-        let variants = database.new_records(self.scene.records).await?;
+        let units = if self.scene.asks == Asks::SoldOut {
+            0
+        } else {
+            PLENTY
+        };
+        let variants = database.new_records(self.scene.records, units).await?;
         if self.contender == Contender::UnitRows {
             unit_rows::make(
                 database,
                 variants[0],
-                WARM_UP + self.scene.measured(self.plan),
+                WARM_UP + self.plan.length(self.scene),
             )
             .await?;
         }
@@ -80,23 +96,18 @@ impl Turn<'_> {
             database: self.plan.database.clone(),
             nodes: self.plan.nodes.clone(),
             redis: self.plan.redis.clone(),
-            quarantine: self.plan.restart_guard != stock::settings::RestartGuard::Off,
             contender: self.contender,
-            http: self.scene.http,
-            consumers: self.scene.consumers,
-            holds: self.scene.holds,
+            scene: self.scene,
             lag_ms: if self.scene.behind {
-                millis(WARM_UP + self.scene.measured(self.plan))
+                millis(WARM_UP + self.plan.length(self.scene))
             } else {
                 0
             },
             variants,
-            lines: self.scene.lines,
-            has_hot: self.scene.has_hot,
             arrivals: 0,
             clients: self.scene.clients_in_each(self.plan.clients),
             warm_up_ms: millis(WARM_UP),
-            measured_ms: millis(self.scene.measured(self.plan)),
+            measured_ms: millis(self.plan.length(self.scene)),
         })
     }
 }
@@ -116,6 +127,10 @@ pub(super) struct Measured {
     pub(super) drained: f64,
     /// Requests a second, from the beginning until the database had all of them.
     pub(super) sustained: f64,
+    /// The processor time of the service for a request, in microseconds. Only over HTTP.
+    pub(super) processor: Option<f64>,
+    /// The most memory of the service, in megabytes. Only over HTTP.
+    pub(super) memory: Option<f64>,
     /// Failed requests.
     pub(super) failed: u64,
     /// The error of the first one.
@@ -138,6 +153,7 @@ impl Measured {
             .max()
             .unwrap_or_default();
         let done = records.iter().map(|record| record.done).sum();
+        let usage = records.iter().find_map(|record| record.usage);
         Self {
             rate: number(times.count()) / measured.as_secs_f64(),
             p50: times.percentile(50.0),
@@ -149,6 +165,8 @@ impl Measured {
             },
             drained: drained.as_secs_f64(),
             sustained: number(done) / (WARM_UP + measured + drained).as_secs_f64(),
+            processor: usage.map(|it| it.processor.as_secs_f64() * 1e6 / number(times.count())),
+            memory: usage.map(|it| number(it.peak_memory) / 1e6),
             failed: records.iter().map(|record| record.failed).sum(),
             error: records.iter().find_map(|record| record.error.clone()),
         }
@@ -162,6 +180,9 @@ impl fmt::Display for Measured {
             "{:.0}/s, p50 {:.1} ms, p99 {:.1} ms",
             self.rate, self.p50, self.p99
         )?;
+        if let Some(processor) = self.processor {
+            write!(f, ", {processor:.1} µs in the service")?;
+        }
         match &self.error {
             Some(error) => write!(f, ", {} failed, the first with: {error}", self.failed),
             None => Ok(()),

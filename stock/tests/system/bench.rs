@@ -3,8 +3,8 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use clap::ValueEnum as _;
 use serde_json::Value;
-use stock::settings::RestartGuard;
 use testkit::{RedisServer, SqlServer};
 use tokio::process::Command;
 
@@ -14,16 +14,12 @@ use program::{Contender, INSTANCE, Imported, Plan, Scene};
 #[path = "../../benches/stock/main.rs"]
 mod program;
 
-fn plan(database: &str, contenders: &[&str], scenes: &[&str]) -> Plan {
+fn plan(database: &str, scenes: &[&str]) -> Plan {
     Plan {
         database: database.to_owned(),
         nodes: Vec::new(),
-        redis: None,
-        restart_guard: RestartGuard::Off,
-        contenders: contenders
-            .iter()
-            .map(|name| name.parse::<Contender>().unwrap())
-            .collect(),
+        redis: String::new(),
+        contenders: Contender::value_variants().to_vec(),
         scenes: scenes
             .iter()
             .map(|name| name.parse::<Scene>().unwrap())
@@ -43,19 +39,11 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
         Backend::mariadb()
     );
     let (nodes, levels) = (nodes.unwrap(), levels.unwrap());
-    let contenders = [
-        "row-lock",
-        "redlock",
-        "resident",
-        "conditional-update",
-        "unit-rows",
-        "whole-orders",
-    ];
     let nodes = nodes.iter().map(RedisServer::url).collect();
     let plan = Plan {
         nodes,
-        redis: Some(levels.url()),
-        ..plan(&backend.url, &contenders, scenes)
+        redis: levels.url(),
+        ..plan(&backend.url, scenes)
     };
     let mut sheet = program::run(&plan).await.unwrap();
     let mut figures = serde_json::to_value(&sheet).unwrap();
@@ -92,7 +80,7 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_contender_is_measured_and_counted() {
-    let said = measure(&["hot", "many", "hot-2", "hot-4"], 5 + 3 * 4).await;
+    let said = measure(&["hot", "many", "hot-2", "hot-4"], 6 + 3 * 5).await;
     for part in [
         "| one record",
         "| 200 records",
@@ -104,28 +92,29 @@ async fn every_contender_is_measured_and_counted() {
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
-    for part in ["resident", "conditional-update", "unit-rows"] {
+    for part in ["resident", "no-leases", "conditional-update", "unit-rows"] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scenes_of_some_contenders_are_measured_too() {
-    // All four contenders in `alone`, two in the bursts, and two over HTTP.
-    let said = measure(
-        &["alone", "burst", "burst-behind", "http", "http-changes"],
-        4 + 2 + 2 + 2 + 2,
-    )
-    .await;
-    for part in [
-        "one client",
-        "a burst",
-        "written back afterwards",
-        "over HTTP",
-        "3 consumers of changes",
-    ] {
+    // Five contenders in `alone`, and two in the bursts.
+    let said = measure(&["alone", "burst", "burst-behind"], 5 + 2 + 2).await;
+    for part in ["one client", "a burst", "written back afterwards"] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_service_is_measured_beside_its_floor() {
+    let said = measure(&["http", "http-sold-out", "http-reads"], 4 + 2 + 2).await;
+    for part in ["sold out", "reads", "resident / redlock"] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+    let floor = said.lines().find(|it| it.contains("redlock / bare-axum"));
+    let processor = floor.unwrap().split('|').nth(6).unwrap();
+    assert!(processor.trim().parse::<f64>().unwrap() > 0.0, "{said}");
 }
 
 /// Scenes with four instances or 10,000 records take too long for a test.
@@ -143,7 +132,7 @@ async fn baskets_and_arrivals_are_measured() {
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
-    assert_eq!(Scene::ALL.len(), 4 + 5 + 9, "a new scene needs a test");
+    assert_eq!(Scene::ALL.len(), 4 + 3 + 3 + 9, "a new scene needs a test");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,13 +142,26 @@ async fn a_database_that_forgets_is_not_measured() {
         .start()
         .await
         .unwrap();
-    let error = program::run(&plan(&server.url("test"), &["row-lock"], &["hot"]))
+    let error = program::run(&plan(&server.url("test"), &["hot"]))
         .await
         .unwrap_err();
     assert!(
         format!("{error:#}").contains("innodb_flush_log_at_trx_commit is 2"),
         "{error:#}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_database_of_a_service_keeps_its_lock_nodes() {
+    let backend = Backend::mariadb().await;
+    let nodes = stock::instance::lock_nodes(&["redis://shop:1".to_owned()]);
+    backend.store.adopt_lock_nodes(&nodes).await.unwrap();
+    let error = program::run(&plan(&backend.url, &["http"]))
+        .await
+        .unwrap_err();
+    assert!(error.to_string().contains("a service has used"), "{error}");
+    let lists = backend.by_hand("SELECT COUNT(*) FROM stock_lock_nodes");
+    assert_eq!(lists.await, [Some(1)]);
 }
 
 /// The instance process of the bench.

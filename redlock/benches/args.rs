@@ -59,6 +59,8 @@ pub(crate) enum Workload {
     W7,
     W8,
     W9,
+    W10,
+    W11,
 }
 
 impl Args {
@@ -91,6 +93,8 @@ impl Workload {
             Self::W7 => "w7",
             Self::W8 => "w8",
             Self::W9 => "w9",
+            Self::W10 => "w10",
+            Self::W11 => "w11",
         }
     }
 
@@ -107,6 +111,8 @@ impl Workload {
             Self::W7 => "what the nodes serve while 4 processes want one key",
             Self::W8 => "1,000 readers of one key",
             Self::W9 => "64 tasks on 8 slots",
+            Self::W10 => "lock, work, end of scope",
+            Self::W11 => "nodes that answer after 1 to 10 ms",
         }
     }
 }

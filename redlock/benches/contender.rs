@@ -29,6 +29,8 @@ pub(crate) enum Kind {
     Readers,
     /// `SET NX PX`, then compare and delete, through the redis crate.
     Floor,
+    /// A short script with a fencing token, through the redis crate.
+    PlainScript,
     /// The script of this crate, one operation in each command, through the redis crate.
     Scripts,
     /// The published crate with its defaults: random pauses of up to 200 ms between attempts, and a response timeout of
@@ -63,6 +65,7 @@ impl Kind {
             Self::Redlock => "redlock",
             Self::Readers => "readers",
             Self::Floor => "floor",
+            Self::PlainScript => "plain script",
             Self::Scripts => "scripts",
             Self::Rslock => "rslock",
             Self::Etcd => "etcd",
@@ -75,6 +78,7 @@ impl Kind {
             Self::Redlock => Contender::Redlock(ours(urls, TTL).await?),
             Self::Readers => Contender::Readers(ours(urls, TTL).await?),
             Self::Floor => Contender::Bare(Bare::connect(urls, Commands::Bare, far).await?),
+            Self::PlainScript => Contender::Bare(Bare::connect(urls, Commands::Plain, far).await?),
             Self::Scripts => Contender::Bare(Bare::connect(urls, Commands::Scripts, far).await?),
             Self::Rslock => Contender::Rslock(LockManager::new(urls.to_vec())),
             // It has nodes of its own.
@@ -131,6 +135,15 @@ impl Contender {
             // A release that fails leaves a key, and keys that are left are counted.
             tokio::spawn(async move { contender.release(held).await });
         }
+    }
+
+    /// Ends the scope of a guard. Only this crate releases a guard that is dropped, so the others wait for their release.
+    pub(crate) async fn end_scope(&self, held: Held) -> anyhow::Result<()> {
+        match held {
+            Held::Redlock(guard) => drop(guard),
+            held => self.release(held).await?,
+        }
+        Ok(())
     }
 
     /// Releases the lock. Fails if the lease was lost before.

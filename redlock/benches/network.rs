@@ -1,4 +1,4 @@
-//! A network with latency: proxies in front of the nodes that pass every byte on after a fixed delay, both ways.
+//! A network with latency: proxies in front of the nodes that pass every byte on after a delay, both ways.
 //!
 //! One thread serves all connections. It sleeps in `poll`, because tokio's timers have steps of a millisecond.
 //! The order of the bytes is kept, and the throughput has no limit.
@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::ops::RangeInclusive;
 use std::os::unix::net::UnixStream;
 use std::rc::Rc;
 use std::thread;
@@ -31,6 +32,7 @@ struct Port {
 struct Pipe {
     from: Rc<TcpStream>,
     to: Rc<TcpStream>,
+    delay: RangeInclusive<Duration>,
     /// Bytes under way, with the time of their arrival.
     chunks: VecDeque<(Instant, Vec<u8>)>,
     /// Whether `from` may still send.
@@ -38,8 +40,11 @@ struct Pipe {
 }
 
 impl Network {
-    /// Starts a proxy for every node. A round trip takes `round_trip` longer than without it.
-    pub(crate) fn start(nodes: &[SocketAddr], round_trip: Duration) -> io::Result<Self> {
+    /// Starts a proxy for every node. A round trip takes longer than without it, by a random time in `round_trip`.
+    pub(crate) fn start(
+        nodes: &[SocketAddr],
+        round_trip: RangeInclusive<Duration>,
+    ) -> io::Result<Self> {
         let (mut urls, mut ports) = (Vec::new(), Vec::new());
         for node in nodes {
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -52,7 +57,7 @@ impl Network {
         }
         let (running, dropped) = UnixStream::pair()?;
         thread::spawn(move || {
-            if let Err(error) = serve(&dropped, &ports, round_trip / 2) {
+            if let Err(error) = serve(&dropped, &ports, &round_trip) {
                 eprintln!("the network is down: {error}");
             }
         });
@@ -69,7 +74,11 @@ impl Network {
 }
 
 /// Serves all connections until the network is dropped.
-fn serve(dropped: &UnixStream, ports: &[Port], delay: Duration) -> io::Result<()> {
+fn serve(
+    dropped: &UnixStream,
+    ports: &[Port],
+    round_trip: &RangeInclusive<Duration>,
+) -> io::Result<()> {
     // By default Linux wakes a thread up to 50 µs late.
     #[cfg(target_os = "linux")]
     rustix::thread::set_current_timer_slack(std::num::NonZeroU64::new(1))?;
@@ -91,10 +100,10 @@ fn serve(dropped: &UnixStream, ports: &[Port], delay: Duration) -> io::Result<()
             .zip(&mut ready)
             .filter(|(_, ready)| *ready)
         {
-            pipe.receive(delay);
+            pipe.receive();
         }
         for (port, _) in connecting {
-            pipes.extend(port.accept()?);
+            pipes.extend(port.accept(round_trip)?);
         }
     }
 }
@@ -128,30 +137,37 @@ fn wait(dropped: &UnixStream, ports: &[Port], pipes: &[Pipe]) -> io::Result<Vec<
 }
 
 impl Port {
-    /// Connects a client to the node: one pipe for each direction.
-    fn accept(&self) -> io::Result<[Pipe; 2]> {
+    /// Connects a client to the node: one pipe for each direction. Only the answers vary.
+    fn accept(&self, round_trip: &RangeInclusive<Duration>) -> io::Result<[Pipe; 2]> {
         let client = Rc::new(self.listener.accept()?.0);
         let node = Rc::new(TcpStream::connect(self.node)?);
         for stream in [&client, &node] {
             stream.set_nodelay(true)?;
             stream.set_nonblocking(true)?;
         }
-        Ok([Pipe::new(&client, &node), Pipe::new(&node, &client)])
+        let there = *round_trip.start() / 2;
+        let back = there..=*round_trip.end() - there;
+        Ok([
+            Pipe::new(&client, &node, there..=there),
+            Pipe::new(&node, &client, back),
+        ])
     }
 }
 
 impl Pipe {
-    fn new(from: &Rc<TcpStream>, to: &Rc<TcpStream>) -> Self {
+    fn new(from: &Rc<TcpStream>, to: &Rc<TcpStream>, delay: RangeInclusive<Duration>) -> Self {
         Self {
             from: Rc::clone(from),
             to: Rc::clone(to),
+            delay,
             chunks: VecDeque::new(),
             open: true,
         }
     }
 
-    /// Takes what has arrived. It is due after `delay`.
-    fn receive(&mut self, delay: Duration) {
+    /// Takes what has arrived. It is due after a delay.
+    fn receive(&mut self) {
+        let delay = rand::random_range(self.delay.clone());
         let mut chunk = vec![0; 64 * 1024];
         match (&*self.from).read(&mut chunk) {
             Ok(length) if length > 0 => {

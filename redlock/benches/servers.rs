@@ -1,5 +1,6 @@
 //! The nodes: starts and pauses them, and counts keys and commands on them.
 
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -56,7 +57,10 @@ impl Servers {
     }
 
     /// Puts a network with latency before the nodes.
-    pub(crate) fn at_distance(&self, round_trip: Duration) -> anyhow::Result<Network> {
+    pub(crate) fn at_distance(
+        &self,
+        round_trip: RangeInclusive<Duration>,
+    ) -> anyhow::Result<Network> {
         let nodes: Vec<_> = self.servers.iter().map(RedisServer::addr).collect();
         Network::start(&nodes, round_trip).context("no network")
     }

@@ -13,6 +13,8 @@ use redis::io::tcp::TcpSettings;
 use redis::{AsyncConnectionConfig, Cmd, IntoConnectionInfo as _, Value};
 
 const COMPARE_AND_DELETE: &str = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end";
+/// The least that grants a fencing token and publishes the release. It takes one key, and reports no holder.
+const PLAIN: &str = include_str!("plain.lua");
 /// The size of the request queue. It never gets full, because then a release could overtake its acquire.
 const QUEUE: usize = 1 << 20;
 
@@ -26,6 +28,8 @@ const REMEMBER: u64 = 24 * 60 * 60 * 1_000;
 pub(crate) enum Commands {
     /// `SET NX PX`, then compare and delete.
     Bare,
+    /// A short script that does only what a free lock with a token needs.
+    Plain,
     /// The script of this crate, with one operation in each command.
     Scripts,
 }
@@ -55,6 +59,7 @@ impl Bare {
         let mut nodes = Vec::with_capacity(urls.len());
         let text = match commands {
             Commands::Bare => COMPARE_AND_DELETE,
+            Commands::Plain => PLAIN,
             Commands::Scripts => redlock::node::script(),
         };
         let mut script = String::new();
@@ -100,17 +105,15 @@ impl Bare {
                     .arg(ttl);
                 self.ask(set, |answer| *answer == Value::Okay).await
             }
+            Commands::Plain => {
+                let mut call = self.call_with_counter(key);
+                call.arg((value.as_slice(), ttl, proposal()?, REMEMBER));
+                self.ask(call, |answer| *answer != Value::Nil).await
+            }
             Commands::Scripts => {
-                let proposal =
-                    u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_micros())?;
-                let mut call = redis::cmd("EVALSHA");
-                call.arg(&*self.script)
-                    .arg(2)
-                    .arg(key)
-                    .arg(format!("redlock:fence:{{{key}}}"));
-                call.arg(format!("acquire 1 {ttl} 1 {REMEMBER} 0"))
-                    .arg(value.as_slice())
-                    .arg(proposal);
+                let mut call = self.call_with_counter(key);
+                let terms = format!("acquire 1 {ttl} 1 {REMEMBER} 0");
+                call.arg((terms, value.as_slice(), proposal()?));
                 self.ask(call, |answer| {
                     matches!(
                         answer.as_sequence(),
@@ -132,12 +135,12 @@ impl Bare {
         let mut call = redis::cmd("EVALSHA");
         call.arg(&*self.script).arg(1).arg(claim.key);
         let released = match self.commands {
-            Commands::Bare => {
+            Commands::Bare | Commands::Plain => {
                 call.arg(claim.value.as_slice());
                 self.ask(call, |answer| *answer == Value::Int(1)).await
             }
             Commands::Scripts => {
-                call.arg("release 1 0 0 0 0").arg(claim.value.as_slice());
+                call.arg("release 1 0 0 0 1").arg(claim.value.as_slice());
                 self.ask(call, |answer| {
                     matches!(answer.as_sequence(), Some([Value::Int(1)]))
                 })
@@ -146,6 +149,12 @@ impl Bare {
         };
         ensure!(released, "the lock was lost while it was held");
         Ok(())
+    }
+
+    fn call_with_counter(&self, key: &str) -> Cmd {
+        let mut call = redis::cmd("EVALSHA");
+        call.arg((&*self.script, 2, key, format!("redlock:fence:{{{key}}}")));
+        call
     }
 
     /// Sends `command` to every node. Returns whether a quorum agreed.
@@ -168,4 +177,12 @@ impl Bare {
         }
         yes >= quorum
     }
+}
+
+/// The token that a client proposes: the time of day in microseconds.
+fn proposal() -> anyhow::Result<u64> {
+    Ok(SystemTime::now()
+        .duration_since(UNIX_EPOCH)?
+        .as_micros()
+        .try_into()?)
 }

@@ -9,6 +9,7 @@ use crate::usage::processor_time;
 
 /// The figures of one turn.
 pub(crate) struct Cycles {
+    pub(crate) count: u32,
     pub(crate) acquire: Times,
     pub(crate) release: Times,
     /// Processor time of this process for each cycle, in seconds.
@@ -31,6 +32,7 @@ pub(crate) async fn cycles(contender: &Contender, time: Duration) -> anyhow::Res
     }
     let processor = processor_time().saturating_sub(processor).as_secs_f64() / f64::from(count);
     Ok(Cycles {
+        count,
         acquire,
         release,
         processor,

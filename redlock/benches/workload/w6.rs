@@ -50,7 +50,7 @@ async fn measure(
     round_trip: Duration,
     report: &mut Report,
 ) -> anyhow::Result<Sheet> {
-    let network = bench.servers.at_distance(round_trip)?;
+    let network = bench.servers.at_distance(round_trip..=round_trip)?;
     let contenders = connect(&KINDS, network.urls(), true).await?;
     let node = redis::Client::open(network.urls()[0].as_str())?
         .get_multiplexed_async_connection()

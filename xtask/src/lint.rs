@@ -17,6 +17,7 @@ const COMBINATIONS: [&[&str]; 6] = [
 
 /// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
 const LUA: &[&str] = &[
+    "redlock/benches/contender/plain.lua",
     "redlock/src/node/redis/lock.lua",
     "stock/src/repository/resident",
 ];
@@ -35,7 +36,7 @@ const PYTHON: [&str; 1] = ["stock/tests/system/python_client.py"];
 pub(crate) fn check_all() -> anyhow::Result<()> {
     announce("formatting");
     run(&mut cargo(&["fmt", "--all", "--check"]))?;
-    announce("layers");
+    announce("layers and import circles");
     layers::check(&root())?;
     setup::install(&setup::packages_to_install(&needs::LINT)?)?;
     announce("Lua");

@@ -2,8 +2,10 @@
 
 mod api;
 mod chaos;
+mod circles;
 mod command;
 mod containers;
+mod imports;
 mod layers;
 mod lint;
 mod needs;

@@ -75,6 +75,8 @@ mod shared;
 // Only rustdoc reads these pages, so editing one does not rebuild the crate.
 /// What a lock promises, and why.
 ///
+/// [reference]: crate::reference
+///
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 pub mod safety {}
 
@@ -89,6 +91,8 @@ pub mod safety {}
 pub mod guide {}
 
 /// Options, the command, keys on the nodes, and metrics.
+///
+/// [safety]: crate::safety
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
 pub mod reference {}

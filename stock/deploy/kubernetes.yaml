@@ -29,8 +29,8 @@ spec:
     metadata:
       labels: { app: stock }
     spec:
-      # The defaults of STOCK_DRAIN (5 s) and STOCK_SHUTDOWN_TIMEOUT (20 s), and some seconds more.
-      terminationGracePeriodSeconds: 30
+      # The defaults of STOCK_DRAIN (5 s) and STOCK_SHUTDOWN_TIMEOUT (20 s), and 10 s to release the locks.
+      terminationGracePeriodSeconds: 40
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:

@@ -132,7 +132,7 @@ pub struct Settings {
     /// Time limit for reading a request, and for answering it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of requests in flight, 1 to 1000000. Others are refused with 503
+    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are refused with 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
     /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an HTTP/2 connection counts

@@ -91,7 +91,7 @@ codes! {
     ResidentUnavailable 503 "resident_unavailable" "the Redis of resident records does not answer",
     Timeout 503 "timeout" "the request took too long",
     OutcomeUnknown 503 "outcome_unknown" "the change may have been made; repeat the request with its `request_id`",
-    NotReady 503 "not_ready" "only from `/readyz`: the instance cannot serve requests now",
+    NotReady 503 "not_ready" "the instance cannot serve requests now, says `/readyz`; other routes give it only during the start",
 }
 
 impl fmt::Display for Code {

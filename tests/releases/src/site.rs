@@ -183,6 +183,10 @@ impl Site {
         let file = File::create(&log)?;
         command.stdout(file.try_clone()?).stderr(file);
         // reqwest needs a TLS provider, even for plain HTTP.
+        #[allow(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but builds quickly"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = reqwest::Client::builder().no_proxy().tls_certs_only([]);
         let mut instance = Instance {

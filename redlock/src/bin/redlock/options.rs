@@ -97,8 +97,8 @@ pub(crate) struct Run {
     /// Lease time: how long the lock remains if redlock is killed.
     #[arg(long, default_value = "10s", value_parser = time, value_name = "TIME")]
     pub(crate) ttl: Duration,
-    /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: 15s, or longer if the nodes have
-    /// just started.
+    /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: about 16s, which outlasts
+    /// the quarantine of restarted nodes.
     #[arg(long, value_parser = patience, value_name = "TIME")]
     pub(crate) wait: Option<Patience>,
     /// What to do if another client holds the lock: wait, or skip the command and exit with 0. With skip, `--wait` is

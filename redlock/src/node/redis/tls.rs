@@ -107,6 +107,10 @@ fn provider() -> Arc<CryptoProvider> {
             return Arc::clone(provider);
         }
         // Another thread may have installed one meanwhile.
+        #[allow(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but builds quickly"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
     }
 }

@@ -1,4 +1,8 @@
 //! The crypto provider of the process belongs to the application.
+#![allow(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but builds quickly"
+)]
 
 use rustls::crypto::{CryptoProvider, ring};
 use testkit::RedisServer;

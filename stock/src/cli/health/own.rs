@@ -17,6 +17,10 @@ pub(super) fn connector(files: &TlsFiles) -> anyhow::Result<TlsConnector> {
     let path = &files.certificates;
     let certificate =
         CertificateDer::from_pem_file(path).with_context(|| path.display().to_string())?;
+    #[allow(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but builds quickly"
+    )]
     let provider = Arc::new(ring::default_provider());
     let own = Arc::new(Own {
         certificate,

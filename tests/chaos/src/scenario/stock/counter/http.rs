@@ -102,6 +102,10 @@ impl Http {
     /// A client without proxies or certificates, because the service is on this machine.
     pub(crate) fn new() -> anyhow::Result<Self> {
         // TLS libraries need a provider, even for plain HTTP.
+        #[allow(
+            deprecated,
+            reason = "ring lacks post-quantum key exchange, but builds quickly"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         Ok(Self {
             client: Client::builder().no_proxy().tls_certs_only([]).build()?,

@@ -106,30 +106,29 @@ impl Resident {
 
     /// Places an order in Redis.
     async fn order(&self, request: &Request) -> Result<Answer, RepositoryError> {
+        // A refusal needs the log only afterwards. So the buyers of a sold-out record first ask whether it still is.
+        if request
+            .changes
+            .iter()
+            .any(|change| self.residences.was_short(change.key))
+        {
+            let shares = self.shares(request).await?;
+            if let Taken::Short(rows) = self.take(request, &shares, String::new()).await?
+                && !self.refresh(&shares, &rows).await?
+            {
+                return self.refuse(request, &rows).await;
+            }
+        }
         // The log also has ids that Redis has lost, and those of other repositories.
         if let Ok(Ok(true)) = tokio::time::timeout(SEARCH, self.is_logged(request)).await {
             return self.answer_from_log(request).await;
         }
-        let mut shares = Vec::with_capacity(1);
-        for key in request.keys() {
-            let changes = request.changes.iter().filter(|change| change.key == key);
-            let units = changes.map(|change| change.quantity.get()).sum();
-            let epoch = self.epoch(key).await?;
-            shares.push(Share { key, epoch, units });
-        }
-        let place = || {
-            let order = NewOrder {
-                id: request.request_id.clone(),
-                text: order::text(request),
-                shares: shares.clone(),
-            };
-            self.orders.ask(order, shares.len())
-        };
-        let mut taken = place().await?;
+        let shares = self.shares(request).await?;
+        let mut taken = self.take(request, &shares, order::text(request)).await?;
         if let Taken::Short(rows) = &taken
             && self.refresh(&shares, rows).await?
         {
-            taken = place().await?;
+            taken = self.take(request, &shares, order::text(request)).await?;
         }
         match taken {
             Taken::Placed(rows) => {
@@ -141,11 +140,7 @@ impl Resident {
                     replayed: false,
                 })
             }
-            // The units may be missing because this very order has them.
-            Taken::Short(_) if self.is_logged(request).await? => {
-                self.answer_from_log(request).await
-            }
-            Taken::Short(rows) => records_after(request, &rows).and(Err(again())),
+            Taken::Short(rows) => self.refuse(request, &rows).await,
             Taken::Known => self.first_answer(request).await,
             Taken::Unusable => {
                 shares
@@ -155,6 +150,39 @@ impl Resident {
             }
             Taken::Full => Err(RepositoryError::Overloaded),
         }
+    }
+
+    async fn shares(&self, request: &Request) -> Result<Vec<Share>, RepositoryError> {
+        let mut shares = Vec::with_capacity(1);
+        for key in request.keys() {
+            let changes = request.changes.iter().filter(|change| change.key == key);
+            let units = changes.map(|change| change.quantity.get()).sum();
+            let epoch = self.epoch(key).await?;
+            shares.push(Share { key, epoch, units });
+        }
+        Ok(shares)
+    }
+
+    async fn take(
+        &self,
+        request: &Request,
+        shares: &[Share],
+        text: String,
+    ) -> Result<Taken, RepositoryError> {
+        let (id, size, shares) = (request.request_id.clone(), shares.len(), shares.to_vec());
+        self.orders.ask(NewOrder { id, text, shares }, size).await
+    }
+
+    /// Refuses an order for which these rows have too few units, unless this very order has them.
+    async fn refuse(
+        &self,
+        request: &Request,
+        rows: &[CachedRow],
+    ) -> Result<Answer, RepositoryError> {
+        if self.is_logged(request).await? {
+            return self.answer_from_log(request).await;
+        }
+        records_after(request, rows).and(Err(again()))
     }
 
     /// Makes sure that Redis knows all units of records that have too few. False if Redis has the newest rows already.

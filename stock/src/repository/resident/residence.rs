@@ -47,6 +47,11 @@ impl Residences {
         }
     }
 
+    /// Whether units of the record were missing a moment ago.
+    pub(super) fn was_short(&self, key: StockKey) -> bool {
+        self.refreshed.contains_key(&key)
+    }
+
     /// Whether the record's row may be read again because units are missing.
     pub(super) fn may_refresh(&self, key: StockKey) -> bool {
         self.refreshed.entry(key).or_insert(()).is_fresh()

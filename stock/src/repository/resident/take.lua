@@ -6,6 +6,7 @@
 --       0) and the units
 -- Returns the fields of each record as they were before the call, and a word for each order:
 -- 'known', 'full', 'unusable' (a record has to be loaded), 'short' (too few units) or 'placed'.
+-- An order without a text only asks whether it is short, and is never placed.
 
 local ORDERS, IDS = KEYS[1], KEYS[2]
 
@@ -36,6 +37,7 @@ local function take(id, text, first, last)
     shares[n - first + 1], shares[n - first + 2] = record.share, ARGV[n + 1]
   end
   if is_short then return 'short' end
+  if text == '' then return 'unusable' end
   -- The first write of the call, and so the only one that a server without memory refuses.
   local place = redis.call('XADD', ORDERS, '*', 'request', id, 'order', text, unpack(shares))
   for n = first, last, 2 do

@@ -1,8 +1,9 @@
 //! Orders that arrive together share a call of Redis, and are decided one after another.
 
 use futures_util::future::join_all;
+use stock::operation::Operation;
 use stock::repository::StockRepository;
-use stock::request::Request;
+use stock::request::{Change, Request};
 use testkit::RedisServer;
 
 use crate::support::backends::Backend;
@@ -67,4 +68,28 @@ async fn twins_in_one_call_are_placed_once() {
     let answers: Vec<_> = answers.into_iter().map(Result::unwrap).collect();
     assert_eq!(answers.iter().filter(|it| !it.replayed).count(), 1);
     assert!(answers.iter().all(|it| it.records[0].levels.locked() == 3));
+}
+
+#[tokio::test]
+async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
+    let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
+    let resident = open_lagging(&backend, &redis).await;
+    let key = records::make(&resident, 1).await;
+    let sold = Request::one(lock(key, 1));
+    resident.apply(sold.clone()).await.unwrap();
+    resident.settle(SOON).await.unwrap();
+    let forget = ["DEL", "product_stock:resident:requests"];
+    redis.command(&forget).await.unwrap();
+
+    for round in 2..20 {
+        let refusal = resident.change(lock(key, 1)).await.unwrap_err();
+        assert_eq!(refusal.code(), "insufficient_stock");
+        assert!(resident.apply(sold.clone()).await.unwrap().replayed);
+        let delivery = Change::new(key, Operation::Add, records::quantity(1));
+        resident.change(delivery).await.unwrap();
+        let after = resident.change(lock(key, 1)).await.unwrap().levels;
+        assert_eq!((after.available(), after.locked()), (0, round));
+    }
+    resident.settle(SOON).await.unwrap();
+    assert_eq!(resident.refused().await.unwrap(), []);
 }

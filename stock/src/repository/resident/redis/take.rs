@@ -17,7 +17,7 @@ static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("../
 #[derive(Debug)]
 pub(crate) struct NewOrder {
     pub(crate) id: RequestId,
-    /// Its changes, as the stream has them.
+    /// Its changes, as the stream has them. Empty if it only asks whether units are missing, and must not be placed.
     pub(crate) text: String,
     pub(crate) shares: Vec<Share>,
 }

@@ -50,7 +50,7 @@ const METRICS: &[Metric] = &[
         name: "stock_conflicts_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "transactions that were repeated after a conflict with other writers",
+        help: "transactions that were repeated after a conflict with other writers, or with a repeated request",
     },
     Metric {
         name: "stock_handovers_total",

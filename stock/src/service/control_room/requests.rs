@@ -53,7 +53,12 @@ impl Requests {
         let outcome = match answer {
             Ok(_) => &self.done,
             Err(ErrorKind::Repository(
-                RepositoryError::Rejected(Rejection::Refused { .. } | Rejection::NotFound { .. })
+                RepositoryError::Rejected(
+                    Rejection::Refused { .. }
+                    | Rejection::NotFound { .. }
+                    | Rejection::NothingHeld { .. }
+                    | Rejection::OrderTooLarge { .. },
+                )
                 | RepositoryError::Invalid(_),
             )) => &self.refused,
             Err(ErrorKind::Repository(_)) => &self.failed,

@@ -161,3 +161,20 @@ async fn the_charts_get_one_point_a_second_however_often_the_demo_reports() {
         "{room}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_without_units_counts_as_refused_and_not_as_failed() {
+    own_process!();
+    stock::metrics::install();
+    let running = Running::start().await;
+    let refund = json!({"request_id": "refund"});
+    let refused = running.client.post("/v1/orders/9/release", refund).await;
+    refused.is_problem(409, "hold_not_found");
+    let metrics = stock::metrics::rendered();
+    for line in [
+        r#"stock_requests_total{outcome="refused"} 1"#,
+        r#"stock_requests_total{outcome="failed"} 0"#,
+    ] {
+        assert!(metrics.contains(line), "{line} is missing in {metrics}");
+    }
+}

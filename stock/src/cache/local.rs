@@ -14,7 +14,7 @@ use crate::domain::record::StockRecord;
 /// The records in this process.
 #[derive(Debug)]
 pub(super) struct Local {
-    /// Entries are changed in place, which is several times faster than to replace them.
+    /// Entries are changed in place, because moka locks the key and queues a write for each one that is replaced.
     known: Cache<StockKey, Arc<Mutex<Known>>>,
     /// Rises when messages from other instances begin or cease to arrive. Records of an earlier epoch are not used.
     epoch: AtomicU64,

@@ -6,7 +6,8 @@
 --       0) and the units
 -- Returns the fields of each record as they were before the call, and a word for each order:
 -- 'known', 'full', 'unusable' (a record has to be loaded), 'short' (too few units) or 'placed'.
--- An order without a text only asks whether it is short, and is never placed.
+-- An order without a text only asks whether it is short.
+-- It is never placed: with enough units, its word is 'unusable'.
 
 local ORDERS, IDS = KEYS[1], KEYS[2]
 

@@ -42,14 +42,28 @@
 //!
 //! The modules, from the bottom: [`domain`] (plain data and arithmetic), [`store`] (the database), [`repository`]
 //! (requests on the database), [`instance`] (all parts together), [`inventory`] (the front door), [`service`] (HTTP).
+//!
+//! The default feature `service` has the HTTP service and the program `stock`. A program that needs only [`Inventory`]
+//! builds faster with `default-features = false`.
+
+#![cfg_attr(
+    not(feature = "service"),
+    allow(
+        dead_code,
+        unused_imports,
+        reason = "the service and the program use the rest"
+    )
+)]
 
 pub mod cache;
 // In a separate crate, the program would contain most of the library again, and take a minute to build.
+#[cfg(feature = "service")]
 #[doc(hidden)]
 pub mod cli;
 pub mod domain;
 pub mod expiry;
 mod failpoint;
+#[cfg(feature = "service")]
 mod files;
 mod finish_on_drop;
 pub mod instance;
@@ -59,6 +73,7 @@ mod redis;
 pub mod redis_address;
 pub mod repository;
 mod retention;
+#[cfg(feature = "service")]
 pub mod service;
 pub mod settings;
 pub mod store;

@@ -18,8 +18,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use axum::http::HeaderValue;
 use clap::ArgAction;
+use http::HeaderValue;
 
 pub use self::environment::{Shown, shown, without_unusable_variables};
 pub use self::error::SettingsError;

@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use anyhow::ensure;
+
 use crate::command::{announce, cargo, install_while_building, root, run, run_quietly};
 use crate::{api, layers, needs, python, setup};
 
@@ -13,6 +15,17 @@ const COMBINATIONS: [&[&str]; 6] = [
     &["--no-default-features", "--features", "tls"],
     &["--no-default-features", "--features", "redis,sim"],
     &["--no-default-features", "--features", "cli"],
+];
+
+/// Crates that only the feature `service` of `stock` may need.
+const ONLY_FOR_THE_SERVICE: [&str; 7] = [
+    "axum",
+    "csv",
+    "h2",
+    "hyper",
+    "mimalloc",
+    "utoipa",
+    "utoipa-swagger-ui",
 ];
 
 /// The scripts, and folders of scripts, that `luacheck` checks, by the rules in `.luacheckrc`.
@@ -112,5 +125,34 @@ fn check_crates() -> anyhow::Result<()> {
             .args(combination)
             .args(["--", "-D", "warnings"]))?;
     }
+    announce("stock with --no-default-features");
+    check_crates_of_the_shop()?;
+    run(cargo(&["clippy", "-p", "stock", "--no-default-features"]).args(["--", "-D", "warnings"]))
+}
+
+/// Checks that `examples/shop`, which uses `stock` without its default features, builds no crate of the service.
+fn check_crates_of_the_shop() -> anyhow::Result<()> {
+    let mut tree = cargo(&["tree", "-p", "shop", "--edges=no-dev", "--prefix=none"]);
+    let output = tree.output()?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "`cargo tree` failed: {errors}");
+    let tree = String::from_utf8(output.stdout)?;
+    let is_built = |name: &&str| {
+        tree.lines()
+            .any(|line| line.split(' ').next() == Some(name))
+    };
+    let unwanted: Vec<_> = ONLY_FOR_THE_SERVICE.into_iter().filter(is_built).collect();
+    ensure!(
+        unwanted.is_empty(),
+        "`stock` builds {unwanted:?} without its feature `service`"
+    );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_program_without_the_service_builds_none_of_its_crates() {
+        super::check_crates_of_the_shop().unwrap();
+    }
 }

@@ -3,15 +3,14 @@
 use std::fmt;
 
 use serde::Serialize;
-use utoipa::ToSchema;
 
 /// Makes the enum and its functions from one list: variant, HTTP status, name, meaning.
 macro_rules! codes {
     ($($code:ident $status:literal $name:literal $meaning:literal,)*) => {
         /// Names a kind of error. The names never change.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, ToSchema)]
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "snake_case")]
-        #[schema(example = "insufficient_stock")]
+        #[cfg_attr(feature = "service", derive(utoipa::ToSchema), schema(example = "insufficient_stock"))]
         pub enum Code {
             $(#[doc = $meaning] $code,)*
         }

@@ -9,8 +9,12 @@ use std::str::FromStr;
 pub const MAX_INTEGER: u64 = (1 << 53) - 1;
 
 /// One of the seven operations on a stock record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, utoipa::ToSchema)]
-#[schema(rename_all = "lowercase", example = "lock")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[cfg_attr(feature = "service", derive(utoipa::ToSchema))]
+#[cfg_attr(
+    feature = "service",
+    schema(rename_all = "lowercase", example = "lock")
+)]
 pub enum Operation {
     /// An order was placed: available → locked.
     Lock,

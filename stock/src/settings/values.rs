@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use axum::http::HeaderValue;
+use http::HeaderValue;
 use redlock::RestartGuard;
 use url::Url;
 

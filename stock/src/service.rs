@@ -1,34 +1,16 @@
 //! The HTTP service.
 //!
-//! Reading order: `listen` (connections), `layers` (every request), `guard` and `scope` (access), `input`, `creation`,
-//! `stocks`, `operations`, `changes`, `app` (shared state), `answer` and `problem`, `health`, `room`. `docs`
-//! makes the OpenAPI description from the handlers.
+//! Reading order: `server` (connections, layers, tokens), `api` (handlers), `app` (their shared state), `problem`
+//! (errors), `readiness`, `control_room`, `pages`.
 
-mod answer;
+mod api;
 mod app;
-mod changes;
-mod code;
 mod control_room;
-mod creation;
-mod docs;
-mod guard;
-mod health;
-mod input;
-mod layers;
-mod lines;
-mod listen;
-mod memory;
-mod numbers;
-mod operation_name;
-mod operations;
-mod orders;
-mod page;
+mod pages;
 mod problem;
 mod readiness;
-mod room;
-mod scope;
-mod starting;
-mod stocks;
+mod record;
+mod server;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -37,22 +19,19 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use axum::Router;
-use axum::extract::MatchedPath;
 use axum::middleware::from_fn_with_state;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
-use utoipa::openapi::OpenApi;
-use utoipa_axum::router::OpenApiRouter;
 
 use self::app::{App, Shared};
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
-use self::layers::Front;
-use self::listen::Connections;
-pub(crate) use self::starting::Starting;
+use self::server::layers::{self, Front};
+use self::server::listener::{self, Connections};
+pub(crate) use self::server::starting::Starting;
 use crate::instance::{Instance, Mode};
 use crate::settings::{Settings, Token, Tokens};
 
@@ -93,14 +72,18 @@ impl BoundListener {
     pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
         tokens.check_exposure(settings)?;
         let tokens = tokens.accepted(settings)?;
-        let tls = settings.tls()?.as_ref().map(listen::acceptor).transpose()?;
+        let tls = settings
+            .tls()?
+            .as_ref()
+            .map(listener::acceptor)
+            .transpose()?;
         let refused = || {
             format!(
                 "cannot listen on {} (--bind or STOCK_BIND sets the address)",
                 settings.bind
             )
         };
-        let listener = listen::bind(settings.bind).with_context(refused)?;
+        let listener = listener::bind(settings.bind).with_context(refused)?;
         let address = listener
             .local_addr()
             .context("cannot read the listening address")?;
@@ -109,7 +92,7 @@ impl BoundListener {
             address,
             tls,
             settings: Settings {
-                clients: listen::clients_that_fit(settings),
+                clients: listener::clients_that_fit(settings),
                 ..settings.clone()
             },
             tokens,
@@ -120,10 +103,7 @@ impl BoundListener {
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = CancellationToken::new();
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
-        tokio::spawn(changes::keep_head(
-            instance.store().clone(),
-            closing.clone(),
-        ));
+        tokio::spawn(api::keep_head(instance.store().clone(), closing.clone()));
         let app = Arc::new(Shared::new(
             instance,
             self.settings.clone(),
@@ -133,7 +113,7 @@ impl BoundListener {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", self.address);
         let (clients, grace) = (self.settings.clients, self.settings.shutdown_timeout);
-        let router = router(app.clone(), self.tokens);
+        let router = router(app.clone(), mode, self.tokens);
         let connections = Connections::new(self.tls, router.clone(), &self.settings);
         let serving = tokio::spawn(connections.accept(self.listener, clients, closing, grace));
         Service {
@@ -229,62 +209,14 @@ impl Service {
     }
 }
 
-/// The routes that OpenAPI describes.
-fn described(description: OpenApi, is_demo: bool) -> OpenApiRouter<App> {
-    OpenApiRouter::with_openapi(description)
-        .merge(stocks::router())
-        .merge(operations::router())
-        .merge(orders::router())
-        .merge(room::router(is_demo))
-        .merge(health::router())
-}
-
-/// All routes, and the answers to other requests.
-fn routes(description: OpenApi, is_demo: bool) -> Router<App> {
-    let (router, mut description) = described(description, is_demo).split_for_parts();
-    docs::problems::describe(&mut description);
-    let paths = Arc::new(description.paths.clone());
-    let refuse = async move |route: MatchedPath| {
-        problem::method_not_allowed(paths.get_path_item(route.as_str()))
-    };
-    router
-        .merge(docs::pages(&description))
-        .merge(page::router())
-        .fallback(problem::nothing_here)
-        .method_not_allowed_fallback(refuse)
-}
-
 /// The routes inside their layer.
-fn router(app: App, tokens: Vec<Token>) -> Router {
-    let description = docs::description(!tokens.is_empty());
+fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
+    let routes = api::router(mode, !tokens.is_empty());
     let front = Arc::new(Front::new(app.clone(), tokens));
-    routes(description, app.room.is_open)
+    routes
         .layer(from_fn_with_state(front, layers::serve))
         .with_state(app)
 }
 
 /// The least time for unfinished changes, after the time for connections is over.
 const LAST_MOMENT: Duration = Duration::from_secs(1);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The test of the scopes takes its routes from the description.
-    #[test]
-    fn each_route_that_needs_a_token_is_described() {
-        // axum lists its routes only in `Debug`.
-        let router = format!("{:?}", routes(docs::description(true), true));
-        let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();
-        assert!(paths.contains(&"/metrics") && paths.contains(&"/docs"));
-        let described = described(docs::description(true), true).into_openapi();
-        for path in paths {
-            let is_described = described.paths.paths.contains_key(path);
-            let is_fallback = path.contains("__private__axum_fallback");
-            assert!(
-                is_described || is_fallback || guard::is_open(path),
-                "{path}"
-            );
-        }
-    }
-}

@@ -36,7 +36,7 @@ const LUA: &[&str] = &[
 ];
 
 /// The modules of the page. Their folder has the rules of ESLint and TypeScript.
-const JAVASCRIPT: &str = "stock/src/service/page/js";
+const JAVASCRIPT: &str = "stock/src/service/pages/js";
 
 /// The Python files that `ruff` checks, by the rules in `ruff.toml`.
 const PYTHON: [&str; 1] = ["stock/tests/system/python_client.py"];

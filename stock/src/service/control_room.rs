@@ -19,7 +19,7 @@ use self::nodes::Watch;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
 use self::snapshot::{Batches, Cache, Lease, Operations};
-use super::answer::Record;
+use super::record::Record;
 use crate::instance::Instance;
 use crate::metrics::{Figures, upkeep};
 use crate::repository::Level;
@@ -51,8 +51,6 @@ pub(super) struct ControlRoom {
     pub(super) demo: watch::Sender<Value>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
-    /// Whether visitors can make lock nodes fail.
-    pub(super) is_open: bool,
 }
 
 impl ControlRoom {
@@ -82,7 +80,6 @@ impl ControlRoom {
             seen,
             demo,
             requests,
-            is_open,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Error answers: `application/problem+json` with a stable code. The only place that turns errors into statuses.
 
+mod code;
 mod detail;
 
 use std::time::Duration;
@@ -11,9 +12,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::PathItem;
 
+pub(super) use self::code::ProblemCode;
 use self::detail::shortened;
-use super::answer::Record;
-use super::code::ProblemCode;
+use super::record::Record;
 pub(super) use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::StockKey;

@@ -5,7 +5,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::nodes::Node;
-use crate::service::answer::Record;
+use crate::service::record::Record;
 
 /// The instance at one moment.
 #[derive(Debug, Serialize, ToSchema)]

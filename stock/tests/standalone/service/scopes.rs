@@ -88,7 +88,7 @@ async fn every_route_has_a_scope() {
             let route = format!("{} {path}", method.to_uppercase());
             assert!(
                 REQUESTS.iter().any(|(request, _)| is_for(request, &route)),
-                "decide the scope of `{route}` in service/scope.rs, and add it to this table"
+                "decide the scope of `{route}` in service/server/scope.rs, and add it to this table"
             );
         }
     }

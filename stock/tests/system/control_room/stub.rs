@@ -15,7 +15,7 @@ use futures_util::stream;
 use tokio::net::TcpListener;
 use tokio::sync::broadcast;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/service/page");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/service/pages");
 
 /// Answers with a file of the page.
 async fn file(uri: Uri) -> impl IntoResponse {

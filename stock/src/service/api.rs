@@ -1,0 +1,78 @@
+//! The routes of the API. Handlers turn JSON into the library's types, and call the inventory.
+//!
+//! Reading order: `input` and `numbers` (requests), `stocks`, `creation`, `operations`, `orders`, `changes`, `answer`,
+//! `health`, `room`. `description` makes the OpenAPI description from the handlers.
+
+mod answer;
+mod changes;
+mod creation;
+mod description;
+mod health;
+mod input;
+mod lines;
+mod numbers;
+mod operation;
+mod operations;
+mod orders;
+mod room;
+mod stocks;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::MatchedPath;
+use utoipa::openapi::OpenApi;
+use utoipa_axum::router::OpenApiRouter;
+
+pub(super) use self::changes::keep_head;
+use super::app::App;
+use super::{pages, problem};
+use crate::instance::Mode;
+
+/// The routes of the API and of the pages, and the answers to other requests.
+pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
+    let general = description::general(needs_token);
+    let (router, mut description) = described(general, mode).split_for_parts();
+    description::problems::describe(&mut description);
+    let paths = Arc::new(description.paths.clone());
+    let refuse = async move |route: MatchedPath| {
+        problem::method_not_allowed(paths.get_path_item(route.as_str()))
+    };
+    router
+        .merge(pages::router(description::to_json(&description)))
+        .fallback(problem::nothing_here)
+        .method_not_allowed_fallback(refuse)
+}
+
+/// The routes that OpenAPI describes.
+fn described(general: OpenApi, mode: Mode) -> OpenApiRouter<App> {
+    OpenApiRouter::with_openapi(general)
+        .merge(stocks::router())
+        .merge(operations::router())
+        .merge(orders::router())
+        .merge(room::router(mode))
+        .merge(health::router())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The test of the scopes takes its routes from the description.
+    #[test]
+    fn each_route_that_needs_a_token_is_described() {
+        // axum lists its routes only in `Debug`.
+        let router = format!("{:?}", router(Mode::Demo, true));
+        let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();
+        assert!(paths.contains(&"/metrics") && paths.contains(&"/docs"));
+        let described = described(description::general(true), Mode::Demo).into_openapi();
+        for path in paths {
+            let is_described = described.paths.paths.contains_key(path);
+            let is_fallback = path.contains("__private__axum_fallback");
+            assert!(
+                is_described || is_fallback || pages::contains(path),
+                "{path}"
+            );
+        }
+    }
+}

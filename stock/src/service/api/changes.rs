@@ -1,0 +1,113 @@
+//! The change feed, by long poll and as server-sent events.
+
+mod accept;
+mod feed;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use futures_util::{StreamExt as _, stream};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use self::feed::{Delivery, Feed};
+use super::answer::ChangeList;
+use super::input::{InQuery, id};
+use crate::domain::operation::Id;
+use crate::service::app::App;
+use crate::service::problem::Problem;
+use crate::store::changes::ChangeCursor;
+
+pub(in crate::service) use self::feed::keep_head;
+
+/// How long a request waits for changes at most.
+const LONGEST_WAIT: Duration = Duration::from_secs(60);
+
+pub(super) fn router() -> OpenApiRouter<App> {
+    let feed = Arc::new(Feed::default());
+    OpenApiRouter::new()
+        .routes(routes!(read_changes))
+        .route_layer(Extension(feed))
+}
+
+/// The parameters of the change feed.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ChangesQuery {
+    /// The `next_cursor` of the previous answer. 0 is the cursor before the first change: it gets 410 once the log has
+    /// been pruned.
+    #[param(pattern = "^[0-9]+(,[0-9]+-[0-9]+)*$", example = "0")]
+    after: Option<String>,
+    /// How many seconds to wait for a change, at most 60.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64, example = 0)]
+    #[serde(default, deserialize_with = "id")]
+    wait: Option<Id>,
+}
+
+/// Get every change once, each record in the order of its versions
+///
+/// Without `after` the answer has only the newest cursor. Get it, read all records, and continue from there at any
+/// instance. The answer is 410 if a change after the cursor was pruned. If `Accept` prefers `text/event-stream` to JSON,
+/// the answer is an endless stream. The data of each event is such an answer, and its id is the cursor. Browsers send
+/// it as `Last-Event-ID` when they reconnect.
+#[utoipa::path(
+    get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
+    responses((status = 200, description = "The next changes, at most 1,000",
+        content((ChangeList = "application/json"), (String = "text/event-stream"))))
+)]
+async fn read_changes(
+    State(app): State<App>,
+    Extension(feed): Extension<Arc<Feed>>,
+    headers: HeaderMap,
+    InQuery(query): InQuery<ChangesQuery>,
+) -> Result<Response, Problem> {
+    let first = if let Some(cursor) = cursor(&headers, &query)? {
+        let wait = Duration::from_secs(query.wait.map_or(0, Id::get)).min(LONGEST_WAIT);
+        feed.next(&app, cursor, wait).await?
+    } else {
+        feed.newest(&app).await?
+    };
+    if !accept::prefers_stream(&headers) {
+        return Ok(Json(&first.list).into_response());
+    }
+    let later = stream::unfold(
+        (app, feed, first.next.clone()),
+        async |(app, feed, cursor)| {
+            // An error ends the stream. The client reconnects and gets the error as an answer.
+            let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
+            let cursor = delivery.next.clone();
+            (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))
+        },
+    );
+    let event = |delivery: Arc<Delivery>| {
+        let list = &delivery.list;
+        Event::default().id(&list.next_cursor).json_data(list)
+    };
+    Ok(Sse::new(stream::iter([first]).chain(later).map(event))
+        .keep_alive(KeepAlive::default())
+        .into_response())
+}
+
+/// The cursor of a request. A browser that reconnects repeats its first URL, so the header comes first.
+fn cursor(headers: &HeaderMap, query: &ChangesQuery) -> Result<Option<ChangeCursor>, Problem> {
+    let (name, text) = match (headers.get("last-event-id"), &query.after) {
+        (Some(header), _) => ("Last-Event-ID", header.to_str().unwrap_or_default()),
+        (None, Some(after)) => ("after", after.as_str()),
+        (None, None) => return Ok(None),
+    };
+    let cursor = ChangeCursor::parse(text).ok_or_else(|| {
+        let start: String = text.chars().take(40).collect();
+        Problem::invalid(format!(
+            "{name}: {start:?} is not a cursor; send the `next_cursor` of an answer unchanged"
+        ))
+    })?;
+    Ok(Some(cursor))
+}

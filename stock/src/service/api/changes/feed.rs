@@ -1,0 +1,171 @@
+//! What the consumers of an instance share: reads of the feed's head, and of the newest changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, OnceCell};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::service::api::answer::{ChangeList, LogItem};
+use crate::service::app::Shared;
+use crate::service::problem::{Code, Problem};
+use crate::store::Store;
+use crate::store::changes::{ChangeCursor, Head};
+
+/// The pause between two reads of the head while consumers wait for changes.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The same without any consumer.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
+
+/// The latest read of the head.
+#[derive(Debug, Default)]
+pub(super) struct Feed(Mutex<Option<Arc<Reading>>>);
+
+/// An answer to a consumer.
+#[derive(Debug)]
+pub(super) struct Delivery {
+    pub(super) list: ChangeList,
+    pub(super) next: ChangeCursor,
+}
+
+impl Delivery {
+    fn new(items: Vec<LogItem>, next: ChangeCursor) -> Arc<Self> {
+        let next_cursor = next.to_string();
+        let list = ChangeList { items, next_cursor };
+        Arc::new(Self { list, next })
+    }
+}
+
+/// A read of the head.
+#[derive(Debug)]
+struct Reading {
+    began: Instant,
+    head: Head,
+    ended: Instant,
+    /// The page that was asked for last. Waiting consumers have the same cursor, so they share it.
+    page: Mutex<Arc<Page>>,
+}
+
+/// The changes after a cursor, which the first consumer reads for all. `None` if some were pruned.
+#[derive(Debug, Default)]
+struct Page {
+    after: ChangeCursor,
+    changes: OnceCell<Option<Arc<Delivery>>>,
+}
+
+impl Feed {
+    /// Returns only a cursor, after the changes that the log has now.
+    pub(super) async fn newest(&self, app: &Shared) -> Result<Arc<Delivery>, Problem> {
+        let arrived = Instant::now();
+        let reading = self.reading(app, |it| it.began > arrived).await?;
+        Ok(Delivery::new(Vec::new(), reading.head.decided.clone()))
+    }
+
+    /// Returns the changes after a cursor. Waits for a change until `wait` is over or the service ends.
+    pub(super) async fn next(
+        &self,
+        app: &Shared,
+        mut cursor: ChangeCursor,
+        wait: Duration,
+    ) -> Result<Arc<Delivery>, Problem> {
+        let arrived = Instant::now();
+        loop {
+            // A consumer that can wait takes a recent head, so that its answers do not cost the database a commit each. But
+            // its cursor may come from an instance with a newer head.
+            let is_usable = |reading: &Reading| {
+                if wait.is_zero() {
+                    return reading.began > arrived;
+                }
+                let can_judge = reading.head.knows(&cursor) || reading.began > arrived;
+                can_judge && reading.ended.elapsed() < PAUSE
+            };
+            let reading = self.reading(app, is_usable).await?;
+            let changes = reading.changes(app, cursor).await?;
+            let next_read = reading.ended + PAUSE;
+            if !changes.list.items.is_empty() || next_read > arrived + wait {
+                return Ok(changes);
+            }
+            let pause = app.closing.run_until_cancelled(sleep_until(next_read));
+            if pause.await.is_none() {
+                return Ok(changes);
+            }
+            cursor = changes.next.clone();
+        }
+    }
+
+    /// Returns the latest read of the head if it is usable, and otherwise a new one.
+    async fn reading(
+        &self,
+        app: &Shared,
+        is_usable: impl Fn(&Reading) -> bool,
+    ) -> Result<Arc<Reading>, Problem> {
+        let latest = timeout(app.settings.request_timeout, self.0.lock()).await;
+        let mut latest = latest.map_err(|_| Problem::overloaded())?;
+        let earlier = match &*latest {
+            Some(reading) if is_usable(reading) => return Ok(reading.clone()),
+            Some(reading) => reading.head.clone(),
+            None => Head::default(),
+        };
+        let began = Instant::now();
+        let reading = Reading {
+            began,
+            head: app.read(app.inventory.feed_head(&earlier)).await?,
+            ended: Instant::now(),
+            page: Mutex::default(),
+        };
+        Ok(latest.insert(Arc::new(reading)).clone())
+    }
+}
+
+impl Reading {
+    async fn changes(&self, app: &Shared, after: ChangeCursor) -> Result<Arc<Delivery>, Problem> {
+        let gone = |detail| Problem::new(Code::ChangesPruned, detail);
+        if !self.head.knows(&after) {
+            return Err(gone(
+                "the cursor is newer than the log: get a new cursor, and read all records again",
+            ));
+        }
+        let page = self.page(after).await;
+        let read = async {
+            let Some(changes) = app.inventory.changes(&page.after, &self.head).await? else {
+                return Ok(None);
+            };
+            let items = changes.items.into_iter().map(Into::into).collect();
+            Ok(Some(Delivery::new(items, changes.next)))
+        };
+        let changes = page.changes.get_or_try_init(|| app.read(read)).await?;
+        changes.clone().ok_or_else(|| {
+            gone("changes after the cursor were pruned: get a new cursor, and read all records again")
+        })
+    }
+
+    async fn page(&self, after: ChangeCursor) -> Arc<Page> {
+        let mut page = self.page.lock().await;
+        if page.after != after {
+            *page = Arc::new(Page {
+                after,
+                changes: OnceCell::new(),
+            });
+        }
+        page.clone()
+    }
+}
+
+/// Keeps the stored head up to date until the service ends. So the first consumer does not have to read a long log.
+pub(in crate::service) async fn keep_head(store: Arc<Store>, closing: CancellationToken) {
+    let mut head = Head::default();
+    while store.has_log_gaps()
+        && closing
+            .run_until_cancelled(sleep(IDLE_PAUSE))
+            .await
+            .is_some()
+    {
+        match closing.run_until_cancelled(store.feed_head(&head)).await {
+            Some(Ok(newer)) => head = newer,
+            Some(Err(error)) => tracing::debug!(%error, "cannot move the head of the change feed"),
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! The error answers in the OpenAPI description.
+
+use utoipa::openapi::{
+    ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Response as Documented,
+    ResponseBuilder, Type,
+};
+
+use crate::service::problem::ProblemCode;
+use crate::service::problem::{MEDIA_TYPE, Problem};
+use crate::service::server::guard::HEALTH;
+
+/// Adds the possible errors of each request to its description.
+pub(in crate::service::api) fn describe(description: &mut OpenApi) {
+    for (path, item) in &mut description.paths.paths {
+        for operation in [&mut item.get, &mut item.put, &mut item.post]
+            .into_iter()
+            .flatten()
+        {
+            let mut statuses = vec![500];
+            if !HEALTH.contains(&path.as_str()) {
+                statuses.extend([401, 403, 421, 503]);
+            }
+            if path.contains('{') {
+                statuses.push(404);
+            }
+            statuses.extend((path == "/v1/changes").then_some(410));
+            if operation.parameters.is_some() || operation.request_body.is_some() {
+                statuses.push(422);
+            }
+            if operation.request_body.is_some() {
+                statuses.extend([400, 404, 408, 409, 413, 415]);
+            }
+            for status in statuses {
+                let problem = || RefOr::T(document(status));
+                operation
+                    .responses
+                    .responses
+                    .entry(status.to_string())
+                    .or_insert_with(problem);
+            }
+        }
+    }
+}
+
+fn document(status: u16) -> Documented {
+    let code = ProblemCode::all()
+        .into_iter()
+        .find(|code| code.status() == status);
+    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body()));
+    let content = ContentBuilder::new()
+        .schema(Some(Ref::from_schema_name("Problem")))
+        .example(example)
+        .build();
+    let response = ResponseBuilder::new()
+        .description(meanings(status))
+        .content(MEDIA_TYPE, content);
+    let header = |kind: Type, text: &str| {
+        HeaderBuilder::new()
+            .schema(Some(ObjectBuilder::new().schema_type(kind)))
+            .description(Some(text))
+            .build()
+    };
+    match status {
+        503 => response.header(
+            "retry-after",
+            header(Type::Integer, "After how many seconds to try again"),
+        ),
+        401 => response.header("www-authenticate", header(Type::String, "Always `Bearer`")),
+        _ => response,
+    }
+    .build()
+}
+
+/// Every code with this status, and its meaning.
+fn meanings(status: u16) -> String {
+    ProblemCode::all()
+        .into_iter()
+        .filter(|code| code.status() == status)
+        .map(|code| format!("`{}`: {}", code.name(), code.meaning()))
+        .collect::<Vec<_>>()
+        .join("; ")
+}

@@ -1,0 +1,174 @@
+//! Reads the JSON body of a request, within the limits for its size and its time.
+
+use axum::Json;
+use axum::extract::rejection::JsonRejection;
+use axum::extract::{FromRequest, Request};
+use axum::http::HeaderMap;
+use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
+use futures_util::StreamExt as _;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::sync::OwnedSemaphorePermit;
+use utoipa::ToSchema;
+
+use super::fields;
+use crate::service::api::lines;
+use crate::service::app::App;
+use crate::service::problem::{Code, Problem};
+use crate::service::server::memory::Allowance;
+
+/// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
+const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
+
+/// Windows programs begin UTF-8 with these bytes.
+const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
+
+/// A JSON body that arrived in time, and the write permit of its request. The request takes the permit before its first
+/// byte is read, so slow bodies count as work.
+pub(in crate::service::api) struct Body<T>(
+    pub(in crate::service::api) T,
+    pub(in crate::service::api) OwnedSemaphorePermit,
+);
+
+impl<T: DeserializeOwned + ToSchema> FromRequest<App> for Body<T> {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
+        let permit = app.permit_write()?;
+        check_headers(request.headers())?;
+        fields::refuse_in_query::<T>(request.uri())?;
+        let read = read(request, app.settings.body_limit);
+        let bytes = tokio::time::timeout(app.settings.request_timeout, read)
+            .await
+            .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
+        let text = utf8(&bytes)?;
+        let body = parse(text)?;
+        if may_have_unnamed_list(text) {
+            refuse_fields_by_position(&parse(text)?)?;
+        }
+        Ok(Self(body, permit))
+    }
+}
+
+fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
+    let text = |name| {
+        let value = headers.get(name).and_then(|value| value.to_str().ok());
+        value.unwrap_or_default().to_ascii_lowercase()
+    };
+    let content_type = text(CONTENT_TYPE);
+    let media_type = content_type.split(';').next().unwrap_or_default().trim();
+    let subtype = media_type.strip_prefix("application/");
+    if !subtype.is_some_and(|subtype| subtype == "json" || subtype.ends_with("+json")) {
+        let detail = "the header `Content-Type: application/json` is needed";
+        return Err(Problem::new(Code::UnsupportedMediaType, detail));
+    }
+    let encodings = text(CONTENT_ENCODING);
+    let mut encodings = encodings.split(',').map(str::trim);
+    match encodings.find(|encoding| COMPRESSIONS.contains(encoding)) {
+        Some(compression) => Err(compressed(compression)),
+        None => Ok(()),
+    }
+}
+
+/// Copies the body into one buffer. To keep its parts would keep a buffer of the connection for each.
+async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
+    let too_large = || {
+        let detail = format!("the body has more than {limit} bytes");
+        Problem::new(Code::PayloadTooLarge, detail)
+    };
+    let announced = request.headers().get(CONTENT_LENGTH);
+    let announced = announced.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
+    if announced.is_some_and(|length| length > limit) {
+        return Err(too_large());
+    }
+    let allowance = request.extensions().get::<Allowance>().cloned();
+    let mut parts = request.into_body().into_data_stream();
+    let mut bytes = Vec::new();
+    while let Some(part) = parts.next().await {
+        let part = part.map_err(|error| {
+            let detail = format!("the body cannot be read: {error}");
+            Problem::new(Code::InvalidJson, detail)
+        })?;
+        if bytes.len() + part.len() > limit {
+            return Err(too_large());
+        }
+        bytes.extend_from_slice(&part);
+        if let Some(allowance) = &allowance {
+            allowance.grow_to(bytes.capacity())?;
+        }
+    }
+    Ok(bytes)
+}
+
+/// Drops a byte order mark. Refuses other encodings that the first bytes reveal.
+fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
+    match bytes {
+        [0x1F, 0x8B, ..] => Err(compressed("gzip")),
+        [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
+            let detail = "the body is UTF-16; send it as UTF-8";
+            Err(Problem::new(Code::UnsupportedMediaType, detail))
+        }
+        _ => Ok(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)),
+    }
+}
+
+fn compressed(compression: &str) -> Problem {
+    let detail = format!("the body is compressed with {compression}; send it uncompressed");
+    Problem::new(Code::UnsupportedMediaType, detail)
+}
+
+fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
+    if let Ok(body) = serde_json::from_slice(text) {
+        return Ok(body);
+    }
+    // axum's parser names the path of a mistake, and is slower for it.
+    match Json::from_bytes(text) {
+        Ok(Json(body)) => Ok(body),
+        Err(JsonRejection::JsonDataError(error)) => Err(lines::invalid_body(&error.body_text())),
+        Err(error) => Err(Problem::new(Code::InvalidJson, error.body_text())),
+    }
+}
+
+/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further look then.
+fn may_have_unnamed_list(text: &[u8]) -> bool {
+    let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
+    before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
+}
+
+/// Refuses a list in place of the body or of one of its lines. serde would fill the fields in their order.
+fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
+    let refused = |place: &str| {
+        let detail = format!("{place} is a list; expected a JSON object with named fields");
+        Problem::invalid(detail)
+    };
+    let Some(fields) = body.as_object() else {
+        return Err(refused("the body"));
+    };
+    for (name, field) in fields {
+        let mut lines = field.as_array().into_iter().flatten();
+        if let Some(index) = lines.position(Value::is_array) {
+            return Err(refused(&format!("{name}[{index}]")).in_line(index + 1));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_list_that_is_the_value_of_a_field_needs_no_further_look() {
+        for named in ["{}", r#"{"lines": [{"warehouse_ids" :  [1, 2]}]}"#] {
+            assert!(!may_have_unnamed_list(named.as_bytes()), "{named}");
+        }
+        for unnamed in [
+            "[1]",
+            " [1]",
+            r#"{"lines": [ [1]]}"#,
+            r#"{"lines": [{}, [1]]}"#,
+        ] {
+            assert!(may_have_unnamed_list(unnamed.as_bytes()), "{unnamed}");
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! The id of a request, which its body or the header `Idempotency-Key` gives.
+
+use std::convert::Infallible;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use axum::http::{HeaderName, HeaderValue};
+use utoipa::IntoParams;
+
+use crate::domain::request::RequestId;
+use crate::service::problem::Problem;
+
+const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
+
+/// The header for the request id, if the body has none.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "only described")]
+pub(in crate::service::api) struct IdempotencyKey {
+    /// The request id, unless it is in the body. Quotes are a part of it, unless the body has the same id without them.
+    #[param(
+        rename = "idempotency-key",
+        min_length = 1,
+        max_length = 64,
+        pattern = "^[!-~]+$"
+    )]
+    idempotency_key: Option<String>,
+}
+
+/// The values of that header in a request.
+pub(in crate::service::api) struct SentKeys(Vec<HeaderValue>);
+
+impl<S: Sync> FromRequestParts<S> for SentKeys {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self(
+            parts.headers.get_all(HEADER).iter().cloned().collect(),
+        ))
+    }
+}
+
+impl SentKeys {
+    /// The request id, from the body or the header. It is required, because many clients repeat a request automatically
+    /// after a 503, and would change the stock twice.
+    pub(in crate::service::api) fn request_id(
+        &self,
+        body: Option<&str>,
+    ) -> Result<RequestId, Problem> {
+        let header = self.0.first().map(|key| key.to_str().unwrap_or_default());
+        let differ = |(body, header)| !is_key_of(body, header);
+        if self.0.len() > 1 || body.zip(header).is_some_and(differ) {
+            return Err(Problem::invalid(
+                "`request_id` and the header `Idempotency-Key` have different ids",
+            ));
+        }
+        let id = body.or(header).ok_or_else(|| {
+            Problem::invalid("a `request_id` is needed, or the header `Idempotency-Key`")
+        })?;
+        Ok(RequestId::new(id)?)
+    }
+}
+
+/// Whether the header `Idempotency-Key` names this id: as it is, or in quotes, as the IETF's draft writes it.
+fn is_key_of(id: &str, header: &str) -> bool {
+    let escaped = || id.replace('\\', "\\\\").replace('"', "\\\"");
+    header == id || header == format!("\"{}\"", escaped())
+}

@@ -1,0 +1,261 @@
+//! Numbers in bodies. Clients may write them as strings of digits, because JavaScript rounds large numbers.
+
+use std::fmt;
+
+use serde::de::{Error, Unexpected, Visitor};
+use serde::{Deserialize, Deserializer};
+use utoipa::openapi::schema::{KnownFormat, SchemaFormat};
+use utoipa::openapi::{ObjectBuilder, OneOfBuilder, RefOr, Schema, Type};
+use utoipa::{PartialSchema, ToSchema};
+
+use crate::domain::operation::{Id, MAX_INTEGER, Quantity};
+use crate::domain::request::OrderId;
+use crate::service::problem::{Code, Problem};
+
+/// How many characters of an invalid number its error quotes.
+const QUOTED: usize = 30;
+
+/// Any JSON number, or a string of digits. Later checks refuse invalid ones with the code of their field.
+///
+/// OpenAPI describes it as a quantity, or as an [`IdInput`].
+#[derive(Debug)]
+pub(super) enum Number {
+    Whole(u64),
+    /// Negative, a fraction, or too large, as it is quoted in errors.
+    Other(String),
+}
+
+impl Number {
+    /// The number as a quantity.
+    pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
+        let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
+        let refused = || self.refusal("the quantity", MAX_INTEGER);
+        quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, refused()))
+    }
+
+    /// The number as the units that must stay available.
+    pub(super) fn keep(&self) -> Result<Quantity, Problem> {
+        let units = self.whole().and_then(|units| Quantity::new(units).ok());
+        units.ok_or_else(|| Problem::invalid(self.refusal("keep", MAX_INTEGER)))
+    }
+
+    /// The number as an id.
+    pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
+        let id = self.whole().and_then(|number| Id::new(number).ok());
+        id.ok_or_else(|| Problem::invalid(self.refusal(name, Id::MAX.get())))
+    }
+
+    /// A whole number up to 2^53 − 1.
+    pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
+        let number = self.whole().filter(|number| *number <= MAX_INTEGER);
+        number.ok_or_else(|| Problem::invalid(self.refusal(name, MAX_INTEGER)))
+    }
+
+    fn whole(&self) -> Option<u64> {
+        match self {
+            Self::Whole(number) => Some(*number),
+            Self::Other(_) => None,
+        }
+    }
+
+    fn refusal(&self, name: &str, most: u64) -> String {
+        let written = match self {
+            Self::Whole(number) => &number.to_string(),
+            Self::Other(written) => written,
+        };
+        format!("{name} is not a whole number from 0 to {most}: {written}")
+    }
+}
+
+/// The id in a field that may be left out.
+pub(super) fn optional_id(number: Option<&Number>, name: &str) -> Result<Option<u64>, Problem> {
+    number.map(|number| Ok(number.id(name)?.get())).transpose()
+}
+
+impl<'de> Deserialize<'de> for Number {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(NumberVisitor)
+    }
+}
+
+struct NumberVisitor;
+
+impl Visitor<'_> for NumberVisitor {
+    type Value = Number;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a number, or a string of digits")
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Number, E> {
+        Ok(Number::Whole(number))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Number, E> {
+        Ok(u64::try_from(number).map_or_else(|_| Number::Other(number.to_string()), Number::Whole))
+    }
+
+    /// JSON Schema also counts 3.0 as whole, and some languages send it. Above 2^53 − 1 such a number may be rounded.
+    #[allow(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "every whole number up to 2^53 − 1 is exact"
+    )]
+    fn visit_f64<E>(self, number: f64) -> Result<Number, E> {
+        if number.fract() == 0.0 && (0.0..=MAX_INTEGER as f64).contains(&number) {
+            return Ok(Number::Whole(number as u64));
+        }
+        Ok(Number::Other(format!("{number:?}")))
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Number, E> {
+        let quoted = || text.chars().take(QUOTED).collect::<String>();
+        if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(E::invalid_value(Unexpected::Str(&quoted()), &self));
+        }
+        Ok(text
+            .parse()
+            .map_or_else(|_| Number::Other(quoted()), Number::Whole))
+    }
+}
+
+/// The id of an order: a string, or a whole number, which stands for its digits.
+#[derive(Debug)]
+pub(super) struct OrderIdInput(String);
+
+impl OrderIdInput {
+    pub(super) fn check(&self) -> Result<OrderId, Problem> {
+        Ok(OrderId::new(&self.0)?)
+    }
+}
+
+impl<'de> Deserialize<'de> for OrderIdInput {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OrderIdVisitor)
+    }
+}
+
+struct OrderIdVisitor;
+
+impl Visitor<'_> for OrderIdVisitor {
+    type Value = OrderIdInput;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string, or a whole number that is not negative")
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<OrderIdInput, E> {
+        Ok(OrderIdInput(number.to_string()))
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<OrderIdInput, E> {
+        Ok(OrderIdInput(text.to_owned()))
+    }
+}
+
+/// Describes a [`Number`] that is the id of a variant, a warehouse or a product.
+pub(super) struct IdInput;
+
+impl PartialSchema for IdInput {
+    fn schema() -> RefOr<Schema> {
+        let about = "An id. Send one above 2^53 − 1 as a string if your language would round it.";
+        either(about, integer().maximum(Some(Id::MAX.get())), digits())
+    }
+}
+
+impl PartialSchema for Number {
+    fn schema() -> RefOr<Schema> {
+        let about = "A whole number, or a string of its digits.";
+        either(about, integer().maximum(Some(MAX_INTEGER)), digits())
+    }
+}
+
+impl PartialSchema for OrderIdInput {
+    fn schema() -> RefOr<Schema> {
+        let text = string("^[!-~]+$").min_length(Some(1)).max_length(Some(64));
+        either(
+            "The id of an order. A number stands for its digits.",
+            integer(),
+            text,
+        )
+    }
+}
+
+impl ToSchema for IdInput {}
+
+impl ToSchema for Number {
+    fn name() -> std::borrow::Cow<'static, str> {
+        "NumberInput".into()
+    }
+}
+
+impl ToSchema for OrderIdInput {}
+
+fn either(about: &str, integer: ObjectBuilder, string: ObjectBuilder) -> RefOr<Schema> {
+    let either = OneOfBuilder::new().item(integer).item(string);
+    Schema::OneOf(either.description(Some(about)).examples([1]).build()).into()
+}
+
+fn integer() -> ObjectBuilder {
+    ObjectBuilder::new()
+        .schema_type(Type::Integer)
+        .format(Some(SchemaFormat::KnownFormat(KnownFormat::Int64)))
+        .minimum(Some(0))
+}
+
+fn digits() -> ObjectBuilder {
+    string("^[0-9]+$")
+}
+
+fn string(pattern: &str) -> ObjectBuilder {
+    ObjectBuilder::new()
+        .schema_type(Type::String)
+        .pattern(Some(pattern))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn number(text: &str) -> Number {
+        serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn whole_numbers_are_taken_however_they_are_written() {
+        for (text, expected) in [
+            ("0", 0),
+            ("3.0", 3),
+            ("1e2", 100),
+            ("9007199254740991", MAX_INTEGER),
+            ("-0", 0),
+            ("\"007\"", 7),
+        ] {
+            assert_eq!(number(text).get("it").ok(), Some(expected), "{text}");
+        }
+        for text in [
+            "-1",
+            "1.5",
+            "9007199254740992",
+            "1e300",
+            "18446744073709551615",
+            "99999999999999999999",
+            "\"99999999999999999999\"",
+        ] {
+            assert!(number(text).get("it").is_err(), "{text}");
+        }
+        for text in ["\"\"", "\"+1\"", "\" 1\"", "\"1.0\"", "null", "true", "[1]"] {
+            assert!(serde_json::from_str::<Number>(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn large_ids_are_exact_or_refused() {
+        for text in ["9223372036854775807", "\"9223372036854775807\""] {
+            assert_eq!(number(text).id("it").ok(), Some(Id::MAX));
+        }
+        for text in ["9223372036854775808", "1.23457e17", "9007199254740993.0"] {
+            assert!(number(text).id("it").is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,279 @@
+//! Changes: single operations, several operations all or nothing, and the answers to earlier requests.
+
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use axum::{Extension, Json};
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::answer::{Changed, Records};
+use super::input::{Body, IdempotencyKey, InPath, RecordPath, SentKeys};
+use super::lines::{NamedSkus, each_line, record_name, resolve};
+use super::numbers::{IdInput, Number, OrderIdInput};
+use super::operation::OperationName;
+use crate::domain::note::{Reason, Reference};
+use crate::domain::operation::StockKey;
+use crate::domain::request::{
+    Change, ExpiresIn, InvalidRequest, MAX_CHANGES, OrderId, Request, RequestId,
+};
+use crate::domain::unit_of_work::Answer;
+use crate::inventory::{Error, RecordName};
+use crate::service::app::App;
+use crate::service::problem::{Code, Problem};
+use crate::service::server::scope::check_lines;
+use crate::settings::Scope;
+
+/// The header with the request id, under which the log has the request.
+const REQUEST: HeaderName = HeaderName::from_static("stock-request-id");
+
+/// Says that the request had been carried out before.
+const REPLAYED: HeaderName = HeaderName::from_static("stock-replayed");
+
+pub(super) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(change_record))
+        .routes(routes!(change_records))
+        .routes(routes!(read_request))
+}
+
+/// Makes a type for the body of an operation: the given fields, and those of every operation.
+macro_rules! operation {
+    ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
+        #[derive(Debug, Deserialize, ToSchema)]
+        #[serde(deny_unknown_fields, expecting = "a JSON object")]
+        $(#[$about])*
+        pub(super) struct $name {
+            $($own)*
+            /// Number of units. For `reset` the counted stock, which may be 0.
+            quantity: Number,
+            /// The order. Needed to lock units for an order, and later to pay, cancel or ship exactly these units.
+            order_id: Option<OrderIdInput>,
+            /// Only for `lock` with an order: seconds until the units are available again if the order is not paid.
+            /// At most ten years.
+            expires_in: Option<Number>,
+            /// Change the record only if it still has this version.
+            version: Option<Number>,
+            /// Only for `reset`: change the record only if it still has this stock. For articles that sell while they are
+            /// counted.
+            expected_stock: Option<Number>,
+            /// Only for `lock`: refuse it if fewer units would stay available.
+            keep: Option<Number>,
+            /// Why the change is made. The log keeps it.
+            #[schema(min_length = 1, max_length = 32)]
+            reason: Option<String>,
+            /// The number of a document. The log keeps it.
+            #[schema(min_length = 1, max_length = 64)]
+            reference: Option<String>,
+        }
+
+        impl $name {
+            fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
+                let mut change = OperationName::parse(operation)?.change(key, self.quantity.quantity()?);
+                let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.get(name)).transpose();
+                change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
+                change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
+                change.version = number(&self.version, "version")?;
+                change.expected_stock = number(&self.expected_stock, "expected_stock")?;
+                change.keep = self.keep.as_ref().map(Number::keep).transpose()?;
+                change.reason = self.reason.as_deref().map(Reason::new).transpose()?;
+                change.reference = self.reference.as_deref().map(Reference::new).transpose()?;
+                Ok(change)
+            }
+        }
+    };
+}
+
+operation! {
+    /// An operation on one record.
+    #[schema(example = json!({"quantity": 2, "order_id": "42", "expires_in": 900, "request_id": "order-42-lock"}))]
+    NewOperation {
+        /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
+        #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")]
+        request_id: Option<String>,
+    }
+}
+
+operation! {
+    /// One of several operations. It needs either `sku` or `variant_id`.
+    Part {
+        #[schema(min_length = 1, max_length = 128)]
+        sku: Option<String>,
+        #[schema(value_type = Option<IdInput>)]
+        variant_id: Option<Number>,
+        /// The default is 0.
+        #[schema(value_type = Option<IdInput>)]
+        warehouse_id: Option<Number>,
+        #[schema(value_type = OperationName, example = "lock")]
+        operation: String,
+    }
+}
+
+impl Part {
+    fn record_name(&self) -> Result<RecordName, Problem> {
+        record_name(
+            self.sku.as_deref(),
+            self.variant_id.as_ref(),
+            self.warehouse_id.as_ref(),
+        )
+    }
+}
+
+/// A record and an operation.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+pub(super) struct OperationPath {
+    #[param(value_type = OperationName, example = "lock")]
+    operation: String,
+}
+
+/// Several operations, all or nothing.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, expecting = "a JSON object")]
+#[schema(example = json!({"request_id": "order-43-lock", "operations": [
+    {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
+pub(super) struct Batch {
+    /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
+    #[schema(
+        min_length = 1,
+        max_length = 64,
+        pattern = "^[!-~]+$",
+        example = "order-43-lock"
+    )]
+    request_id: Option<String>,
+    /// Carried out in this order.
+    #[schema(min_items = 1, max_items = 1000)]
+    operations: Vec<Part>,
+}
+
+/// Change a record
+///
+/// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it was refunded. `deduct`: it
+/// was shipped. `add`: goods were received. `remove`: available units are gone. `reset`: the stock was counted.
+///
+/// The change is on disk before the answer is sent. The exception is `STOCK_REPOSITORY=resident`,
+/// which answers a `lock` as soon as Redis has accepted it.
+#[utoipa::path(
+    post, path = "/v1/stocks/{variant_id}/{warehouse_id}/{operation}", tag = "operations",
+    params(RecordPath, OperationPath, IdempotencyKey),
+    request_body = NewOperation,
+    responses((status = 200, description = "The record after the change", body = Changed, headers(
+        ("stock-request-id" = String, description = "The id of this request in the change log"),
+        ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+    )))
+)]
+async fn change_record(
+    State(app): State<App>,
+    InPath(record): InPath<RecordPath>,
+    InPath(path): InPath<OperationPath>,
+    sent: SentKeys,
+    Body(new, permit): Body<NewOperation>,
+) -> Result<(HeaderMap, Json<Changed>), Problem> {
+    let id = sent.request_id(new.request_id.as_deref())?;
+    let request = Request::with_id(id.clone(), vec![new.change(record.key(), &path.operation)?]);
+    let orders = orders_of(&request);
+    let inventory = app.inventory.clone();
+    let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
+    let answer = app.carry_out(permit, id, work).await?;
+    let (headers, answer) = respond(&app, answer, orders, &NamedSkus::default()).await?;
+    Ok((
+        headers,
+        Json(Changed::new(answer).ok_or_else(Problem::internal)?),
+    ))
+}
+
+/// Change several records, all or nothing
+///
+/// The operations are carried out in their order, in one transaction.
+#[utoipa::path(
+    post, path = "/v1/operations", tag = "operations", params(IdempotencyKey), request_body = Batch,
+    responses((status = 200, description = "The record after each operation", body = Records, headers(
+        ("stock-request-id" = String, description = "The id of this request in the change log"),
+        ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+    )))
+)]
+async fn change_records(
+    State(app): State<App>,
+    sent: SentKeys,
+    scope: Option<Extension<Scope>>,
+    Body(batch, permit): Body<Batch>,
+) -> Result<(HeaderMap, Json<Records>), Problem> {
+    if let Some(Extension(scope)) = scope {
+        check_lines(scope, batch.operations.iter().map(|part| &*part.operation))?;
+    }
+    let id = sent.request_id(batch.request_id.as_deref())?;
+    let count = batch.operations.len();
+    if count > MAX_CHANGES {
+        return Err(InvalidRequest::Changes { count }.into());
+    }
+    let names = each_line(&batch.operations, Part::record_name)?;
+    let (keys, skus) = resolve(&app, &id, &names).await?;
+    let lines = batch.operations.iter().zip(&keys);
+    let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
+    let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;
+    let request = Request::with_id(id.clone(), changes);
+    let orders = orders_of(&request);
+    let inventory = app.inventory.clone();
+    let work = async move { inventory.apply(request).await };
+    let answer = app.carry_out(permit, id, work).await;
+    let answer = answer.map_err(|problem| skus.name_in(problem, &keys))?;
+    let (headers, answer) = respond(&app, answer, orders, &skus).await?;
+    Ok((headers, Json(answer)))
+}
+
+/// Get the answer to an earlier request
+///
+/// 404 means that the request was not carried out yet. It may still be in flight. To be sure, send the same request
+/// again.
+#[utoipa::path(
+    get, path = "/v1/requests/{request_id}", tag = "operations",
+    params(("request_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")),
+    responses((status = 200, description = "The record after each operation", body = Records))
+)]
+async fn read_request(
+    State(app): State<App>,
+    InPath(id): InPath<String>,
+) -> Result<Json<Records>, Problem> {
+    let id = RequestId::new(&id)?;
+    let answer = app.read(app.inventory.earlier_answer(&id)).await?;
+    let unknown = || Problem::new(Code::NotFound, "no request was carried out under this id");
+    Ok(Json(answer.ok_or_else(unknown)?.into()))
+}
+
+/// The order whose hold each change moves.
+fn orders_of(request: &Request) -> Vec<Option<OrderId>> {
+    let changes = request.changes.iter();
+    changes.map(|change| change.hold_of().cloned()).collect()
+}
+
+/// Returns the headers and the body of an answer. `orders` has the order of each of its records.
+pub(super) async fn respond(
+    app: &App,
+    answer: Answer,
+    orders: impl IntoIterator<Item = Option<OrderId>>,
+    skus: &NamedSkus,
+) -> Result<(HeaderMap, Records), Problem> {
+    let mut headers = HeaderMap::new();
+    // Ids are visible ASCII.
+    if let Ok(id) = HeaderValue::from_str(answer.request_id.as_str()) {
+        headers.insert(REQUEST, id);
+    }
+    headers.insert(
+        REPLAYED,
+        HeaderValue::from_static(if answer.replayed { "true" } else { "false" }),
+    );
+    let mut holds = None;
+    if answer.replayed {
+        let places = answer.records.iter().zip(orders);
+        let places = places
+            .filter_map(|(record, order)| Some((record.id, order?)))
+            .collect();
+        holds = Some(
+            app.read(Box::pin(app.inventory.present_holds(places)))
+                .await?,
+        );
+    }
+    let records = Records::new(answer.records, |record| skus.of(record.key).cloned(), holds);
+    Ok((headers, records))
+}

@@ -1,0 +1,100 @@
+//! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for lock nodes.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use futures_util::stream::{self, Stream};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::instance::Mode;
+use crate::service::app::App;
+use crate::service::control_room::Snapshot;
+use crate::service::problem::{Code, Problem};
+
+pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
+    let router = OpenApiRouter::new()
+        .routes(routes!(look))
+        .routes(routes!(watch));
+    if mode == Mode::Demo {
+        router.routes(routes!(hurt))
+    } else {
+        router
+    }
+}
+
+/// Get what the control room shows
+#[utoipa::path(get, path = "/v1/room", tag = "room",
+    responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
+async fn look(State(app): State<App>) -> Json<Arc<Snapshot>> {
+    Json(app.room.seen.borrow().clone())
+}
+
+/// Get what the control room shows, once a second
+///
+/// Server-sent events with the name `room`. The data of each is an answer of `/v1/room`.
+#[utoipa::path(get, path = "/v1/room/stream", tag = "room",
+    responses((status = 200, description = "An endless stream of events", body = String, content_type = "text/event-stream")))]
+async fn watch(
+    State(app): State<App>,
+) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
+    let permit = app.watch()?;
+    let (seen, closing) = (app.room.seen.clone(), app.closing.clone());
+    let events = stream::unfold((seen, true), move |(mut seen, is_first)| {
+        let closing = closing.clone();
+        let _ = &permit;
+        async move {
+            if !is_first {
+                tokio::select! {
+                    // The last snapshot is sent, too.
+                    biased;
+                    changed = seen.changed() => changed.ok()?,
+                    () = closing.cancelled() => return None,
+                }
+            }
+            let snapshot = seen.borrow_and_update().clone();
+            // Numbers and texts can always be serialised.
+            let event = Event::default().event("room").json_data(&*snapshot).ok()?;
+            Some((Ok(event), (seen, false)))
+        }
+    });
+    Ok(Sse::new(events).keep_alive(KeepAlive::default()))
+}
+
+/// Make a lock node fail, or start it again
+///
+/// In the demo only. `freeze`: the node stops answering. `unfreeze`: it answers again. `kill`: it ends. `restart`: it
+/// starts again without its data.
+#[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", tag = "room",
+    params(("number" = usize, Path, minimum = 1, example = 1),
+        ("action" = String, Path, pattern = "^(freeze|unfreeze|kill|restart)$", example = "freeze")),
+    responses((status = 204, description = "Done")))]
+async fn hurt(
+    State(app): State<App>,
+    Path((number, action)): Path<(String, String)>,
+) -> Result<StatusCode, Problem> {
+    let local = &app.inventory.instance().locks().local;
+    let index = number
+        .parse::<usize>()
+        .ok()
+        .and_then(|number| number.checked_sub(1));
+    let node = index.and_then(|index| local.get(index));
+    let node = node.ok_or_else(|| Problem::new(Code::NotFound, "no such lock node"))?;
+    match action.as_str() {
+        "freeze" => node.hang(),
+        "unfreeze" => node.resume(),
+        "kill" => node.kill(),
+        "restart" => node.restart(false),
+        _ => {
+            return Err(Problem::invalid(
+                "unknown action; use freeze, unfreeze, kill or restart",
+            ));
+        }
+    }
+    app.room.demo.send_modify(|_| ());
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,204 @@
+//! Reads and lists records, their change log, and holds.
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::{HeaderName, HeaderValue};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::answer::{HoldItem, List, LogItem};
+use super::input::{InPath, InQuery, PageQuery, RecordPath, id, ids, limit};
+use crate::domain::operation::Id;
+use crate::inventory::Selection;
+use crate::service::app::App;
+use crate::service::problem::Problem;
+use crate::service::record::Record;
+use crate::store::PageSize;
+
+/// The header with the cache level that had the record.
+const CACHE: HeaderName = HeaderName::from_static("x-cache");
+
+pub(super) fn router() -> OpenApiRouter<App> {
+    OpenApiRouter::new()
+        .routes(routes!(read_record, super::creation::put_record))
+        .routes(routes!(list_records, super::creation::create_records))
+        .routes(routes!(list_logs))
+        .routes(routes!(list_open_holds))
+        .routes(routes!(list_holds))
+        .merge(super::changes::router())
+}
+
+/// Get a record
+#[utoipa::path(
+    get, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath),
+    responses((status = 200, description = "The record", body = Record, headers(
+        ("x-cache" = String, description = "Where the record was read: local, redis or database")
+    )))
+)]
+async fn read_record(
+    State(app): State<App>,
+    InPath(record): InPath<RecordPath>,
+) -> Result<Response, Problem> {
+    let read = app.read(app.inventory.read(record.key())).await?;
+    app.room.requests.saw(&read.record);
+    let level = HeaderValue::from_static(read.level.name());
+    Ok(([(CACHE, level)], Json(Record::from(read.record))).into_response())
+}
+
+/// The parameters of a list of records.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ListQuery {
+    /// Lists the variant with this SKU.
+    #[param(min_length = 1, max_length = 128)]
+    sku: Option<String>,
+    /// Lists this variant.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    variant_id: Option<Id>,
+    /// Lists all variants of this product.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    product_id: Option<Id>,
+    /// Lists these variants, separated by commas, in the warehouse `warehouse_id`.
+    #[param(value_type = Option<Vec<u64>>, style = Form, explode = false, min_items = 1, max_items = 1000)]
+    #[serde(default, deserialize_with = "ids")]
+    variant_ids: Option<Vec<Id>>,
+    /// Leaves out the records of other warehouses. With `variant_ids` the default is 0.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    warehouse_id: Option<Id>,
+    /// Lists records with fewer available units than this.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    available_below: Option<Id>,
+    /// The `next_cursor` of the previous page.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    cursor: Option<Id>,
+    /// Maximum number of items. The default is 100.
+    #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
+    #[serde(default, deserialize_with = "limit")]
+    limit: PageSize,
+}
+
+impl ListQuery {
+    fn selection(&self) -> Result<Selection, Problem> {
+        let variants = |ids: &Vec<Id>| Selection::variants(ids.iter().map(|id| id.get()));
+        let selections = [
+            self.sku.as_deref().map(Selection::sku),
+            self.variant_id.map(Id::get).map(Selection::variant),
+            self.variant_ids.as_ref().map(variants),
+            self.product_id.map(Id::get).map(Selection::product),
+            self.available_below
+                .map(Id::get)
+                .map(Selection::available_below),
+        ];
+        let mut selections = selections.into_iter().flatten();
+        let selection = selections.next().unwrap_or_else(Selection::all);
+        if selections.next().is_some() {
+            let detail =
+                "use only one of sku, variant_id, variant_ids, product_id and available_below";
+            return Err(Problem::invalid(detail));
+        }
+        Ok(match self.warehouse_id {
+            Some(warehouse_id) => selection.warehouse(warehouse_id.get()),
+            None => selection,
+        })
+    }
+}
+
+/// List records
+///
+/// Lists all records, or those of a SKU, of a variant, of a product, of several variants, or with few available units.
+/// `warehouse_id` narrows each of these lists. A page of `available_below` examines at most 20,000 records, so it can
+/// be short or empty although `next_cursor` is not null.
+#[utoipa::path(
+    get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
+    responses((status = 200, description = "A page of records", body = List<Record>))
+)]
+async fn list_records(
+    State(app): State<App>,
+    InQuery(query): InQuery<ListQuery>,
+) -> Result<Json<List<Record>>, Problem> {
+    let selection = query.selection()?;
+    let page = app
+        .inventory
+        .list(&selection, query.cursor.map(Id::get), query.limit);
+    Ok(Json(app.read(page).await?.into()))
+}
+
+/// List the changes of a record, newest first
+#[utoipa::path(
+    get, path = "/v1/stocks/{variant_id}/{warehouse_id}/logs", tag = "stocks", params(RecordPath, PageQuery),
+    responses((status = 200, description = "A page of changes", body = List<LogItem>))
+)]
+async fn list_logs(
+    State(app): State<App>,
+    InPath(record): InPath<RecordPath>,
+    InQuery(page): InQuery<PageQuery>,
+) -> Result<Json<List<LogItem>>, Problem> {
+    let page = app
+        .inventory
+        .log(record.key(), page.cursor.map(Id::get), page.limit);
+    Ok(Json(app.read(page).await?.into()))
+}
+
+/// List the open holds of a record, newest first
+#[utoipa::path(
+    get, path = "/v1/stocks/{variant_id}/{warehouse_id}/holds", tag = "stocks", params(RecordPath, PageQuery),
+    responses((status = 200, description = "A page of holds", body = List<HoldItem>))
+)]
+async fn list_open_holds(
+    State(app): State<App>,
+    InPath(record): InPath<RecordPath>,
+    InQuery(page): InQuery<PageQuery>,
+) -> Result<Json<List<HoldItem>>, Problem> {
+    let page = app
+        .inventory
+        .open_holds(record.key(), page.cursor.map(Id::get), page.limit);
+    Ok(Json(app.read(page).await?.into()))
+}
+
+/// The parameters of the list of an order's holds.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(super) struct HoldsQuery {
+    /// Leaves out the holds in other warehouses.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    warehouse_id: Option<Id>,
+    /// The `next_cursor` of the previous page.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "id")]
+    cursor: Option<Id>,
+    /// Maximum number of items. The default is 100.
+    #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 100)]
+    #[serde(default, deserialize_with = "limit")]
+    limit: PageSize,
+}
+
+/// List the units that are locked or reserved for an order, newest first
+///
+/// Includes closed and expired holds.
+#[utoipa::path(
+    get, path = "/v1/orders/{order_id}/holds", tag = "orders",
+    params(("order_id" = String, Path, min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "42"), HoldsQuery),
+    responses((status = 200, description = "A page of holds", body = List<HoldItem>))
+)]
+async fn list_holds(
+    State(app): State<App>,
+    InPath(order): InPath<String>,
+    InQuery(query): InQuery<HoldsQuery>,
+) -> Result<Json<List<HoldItem>>, Problem> {
+    let (warehouse_id, cursor) = (query.warehouse_id.map(Id::get), query.cursor.map(Id::get));
+    let page = app
+        .inventory
+        .order_holds(&order, warehouse_id, cursor, query.limit);
+    Ok(Json(app.read(page).await?.into()))
+}

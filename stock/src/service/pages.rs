@@ -1,0 +1,85 @@
+//! The pages: the control room with its views of records and orders, and the page for trying requests. Their files are
+//! part of the program, and they load nothing from other hosts.
+
+use axum::Router;
+use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
+use axum::response::Html;
+use axum::routing::get;
+use serde_json::Value;
+use utoipa_swagger_ui::{Config, SwaggerUi};
+
+use super::app::App;
+
+/// The path of each file, and its text. They need no token: the page asks for it before it reads any data.
+pub(super) const FILES: [(&str, &str); 14] = [
+    ("/", include_str!("pages/room.html")),
+    ("/room.css", include_str!("pages/room.css")),
+    ("/room.js", include_str!("pages/room.js")),
+    ("/room.svg", include_str!("pages/room.svg")),
+    ("/views.css", include_str!("pages/views.css")),
+    ("/js/api.js", include_str!("pages/js/api.js")),
+    ("/js/chart.js", include_str!("pages/js/chart.js")),
+    ("/js/dom.js", include_str!("pages/js/dom.js")),
+    ("/js/order.js", include_str!("pages/js/order.js")),
+    ("/js/parts.js", include_str!("pages/js/parts.js")),
+    ("/js/record.js", include_str!("pages/js/record.js")),
+    ("/js/search.js", include_str!("pages/js/search.js")),
+    ("/js/table.js", include_str!("pages/js/table.js")),
+    ("/js/views.js", include_str!("pages/js/views.js")),
+];
+
+/// The page may only load files and data from this service, and no other website may embed it.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+/// All pages. `description` is the OpenAPI description.
+pub(super) fn router(description: Value) -> Router<App> {
+    control_room().merge(docs(description))
+}
+
+/// Whether a path belongs to a page, or to the description of the service.
+pub(super) fn contains(path: &str) -> bool {
+    FILES.iter().any(|(file, _)| *file == path)
+        || path == "/openapi.json"
+        || path == "/docs"
+        || path.starts_with("/docs/")
+}
+
+/// `/openapi.json` and `/docs`. The HTML is ours, so that it fits on phones.
+fn docs(description: Value) -> Router<App> {
+    let config = Config::default()
+        .validator_url("none")
+        .persist_authorization(true)
+        .use_base_layout();
+    let assets = SwaggerUi::new("/docs/assets")
+        .external_url_unchecked("/openapi.json", description)
+        .config(config);
+    let page = get(Html(include_str!("pages/docs.html")));
+    Router::from(assets)
+        .route("/docs", page.clone())
+        .route("/docs/", page.clone())
+        .route("/docs/index.html", page)
+}
+
+fn control_room() -> Router<App> {
+    FILES
+        .into_iter()
+        .fold(Router::new(), |router, (path, text)| {
+            let headers = [
+                (CONTENT_TYPE, content_type(path)),
+                // Another version of the program may have another page.
+                (CACHE_CONTROL, "no-cache"),
+                (CONTENT_SECURITY_POLICY, POLICY),
+            ];
+            router.route(path, get(move || async move { (headers, text) }))
+        })
+}
+
+fn content_type(path: &str) -> &'static str {
+    match path.rsplit_once('.') {
+        Some((_, "css")) => "text/css; charset=utf-8",
+        Some((_, "js")) => "text/javascript; charset=utf-8",
+        Some((_, "svg")) => "image/svg+xml",
+        _ => "text/html; charset=utf-8",
+    }
+}

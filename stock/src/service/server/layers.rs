@@ -1,0 +1,170 @@
+//! What every request passes on its way to a handler and back.
+//!
+//! It is a single layer of axum, because each layer copies the request and allocates a future.
+
+mod headers;
+mod meters;
+mod request_body;
+
+use std::convert::Infallible;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::{MatchedPath, Request, State};
+use axum::http::header::CONNECTION;
+use axum::http::{HeaderValue, Method, Version};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::FutureExt as _;
+use tower::{Layer as _, ServiceExt as _, service_fn};
+use tower_http::cors::CorsLayer;
+use tracing::{Instrument as _, Level, Span, field};
+
+use self::meters::Meters;
+use self::request_body::LentBody;
+use super::guard::{self, Guard};
+use super::memory::BodyMemory;
+use crate::metrics::Counted;
+use crate::service::app::App;
+use crate::service::problem::ProblemCode;
+use crate::service::problem::{self, Problem};
+use crate::settings::Token;
+
+/// The target of the log lines for single requests. Users name it in `RUST_LOG`, so it must not change.
+const LOG_TARGET: &str = "stock::service::layers";
+
+/// The state of the layer.
+#[derive(Debug)]
+pub(in crate::service) struct Front {
+    app: App,
+    guard: Guard,
+    /// Set if pages of other origins may read answers.
+    cross_origin: Option<CorsLayer>,
+    memory: BodyMemory,
+    meters: Meters,
+}
+
+impl Front {
+    pub(in crate::service) fn new(app: App, tokens: Vec<Token>) -> Self {
+        let origins = &app.settings.origins;
+        Self {
+            guard: Guard::new(&app.settings, tokens),
+            cross_origin: (!origins.is_empty()).then(|| guard::cross_origin(origins)),
+            memory: BodyMemory::new(app.settings.body_limit),
+            meters: Meters::new(),
+            app,
+        }
+    }
+
+    /// Lets the handler answer, if the request may pass. Every error becomes a problem.
+    async fn admit(&self, mut request: Request, next: Next) -> Response {
+        if let Err(problem) = self.guard.admit(&mut request) {
+            return problem.into_response();
+        }
+        match AssertUnwindSafe(next.run(request)).catch_unwind().await {
+            Ok(response) => problem::to_problem(response),
+            Err(_) => {
+                tracing::error!(target: LOG_TARGET, "a request panicked");
+                Problem::internal().into_response()
+            }
+        }
+    }
+
+    /// The same with the headers for other origins. Their preflight requests need no token.
+    async fn admit_with(&self, cors: &CorsLayer, request: Request, next: Next) -> Response {
+        let admit =
+            service_fn(|request| self.admit(request, next.clone()).map(Ok::<_, Infallible>));
+        cors.layer(admit).oneshot(request).await.into_response()
+    }
+}
+
+/// Answers a request to the open service.
+///
+/// If the rest of its body does not arrive in time, or the service is about to end, the answer says that the connection
+/// is closed. So a load balancer does not reuse it.
+pub(in crate::service) async fn serve(
+    State(front): State<Arc<Front>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let is_http1 = request.version() < Version::HTTP_2;
+    let visit = Visit::begin(&request, &front.meters);
+    let body = LentBody::of(&mut request, &front.memory);
+    let span = visit.span.clone();
+    let mut response = match &front.cross_origin {
+        Some(cors) => Box::pin(front.admit_with(cors, request, next).instrument(span)).await,
+        None => front.admit(request, next).instrument(span).await,
+    };
+    visit.end(&mut response, &front.meters);
+    let is_read = match body {
+        Some(body) => body.read_rest().await,
+        None => true,
+    };
+    if is_http1 && (!is_read || front.app.is_leaving()) {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
+    }
+    response
+}
+
+/// Answers a request that comes before the service is open.
+pub(in crate::service) async fn serve_early(request: Request, next: Next) -> Response {
+    let meters = Meters::new();
+    let visit = Visit::begin(&request, &meters);
+    let mut response = next.run(request).instrument(visit.span.clone()).await;
+    visit.end(&mut response, &meters);
+    response
+}
+
+/// What the log, the metrics and the headers of the answer need of a request.
+struct Visit {
+    id: HeaderValue,
+    span: Span,
+    method: Method,
+    route: Option<MatchedPath>,
+    is_docs: bool,
+    begun: Instant,
+    /// Also dropped if the client disconnects.
+    _in_flight: Counted,
+}
+
+impl Visit {
+    fn begin(request: &Request, meters: &Meters) -> Self {
+        let (method, path) = (request.method(), request.uri().path());
+        let id = headers::request_id(request.headers());
+        let span = tracing::error_span!(
+            target: LOG_TARGET,
+            "request",
+            id = id.to_str().unwrap_or_default(),
+            %method,
+            path,
+            status = field::Empty,
+            code = field::Empty,
+        );
+        Self {
+            id,
+            span,
+            method: method.clone(),
+            route: request.extensions().get().cloned(),
+            is_docs: path.starts_with("/docs"),
+            begun: Instant::now(),
+            _in_flight: meters.in_flight(),
+        }
+    }
+
+    fn end(self, response: &mut Response, meters: &Meters) {
+        let (status, took) = (response.status().as_u16(), self.begun.elapsed());
+        let code = response.extensions().get::<ProblemCode>();
+        let code = code.map(|code| code.name());
+        // A span formats its fields even if no line is written.
+        if tracing::enabled!(target: LOG_TARGET, Level::INFO) {
+            self.span.record("status", status).record("code", code);
+            let _entered = self.span.enter();
+            tracing::info!(target: LOG_TARGET, micros = took.as_micros(), "answered");
+        }
+        let route = self.route.as_ref().map(MatchedPath::as_str);
+        meters.answered(&self.method, route, status, code, took);
+        headers::complete(response.headers_mut(), self.id, self.is_docs);
+    }
+}

@@ -1,0 +1,81 @@
+//! A body that the handler only borrows. Its rest must be read afterwards, because the next request on the connection
+//! begins there.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::Request;
+use hyper::body::Frame;
+use parking_lot::Mutex;
+
+use crate::service::server::memory::{Allowance, BodyMemory};
+
+/// How long to wait for the rest of a body after the answer is known.
+const REST: Duration = Duration::from_secs(1);
+
+/// The body of a request that is being handled.
+pub(super) struct LentBody {
+    body: SharedBody,
+    /// The memory of the body counts until the answer, because the parsed request lives as long.
+    allowance: Allowance,
+}
+
+#[derive(Clone)]
+struct SharedBody(Arc<Mutex<Body>>);
+
+impl LentBody {
+    /// Lends its body to a request. `None` if it has none.
+    pub(super) fn of(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
+        if request.body().is_end_stream() {
+            return None;
+        }
+        let body = SharedBody(Arc::new(Mutex::new(std::mem::take(request.body_mut()))));
+        *request.body_mut() = Body::new(body.clone());
+        let allowance = memory.allowance();
+        request.extensions_mut().insert(allowance.clone());
+        Some(Self { body, allowance })
+    }
+
+    /// Reads what the handler has left. False if that does not arrive in time.
+    pub(super) async fn read_rest(self) -> bool {
+        let Self {
+            mut body,
+            allowance,
+        } = self;
+        drop(allowance);
+        if body.is_end_stream() {
+            return true;
+        }
+        let rest = async {
+            while let Some(Ok(_)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
+            {
+            }
+        };
+        tokio::time::timeout(REST, rest).await.is_ok()
+    }
+}
+
+impl HttpBody for SharedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let mut body = self.0.lock();
+        // hyper reports the end only after it was polled once more, which would suspend the request.
+        if body.is_end_stream() {
+            return Poll::Ready(None);
+        }
+        Pin::new(&mut *body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.0.lock().is_end_stream()
+    }
+}

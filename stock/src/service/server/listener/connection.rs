@@ -1,0 +1,157 @@
+//! Serves one connection, within the limits for its time and its memory.
+
+use std::convert::Infallible;
+use std::fmt::Display;
+use std::future::pending;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::http::{Request, Response, Version};
+use futures_util::TryFutureExt as _;
+use hyper::body::{Body as _, Incoming};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto::Builder;
+use metrics::gauge;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt as _;
+
+use super::activity::{Activity, AnswerBody};
+use super::slots::{Place, Places};
+use crate::metrics::Counted;
+use crate::service::server::guard::{HEALTH, Spare};
+
+/// How long a handshake and the head of the first request may take.
+const FIRST_HEAD: Duration = Duration::from_secs(15);
+
+/// How long an idle client has to confirm that its connection is closed.
+const LINGER: Duration = Duration::from_secs(1);
+
+/// How often the service checks that HTTP/2 clients are still there.
+const PING: Duration = Duration::from_secs(15);
+
+/// The most bytes of a head. It has room for a list of 1,000 ids in the URL.
+const HEAD: u16 = 32 * 1024;
+
+/// The most bytes of bodies that an HTTP/2 client may send before the service reads them.
+const WINDOW: u32 = 65_535;
+
+/// The most requests in flight on one HTTP/2 connection.
+const STREAMS: u32 = 32;
+
+/// An accepted connection.
+pub(super) struct Connection {
+    pub(super) router: Router,
+    pub(super) idle_timeout: Duration,
+    pub(super) places: Arc<Places>,
+    pub(super) place: Place,
+    pub(super) activity: Arc<Activity>,
+    /// Cancelled to close the connection after its requests in flight.
+    pub(super) closing: CancellationToken,
+}
+
+impl Connection {
+    /// Serves the connection to its end. Closes it if the first request does not come in time.
+    pub(super) async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
+        let _open = Counted::new(gauge!("stock_http_connections"));
+        // Answers are small, and clients wait for each.
+        let _ = stream.set_nodelay(true);
+        let served = async {
+            let Some(tls) = tls else {
+                return self.speak(stream).await;
+            };
+            // In a box, so that plain connections do not take the memory of TLS.
+            let secure = Box::pin(async {
+                match tls.accept(stream).await {
+                    Ok(stream) => self.speak(stream).await,
+                    Err(error) => ended(Err(error)),
+                }
+            });
+            secure.await;
+        };
+        let silent = async {
+            tokio::time::sleep(FIRST_HEAD).await;
+            if self.activity.has_asked() && !self.place.is_spare {
+                pending::<()>().await;
+            }
+        };
+        tokio::select! {
+            // A request that has arrived is read first.
+            biased;
+            () = served => {}
+            () = silent => tracing::debug!("a connection without a request was closed"),
+            () = self.places.displaced(&self.activity), if self.place.is_spare => {
+                tracing::debug!("a spare connection was closed for a newer one");
+            }
+        }
+    }
+
+    async fn speak(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+        let builder = self.builder();
+        let service = service_fn(|request| self.answer(request));
+        let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
+        let is_idle = tokio::select! {
+            biased;
+            result = connection.as_mut() => return ended(result),
+            () = self.closing.cancelled() => false,
+            // Half a head counts as idle, and so does an answer that the client does not take.
+            () = self.activity.idle_for(self.idle_timeout) => true,
+        };
+        connection.as_mut().graceful_shutdown();
+        tokio::select! {
+            result = connection => ended(result),
+            () = self.activity.idle_for(LINGER), if is_idle => {}
+        }
+    }
+
+    fn builder(&self) -> Builder<TokioExecutor> {
+        let mut builder = Builder::new(TokioExecutor::new());
+        builder
+            .http1()
+            .header_read_timeout(None)
+            .max_buf_size(HEAD.into())
+            .keep_alive(!self.place.is_spare);
+        builder
+            .http2()
+            .timer(TokioTimer::new())
+            .keep_alive_interval(PING)
+            .keep_alive_timeout(PING)
+            .max_header_list_size(HEAD.into())
+            .initial_connection_window_size(WINDOW)
+            .initial_stream_window_size(WINDOW)
+            .max_concurrent_streams(STREAMS);
+        builder
+    }
+
+    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a place of its own, because it
+    /// needs as much memory as a connection.
+    fn answer(
+        &self,
+        mut request: Request<Incoming>,
+    ) -> impl Future<Output = Result<Response<AnswerBody>, Infallible>> + use<> {
+        let is_further = request.version() == Version::HTTP_2 && self.activity.is_busy();
+        let place = is_further.then(|| self.places.try_take_regular()).flatten();
+        if self.place.is_spare || (is_further && place.is_none()) {
+            request.extensions_mut().insert(Spare);
+        }
+        if self.place.is_spare {
+            self.closing.cancel();
+        }
+        let is_probe = HEALTH.contains(&request.uri().path()) && request.body().is_end_stream();
+        let in_flight = self.activity.begin(is_probe, place);
+        let answered = self.router.clone().oneshot(request);
+        answered.map_ok(|answer| answer.map(|body| in_flight.until_end_of(body)))
+    }
+}
+
+/// After an error, the client has usually disconnected.
+fn ended(result: Result<(), impl Display>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "a connection ended early");
+    }
+}

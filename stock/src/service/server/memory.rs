@@ -1,0 +1,81 @@
+//! Limits the memory that the bodies of all requests take together.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio::sync::Semaphore;
+
+use crate::service::problem::Problem;
+
+/// The bytes that each body may take for itself. So large bodies cannot keep ordinary orders out.
+const OWN: usize = 8 * 1024;
+
+/// The bytes that larger bodies share.
+const SHARED: usize = 64 * 1024 * 1024;
+
+/// The memory for bodies, with a permit for each byte.
+#[derive(Debug, Clone)]
+pub(in crate::service) struct BodyMemory(Arc<Semaphore>);
+
+/// The part of that memory that one request has taken. The last clone returns it.
+#[derive(Debug, Clone)]
+pub(in crate::service) struct Allowance(Arc<Taken>);
+
+#[derive(Debug)]
+struct Taken {
+    from: BodyMemory,
+    bytes: AtomicUsize,
+}
+
+impl BodyMemory {
+    /// The largest body always fits, although a buffer grows to twice its length.
+    pub(in crate::service) fn new(body_limit: usize) -> Self {
+        let bytes = SHARED.max(body_limit.saturating_mul(2));
+        Self(Arc::new(Semaphore::new(bytes.min(Semaphore::MAX_PERMITS))))
+    }
+
+    pub(in crate::service) fn allowance(&self) -> Allowance {
+        Allowance(Arc::new(Taken {
+            from: self.clone(),
+            bytes: AtomicUsize::new(0),
+        }))
+    }
+}
+
+impl Allowance {
+    /// Takes what a buffer of this size needs, or refuses the request as `overloaded`.
+    pub(in crate::service) fn grow_to(&self, size: usize) -> Result<(), Problem> {
+        let Taken { from, bytes } = &*self.0;
+        let more = size.saturating_sub(OWN + bytes.load(Ordering::Relaxed));
+        if more > 0 {
+            let permits = u32::try_from(more).ok();
+            let permits = permits.and_then(|permits| from.0.try_acquire_many(permits).ok());
+            permits.ok_or_else(Problem::overloaded)?.forget();
+            bytes.fetch_add(more, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Taken {
+    fn drop(&mut self) {
+        self.from.0.add_permits(*self.bytes.get_mut());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_bodies_share_their_memory_and_small_ones_always_fit() {
+        let memory = BodyMemory::new(1024);
+        let large = memory.allowance();
+        large.grow_to(SHARED / 2).unwrap();
+        large.grow_to(OWN + SHARED).unwrap();
+        assert!(memory.allowance().grow_to(OWN).is_ok());
+        assert!(memory.allowance().grow_to(OWN + 1).is_err());
+        drop(large);
+        assert!(memory.allowance().grow_to(OWN + SHARED).is_ok());
+    }
+}

@@ -1,0 +1,88 @@
+//! What each scope of a token allows. Only `admin` may do what this file does not name.
+
+use axum::extract::{MatchedPath, Request};
+use axum::http::Method;
+
+use crate::service::problem::Problem;
+use crate::service::problem::ProblemCode;
+use crate::settings::Scope;
+
+/// The routes that `read` and `order` may get.
+const RECORDS: [&str; 2] = ["/v1/stocks", "/v1/stocks/{variant_id}/{warehouse_id}"];
+
+/// The routes that `order` may get, too.
+const ORDERS: [&str; 3] = [
+    "/v1/stocks/{variant_id}/{warehouse_id}/holds",
+    "/v1/orders/{order_id}/holds",
+    "/v1/requests/{request_id}",
+];
+
+/// The operations that `order` may carry out.
+const ORDER_OPERATIONS: [&str; 6] = ["lock", "unlock", "reserve", "release", "deduct", "extend"];
+
+/// Checks the method and the route of a request. [`check_lines`] checks its body.
+pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result<(), Problem> {
+    let route = request.extensions().get::<MatchedPath>();
+    let route = route.map_or("", MatchedPath::as_str);
+    let (method, path) = (request.method(), request.uri().path());
+    let is_get = method == Method::GET || method == Method::HEAD;
+    let is_allowed = match scope {
+        Scope::Admin => true,
+        Scope::Monitor => is_get,
+        Scope::Read => is_get && RECORDS.contains(&route),
+        Scope::Order if is_get => RECORDS.contains(&route) || ORDERS.contains(&route),
+        Scope::Order => method == Method::POST && changes_an_order(route, path),
+    };
+    if is_allowed {
+        return Ok(());
+    }
+    Err(forbidden(scope, &format!("{method} {path}")))
+}
+
+/// Checks the operation of each line of a basket.
+pub(in crate::service) fn check_lines<'a>(
+    scope: Scope,
+    operations: impl Iterator<Item = &'a str>,
+) -> Result<(), Problem> {
+    for (index, operation) in operations.enumerate() {
+        let is_allowed = match scope {
+            Scope::Admin => true,
+            Scope::Order => ORDER_OPERATIONS.contains(&operation),
+            Scope::Read | Scope::Monitor => false,
+        };
+        if !is_allowed {
+            let line = format!("`{operation}` in operations[{index}]");
+            return Err(forbidden(scope, &line).in_line(index + 1));
+        }
+    }
+    Ok(())
+}
+
+fn changes_an_order(route: &str, path: &str) -> bool {
+    if route == "/v1/operations" {
+        return true;
+    }
+    let Some((subject, _)) = route.rsplit_once('/') else {
+        return false;
+    };
+    let subjects = [
+        "/v1/stocks/{variant_id}/{warehouse_id}",
+        "/v1/orders/{order_id}",
+    ];
+    let operation = path.rsplit('/').next().unwrap_or_default();
+    subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation)
+}
+
+fn forbidden(scope: Scope, request: &str) -> Problem {
+    let allowed = match scope {
+        Scope::Read => "read and list records".to_owned(),
+        Scope::Order => format!(
+            "read records, holds and earlier requests, and {}",
+            ORDER_OPERATIONS.join(", ")
+        ),
+        Scope::Monitor => "send GET requests".to_owned(),
+        Scope::Admin => "do everything".to_owned(),
+    };
+    let detail = format!("{request} is forbidden: a token with the scope `{scope}` may {allowed}");
+    Problem::new(ProblemCode::Forbidden, detail)
+}

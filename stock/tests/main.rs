@@ -2,6 +2,7 @@
 //!
 //! Each tier is a folder, and the first lines of its module say what it needs. `cargo test` runs
 //! `standalone`. `cargo xtask test` runs the others too, each test in a process of its own.
+//! `checks` has the tests that run in several tiers.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
@@ -10,6 +11,8 @@
     allow(dead_code, reason = "the other tiers use the rest")
 )]
 mod support;
+
+mod checks;
 
 #[cfg(feature = "server-tests")]
 mod containers;

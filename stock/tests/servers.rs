@@ -3,9 +3,8 @@
 
 pub(crate) mod cache;
 mod compatibility;
-mod every_database;
 mod expiry;
-pub(crate) mod feed;
+mod feed;
 pub(crate) mod inventory;
 mod program;
 pub(crate) mod repository;

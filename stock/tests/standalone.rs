@@ -4,7 +4,6 @@
 mod cache;
 mod compatibility;
 mod domain;
-mod every_database;
 mod expiry;
 mod inventory;
 mod orders;

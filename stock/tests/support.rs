@@ -11,7 +11,6 @@ pub(crate) mod control_room;
 pub(crate) mod demo;
 #[cfg(feature = "server-tests")]
 pub(crate) mod deployment;
-pub(crate) mod every_database;
 pub(crate) mod expiry;
 pub(crate) mod failpoints;
 pub(crate) mod figures;
@@ -21,7 +20,6 @@ pub(crate) mod http;
 pub(crate) mod inventory;
 #[cfg(feature = "server-tests")]
 pub(crate) mod load;
-pub(crate) mod migrations;
 pub(crate) mod own_process;
 pub(crate) mod program;
 pub(crate) mod records;
@@ -33,6 +31,5 @@ pub(crate) mod seller;
 pub(crate) mod service;
 #[cfg(feature = "server-tests")]
 pub(crate) mod settled;
-pub(crate) mod suite;
 #[cfg(feature = "server-tests")]
 pub(crate) mod worker;

@@ -14,6 +14,7 @@ use testkit::documents::{Document, root};
 use testkit::eventually;
 
 use crate::support::http::http_client;
+use crate::support::program::STOCK;
 
 /// The token of the compose file.
 const TOKEN: &str = "for-a-machine-of-ones-own";
@@ -82,7 +83,7 @@ impl Project {
             self.dockerfile().await,
         )
         .unwrap();
-        std::fs::copy(env!("CARGO_BIN_EXE_stock"), place.join("stock")).unwrap();
+        std::fs::copy(STOCK, place.join("stock")).unwrap();
         let command = documented_command("docker compose up");
         // Compose 1 has no `--wait`.
         let args: Vec<_> = command
@@ -99,7 +100,7 @@ impl Project {
         let folder = self.context.path().join("host");
         std::fs::create_dir(&folder).unwrap();
         let mut ldd = Command::new("ldd");
-        ldd.arg(env!("CARGO_BIN_EXE_stock"));
+        ldd.arg(STOCK);
         for library in self
             .run(ldd)
             .await

@@ -2,7 +2,7 @@
 
 use testkit::SqlDatabase;
 
-use crate::support::migrations::{Empty, cut_off_each};
+use crate::checks::migrations::{Empty, cut_off_each};
 
 async fn empty() -> Empty {
     Empty::Server(Box::new(SqlDatabase::shared_mysql9().await.unwrap()))

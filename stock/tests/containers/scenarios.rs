@@ -2,6 +2,7 @@
 
 use testkit::{SqlDatabase, SqlServer};
 
+use crate::checks::repository::setups::residents::rush_without_waiting;
 use crate::servers::repository::baskets::instances_sell_out;
 use crate::servers::repository::combining::instances_of_both_kinds_come_and_go;
 use crate::servers::repository::lost_commits::{Apart, REDLOCK, ROW_LOCK};
@@ -49,4 +50,9 @@ async fn demo_on_mysql9() {
     let database = SqlDatabase::shared_mysql9().await.unwrap();
     let url = database.url();
     assert_only_the_first_oversold(&demo(&["--seconds", "3"], &[("DATABASE_URL", &url)]).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resident_rush_that_does_not_wait_for_the_log_sells_what_there_is() {
+    rush_without_waiting(&Backend::mysql9().await).await;
 }

@@ -8,8 +8,10 @@ use std::path::Path;
 use releases::site::Servers;
 use releases::{Release, conversation};
 
+use crate::support::program::STOCK;
+
 fn stock() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_stock"))
+    Path::new(STOCK)
 }
 
 async fn replay(servers: Servers) -> anyhow::Result<()> {

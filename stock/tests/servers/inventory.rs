@@ -6,9 +6,10 @@ use stock::store::PageSize;
 use stock::{Inventory, NewRecord, RecordName, Selection, cache};
 use testkit::{RedisServer, eventually};
 
+use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::cache::{SOON, settings};
-use crate::support::inventory::{a_refusal_names_its_line, open, the_largest_ids_stay_exact};
+use crate::support::inventory::open;
 
 fn address(redis: &RedisServer) -> RedisAddress {
     settings(redis).redis.unwrap()

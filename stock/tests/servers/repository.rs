@@ -8,4 +8,3 @@ pub(crate) mod lost_commits;
 mod repeats;
 pub(crate) mod stale_writers;
 pub(crate) mod stuck_rows;
-pub(crate) mod suite;

@@ -12,7 +12,6 @@ mod release;
 mod request_ids;
 mod restarts;
 mod rules;
-pub(crate) mod suite;
 mod sync;
 mod whole_orders;
 mod wrong_redis;

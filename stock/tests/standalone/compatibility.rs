@@ -6,8 +6,10 @@ use releases::script::{change, create, get};
 use releases::site::{Servers, Site};
 use releases::{Release, commands, conversation, programs};
 
+use crate::support::program::STOCK;
+
 fn stock() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_stock"))
+    Path::new(STOCK)
 }
 
 #[tokio::test]

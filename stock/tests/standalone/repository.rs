@@ -4,4 +4,3 @@ mod cancellation;
 mod failures;
 mod large_orders;
 mod leases;
-mod suite;

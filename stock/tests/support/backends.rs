@@ -8,6 +8,7 @@ use std::sync::Arc;
 use redlock::{Redlock, RestartGuard, SimNode};
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{AssertSqlSafe, Connection, Row};
+use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::settings::LEASE;
 use stock::store::{self, Access, DatabaseUrl, Store, StoreError, Writers};
@@ -60,6 +61,20 @@ impl Backend {
         rows.iter()
             .map(|row| row[0].as_ref().map(|number| number.parse().unwrap()))
             .collect()
+    }
+
+    /// Sets the fencing token in the row of a record.
+    pub(crate) async fn set_fence(&self, key: StockKey, fence: u64) {
+        let sql = format!(
+            "UPDATE product_stocks SET fence = {fence} WHERE variant_id = {}",
+            key.variant_id
+        );
+        self.by_hand(&sql).await;
+    }
+
+    /// Both repositories that write to the database.
+    pub(crate) fn both_repositories(&self) -> [Arc<dyn StockRepository>; 2] {
+        [self.row_lock(), self.redlocked(&sim_locks())]
     }
 
     pub(crate) fn row_lock(&self) -> Arc<dyn StockRepository> {

@@ -8,10 +8,11 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
+use crate::support::program::STOCK;
 use crate::support::service::Client;
 
 pub(crate) fn command(folder: &TempDir, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
+    let mut command = Command::new(STOCK);
     command
         .args(args)
         .current_dir(folder)

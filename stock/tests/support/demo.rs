@@ -5,9 +5,11 @@ use std::process::{Command, Output};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::AsyncBufReadExt as _;
 
+use crate::support::program::STOCK;
+
 /// Runs `stock demo` with these arguments, and with only these variables.
 pub(crate) async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
+    let mut command = Command::new(STOCK);
     command
         .arg("demo")
         .args(args)
@@ -97,7 +99,7 @@ impl Playing {
 
     /// Starts with further arguments, and with only these variables.
     pub(crate) fn with(args: &[&str], variables: &[(&str, &str)]) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
+        let mut command = Command::new(STOCK);
         command.args(["demo", "--seconds", "3600"]).args(args);
         command.env_clear().envs(variables.iter().copied());
         command

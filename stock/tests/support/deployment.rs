@@ -10,6 +10,7 @@ use testkit::{Port, Process, RedisServer, eventually};
 use tokio::process::Child;
 
 use crate::support::http::http_client;
+use crate::support::program::STOCK;
 
 const START: Duration = Duration::from_secs(30);
 
@@ -71,7 +72,7 @@ impl Instance {
 }
 
 fn serve(port: &Port, folder: &TempDir, settings: &[(String, String)]) -> Child {
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
+    let mut command = tokio::process::Command::new(STOCK);
     command
         .args(["serve", "--bind", &port.addr().to_string()])
         .current_dir(folder)

@@ -11,6 +11,9 @@ use tokio::process::{Child, Command};
 
 use crate::support::http::http_client;
 
+/// The path of the program under test.
+pub(crate) const STOCK: &str = env!("CARGO_BIN_EXE_stock");
+
 /// A running `stock serve`. It is killed when dropped.
 pub(crate) struct Service {
     _child: Child,
@@ -21,19 +24,19 @@ pub(crate) struct Service {
 
 impl Service {
     pub(crate) async fn start(settings: &[(&str, &str)]) -> Self {
-        Self::launch(Command::new(env!("CARGO_BIN_EXE_stock")), settings).await
+        Self::launch(Command::new(STOCK), settings).await
     }
 
     /// The same for a service that knows this host name.
     pub(crate) async fn start_with_host(host: &SilentHost, settings: &[(&str, &str)]) -> Self {
-        Self::launch(host.command(env!("CARGO_BIN_EXE_stock")), settings).await
+        Self::launch(host.command(STOCK), settings).await
     }
 
     /// The same after these `ulimit` commands of the shell.
     pub(crate) async fn start_with_limits(limits: &str, settings: &[(&str, &str)]) -> Self {
         let mut shell = Command::new("/bin/sh");
         let script = format!("set -e; {limits}; exec \"$@\"");
-        shell.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_stock")]);
+        shell.args(["-c", &script, "sh", STOCK]);
         Self::launch(shell, settings).await
     }
 
@@ -112,7 +115,7 @@ impl Service {
 
 /// Runs the program to its end.
 pub(crate) async fn run(args: &[&str], settings: &[(&str, &str)]) -> Output {
-    prepared(Command::new(env!("CARGO_BIN_EXE_stock")), args, settings)
+    prepared(Command::new(STOCK), args, settings)
         .output()
         .await
         .unwrap()

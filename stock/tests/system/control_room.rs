@@ -13,6 +13,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::support::browser::Browser;
 use crate::support::control_room::{DESKTOP, Running, SOON, node};
+use crate::support::program::STOCK;
 use crate::system::control_room::stub::Stub;
 
 const PHONE: (u32, u32) = (390, 844);
@@ -298,7 +299,7 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "draws a picture, and tests nothing"]
 async fn the_picture_of_the_front_page() {
-    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
+    let mut command = tokio::process::Command::new(STOCK);
     command
         .args(["demo", "--seconds", "3600", "--stock", "2000"])
         .stderr(Stdio::piped())

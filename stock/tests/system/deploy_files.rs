@@ -9,7 +9,7 @@ use stock::settings::LEASE;
 use testkit::{RedisServer, eventually};
 
 use crate::support::own_process::own_process;
-use crate::support::program::Service;
+use crate::support::program::{STOCK, Service};
 use crate::support::service::{Client, Running};
 
 /// Labels that Prometheus adds.
@@ -135,7 +135,7 @@ fn the_manifest_sets_variables_that_exist() {
     let pairs = variables
         .iter()
         .filter_map(|variable| variable.split_once('='));
-    let output = Command::new(env!("CARGO_BIN_EXE_stock"))
+    let output = Command::new(STOCK)
         .arg("config")
         .env_clear()
         .envs(pairs.clone())

@@ -6,6 +6,8 @@ use sqlx::{AssertSqlSafe, Connection as _, Executor as _, SqliteConnection};
 use testkit::documents::{Document, all};
 use testkit::{Port, RedisServer, SqlServer};
 
+use crate::support::program;
+
 /// Blocks other than `console`: the file, the language, and the test that runs them.
 const ELSEWHERE: [(&str, &str, &str); 11] = [
     ("ARCHITECTURE.md", "", "none: drawings"),
@@ -41,7 +43,7 @@ stock() {
 
 /// Prepares a shell with the program, and a folder with the sample file where the repository has it.
 fn shell_with_stock(port: &Port) -> String {
-    let program = Path::new(env!("CARGO_BIN_EXE_stock"));
+    let program = Path::new(program::STOCK);
     let (programs, port) = (program.parent().unwrap().display(), port.number());
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv");
     format!(
@@ -132,7 +134,7 @@ async fn commands_that_documents_name_exist() {
                 .split_whitespace()
                 .skip(1)
                 .filter(|word| *word != "…");
-            let mut stock = tokio::process::Command::new(env!("CARGO_BIN_EXE_stock"));
+            let mut stock = tokio::process::Command::new(program::STOCK);
             let output = stock.args(args).arg("--help").output().await.unwrap();
             assert!(
                 output.status.success(),

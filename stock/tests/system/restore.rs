@@ -15,6 +15,7 @@ use tokio::process::Command;
 
 use crate::support::backends::migrated;
 use crate::support::command::Program;
+use crate::support::program::STOCK;
 use crate::support::records::explained;
 
 const VARIANTS: [u64; 3] = [1, 2, 3];
@@ -35,10 +36,7 @@ async fn follow_manual(folder: &TempDir, start: &str, here: &[(&str, String)]) {
     for (theirs, ours) in here {
         commands = commands.replace(theirs, ours);
     }
-    let programs = Path::new(env!("CARGO_BIN_EXE_stock"))
-        .parent()
-        .unwrap()
-        .display();
+    let programs = Path::new(STOCK).parent().unwrap().display();
     let script = format!("{UNSET_SETTINGS}\nPATH='{programs}':$PATH{CLIENTS}{commands}");
     let mut shell = Command::new("bash");
     let output = shell.args(["-ec", &script]).current_dir(folder).output();

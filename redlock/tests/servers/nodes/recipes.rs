@@ -73,9 +73,10 @@ async fn a_node_behind_sentinel_follows_a_failover() {
         sentinel.command(&["SENTINEL", "FAILOVER", "locks"]).await == Reply::from("OK")
     })
     .await;
+    // When it promotes the replica, the Sentinel closes the connections of all clients, also this one.
     eventually(90 * SECOND, || async {
-        let info = command(&replica, &["INFO", "replication"]).await;
-        info.text().unwrap().contains("role:master")
+        let info = replica.command(&["INFO", "replication"]).await;
+        info.is_ok_and(|info| info.text().unwrap().contains("role:master"))
     })
     .await;
     master.kill().await.unwrap();

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use serde_json::json;
 use stock::operation::{Operation, Quantity, StockKey};
 use stock::request::Change;
 use stock::settings::RepositoryKind;
@@ -9,6 +10,7 @@ use testkit::{Mode, SqlServer};
 
 use crate::support::backends::Backend;
 use crate::support::changes::{after, changes};
+use crate::support::followed::{Followed, versions};
 use crate::support::service::Running;
 
 /// The database is far away, so each read of the log finds new changes.
@@ -74,4 +76,17 @@ async fn waiting_consumers_share_their_reads() {
     // Without sharing, each consumer would cause twenty a second.
     let most = 60 * began.elapsed().as_secs();
     assert!((2..most).contains(&read), "{read} statements");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_that_are_sent_twice_do_not_stop_the_feed() {
+    let mut shop = Followed::open(Backend::mariadb().await).await;
+    for number in 0..300 {
+        let body = json!({"quantity": 1, "request_id": format!("order-{number}")});
+        for _ in 0..2 {
+            let client = &shop.running.client;
+            client.change(1, "add", body.clone()).await.ok();
+        }
+    }
+    assert_eq!(shop.next().await, versions(1, 1..=300));
 }

@@ -6,8 +6,9 @@ use serde_json::json;
 use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use testkit::{Port, RedisServer, eventually};
 
+use crate::checks::files;
 use crate::support::backends::Backend;
-use crate::support::files::{self, Shop, levels};
+use crate::support::files::{Shop, levels};
 
 /// Far less than the five minutes for which a record is cached.
 const LAG: Duration = Duration::from_secs(30);

@@ -6,6 +6,7 @@ use stock::repository::StockRepository;
 use stock::request::{Change, Request};
 use testkit::RedisServer;
 
+use crate::checks::repository::setups::residents::rush_without_waiting;
 use crate::support::backends::Backend;
 use crate::support::records::{self, lock};
 use crate::support::resident::{SOON, open_lagging};
@@ -92,4 +93,10 @@ async fn a_sold_out_record_still_knows_repeats_and_sells_new_units_once() {
     }
     resident.settle(SOON).await.unwrap();
     assert_eq!(resident.refused().await.unwrap(), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rush_that_does_not_wait_for_the_log_sells_what_there_is() {
+    rush_without_waiting(&Backend::sqlite().await).await;
+    rush_without_waiting(&Backend::mariadb().await).await;
 }

@@ -6,7 +6,6 @@ use testkit::SqlDatabase;
 
 use crate::standalone::store::sqlite::migrate_four_times_at_once;
 use crate::support::backends::{Backend, open};
-use crate::support::every_database::schema::both;
 use crate::support::records::{self, fresh_key, lock, make};
 
 #[tokio::test]
@@ -118,7 +117,7 @@ async fn a_database_without_tables_is_told_from_one_that_is_down() {
 async fn a_database_that_was_dropped_is_named() {
     let backend = Backend::mariadb().await;
     let (repositories, key) = (
-        both(&backend),
+        backend.both_repositories(),
         records::make(backend.row_lock().as_ref(), 10).await,
     );
     for repository in &repositories {

@@ -6,9 +6,10 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
+use crate::checks::files;
 use crate::support::backends::Backend;
 use crate::support::command::command;
-use crate::support::files::{self, Shop, counted, levels};
+use crate::support::files::{Shop, counted, levels};
 
 #[tokio::test]
 async fn the_files_of_six_systems_give_their_records() {

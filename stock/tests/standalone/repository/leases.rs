@@ -7,7 +7,6 @@ use stock::repository::{Redlocked, StockRepository};
 use stock::request::Change;
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
-use crate::support::every_database::fences::set_fence;
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records::{self, basket, lock};
@@ -56,7 +55,7 @@ async fn the_largest_token_of_all_is_an_error_and_not_a_wait() {
     let repository = backend.redlocked(&sim_locks());
     let key = records::make(repository.as_ref(), 10).await;
     for stored in [redlock::MAX_FENCE_FLOOR + 1, MAX_INTEGER] {
-        set_fence(&backend, key, stored).await;
+        backend.set_fence(key, stored).await;
         let error = repository
             .change(Change::new(key, Operation::Lock, records::quantity(1)))
             .await

@@ -4,8 +4,8 @@ use sqlx::{Connection as _, Executor as _, SqliteConnection};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::checks::migrations::{Empty, Held, cut_off_each};
 use crate::support::backends::open;
-use crate::support::migrations::{Empty, Held, cut_off_each};
 use crate::support::service::Client;
 
 #[tokio::test]

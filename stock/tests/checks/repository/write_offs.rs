@@ -1,17 +1,19 @@
 //! Removals, units that must stay, reasons and references.
 
+use macro_rules_attribute::apply;
 use stock::note::{Reason, Reference};
 use stock::operation::Operation;
 use stock::request::{Change, Request};
 use stock::store::PageSize;
 
-use super::Subject;
+use super::{Subject, on_every_repository};
 use crate::support::records::{
     explained, fresh_order, levels_of, lock, make, make_in_warehouses, quantity,
 };
 
 /// Five units, of which four are paid, and only three are on the shelf. The refusal of the count names the way out.
-pub(crate) async fn missing_units_are_removed_but_never_those_of_orders(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn missing_units_are_removed_but_never_those_of_orders(subject: &Subject) {
     let repository = subject.repository();
     let (key, order) = (make(repository, 5).await, fresh_order());
     let of_order =
@@ -66,7 +68,8 @@ pub(crate) async fn missing_units_are_removed_but_never_those_of_orders(subject:
 }
 
 /// A transfer is all or nothing. Its repeat is compared with everything that it asked for.
-pub(crate) async fn a_transfer_is_carried_out_once(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_transfer_is_carried_out_once(subject: &Subject) {
     let repository = subject.repository();
     let [from, to] = make_in_warehouses(repository, [6, 0]).await;
     let reason = Reason::new(&"📦".repeat(32)).expect("short enough");
@@ -117,7 +120,8 @@ pub(crate) async fn a_transfer_is_carried_out_once(subject: &Subject) {
 }
 
 /// A lock is refused if fewer units than `keep` would stay available.
-pub(crate) async fn a_lock_leaves_the_units_that_must_stay(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_lock_leaves_the_units_that_must_stay(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 8).await;
     repository.change(lock(key, 1)).await.expect("locked");

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use macro_rules_attribute::apply;
 use stock::operation::{Operation, StockKey};
 use stock::record::RowWrite;
 use stock::request::{Change, RequestId};
 use stock::unit_of_work::Changed;
 
+use super::on_every_database;
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::records;
 
@@ -21,14 +23,6 @@ async fn tokens(backend: &Backend, key: StockKey) -> Vec<Option<i64>> {
         .await
 }
 
-pub(crate) async fn set_fence(backend: &Backend, key: StockKey, fence: u64) {
-    let sql = format!(
-        "UPDATE product_stocks SET fence = {fence} WHERE variant_id = {}",
-        key.variant_id
-    );
-    backend.by_hand(&sql).await;
-}
-
 /// Changes under the same lease have the same token.
 fn assert_growing(tokens: &[Option<i64>]) {
     assert!(
@@ -40,7 +34,8 @@ fn assert_growing(tokens: &[Option<i64>]) {
 
 /// A holder gets its lease, and is then delayed before it reaches the row. The nodes lose the lease, and another client
 /// gets a new one and writes. Only then the first holder reaches the row.
-pub(crate) async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(backend: &Backend) {
     let nodes = sim_nodes();
     let (repository, others) = (backend.redlocked(&locks_on(&nodes)), locks_on(&nodes));
     let key = records::make(repository.as_ref(), 10).await;
@@ -94,11 +89,12 @@ pub(crate) async fn a_holder_that_comes_late_writes_nothing_under_its_old_lease(
     records::explained(backend.store.as_ref(), key).await;
 }
 
-pub(crate) async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
     let nodes = sim_nodes();
     let repository = backend.redlocked(&locks_on(&nodes));
     let key = records::make(repository.as_ref(), 10).await;
-    set_fence(backend, key, YEARS_AHEAD).await;
+    backend.set_fence(key, YEARS_AHEAD).await;
     let first = repository
         .change(Change::new(key, Operation::Lock, records::quantity(1)))
         .await
@@ -129,7 +125,8 @@ pub(crate) async fn a_token_from_years_ahead_is_passed_by(backend: &Backend) {
 }
 
 /// Two separate lock clients, as in two processes.
-pub(crate) async fn tokens_grow_with_the_version(backend: &Backend) {
+#[apply(on_every_database)]
+async fn tokens_grow_with_the_version(backend: &Backend) {
     let nodes = sim_nodes();
     let both = [
         backend.redlocked(&locks_on(&nodes)),
@@ -166,10 +163,11 @@ pub(crate) async fn tokens_grow_with_the_version(backend: &Backend) {
 }
 
 /// Row locks need no lease. The row keeps its token for writers with leases.
-pub(crate) async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
+#[apply(on_every_database)]
+async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
     let repository = backend.row_lock();
     let key = records::make(repository.as_ref(), 10).await;
-    set_fence(backend, key, 7).await;
+    backend.set_fence(key, 7).await;
     let after = repository
         .change(Change::new(key, Operation::Lock, records::quantity(1)))
         .await
@@ -180,7 +178,8 @@ pub(crate) async fn row_locks_leave_the_token_as_it_is(backend: &Backend) {
 }
 
 /// The log shows a change under an old lease, even with other entries in between.
-pub(crate) async fn the_audit_notices_a_token_out_of_order(backend: &Backend) {
+#[apply(on_every_database)]
+async fn the_audit_notices_a_token_out_of_order(backend: &Backend) {
     let (fenced, plain) = (backend.redlocked(&sim_locks()), backend.row_lock());
     let key = records::make(plain.as_ref(), 10).await;
     for repository in [&fenced, &plain, &fenced] {

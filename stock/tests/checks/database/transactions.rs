@@ -1,5 +1,6 @@
 //! Transactions write all or nothing, and never on the basis of an old read.
 
+use macro_rules_attribute::apply;
 use stock::operation::Operation;
 use stock::record::{RowWrite, StockRow};
 use stock::repository::RowLock;
@@ -7,11 +8,13 @@ use stock::request::{Change, OrderId, Request, RequestId};
 use stock::store::StoreError;
 use stock::unit_of_work::UnitOfWork;
 
+use super::on_every_database;
 use crate::support::backends::Backend;
 use crate::support::records::{explained, make, quantity};
 
 /// A write based on an old read would undo later changes.
-pub(crate) async fn a_stale_version_or_fence_is_never_written(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_stale_version_or_fence_is_never_written(backend: &Backend) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 10).await;
     let old = backend.store.read(key).await.unwrap().unwrap();
@@ -40,7 +43,8 @@ pub(crate) async fn a_stale_version_or_fence_is_never_written(backend: &Backend)
 
 /// Rows, entries and holds are written completely or not at all. If another
 /// writer came first, there is a conflict.
-pub(crate) async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all(backend: &Backend) {
+#[apply(on_every_database)]
+async fn what_is_put_at_once_is_written_as_it_is_or_not_at_all(backend: &Backend) {
     let repository = RowLock::new(backend.store.clone());
     let key = make(&repository, 100).await;
     let row = backend
@@ -98,7 +102,8 @@ fn locked(row: &StockRow, units: u64, fence: Option<u64>) -> RowWrite {
 }
 
 /// A transaction is dropped if its caller is cancelled. It must unlock its rows.
-pub(crate) async fn a_dropped_transaction_leaves_neither_changes_nor_locks(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_dropped_transaction_leaves_neither_changes_nor_locks(backend: &Backend) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 10).await;
     let mut transaction = backend.store.begin().await.unwrap();

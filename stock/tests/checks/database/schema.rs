@@ -1,15 +1,16 @@
 //! Tables of other versions, and the lock nodes that instances agree on.
 
-use std::sync::Arc;
-
+use macro_rules_attribute::apply;
 use stock::repository::{RowLock, StockRepository};
 use stock::store::{self, StoreError};
 
-use crate::support::backends::{Backend, migrated, sim_locks};
+use super::on_every_database;
+use crate::support::backends::{Backend, migrated};
 use crate::support::records::{self, lock};
 
 /// During an update the first new instance migrates the database, and old instances still work and start.
-pub(crate) async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
+#[apply(on_every_database)]
+async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
     let migration = |number: u32, name: &str| {
         format!(
             "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time) \
@@ -42,10 +43,11 @@ pub(crate) async fn older_instances_work_on_a_newer_schema(backend: &Backend) {
 }
 
 /// The error says that tables are missing, or belong to another version.
-pub(crate) async fn tables_of_another_version_are_named(backend: &Backend) {
+#[apply(on_every_database)]
+async fn tables_of_another_version_are_named(backend: &Backend) {
     backend.store.check_schema().await.unwrap();
     let (repositories, key) = (
-        both(backend),
+        backend.both_repositories(),
         records::make(backend.row_lock().as_ref(), 1).await,
     );
     backend
@@ -75,13 +77,9 @@ pub(crate) async fn tables_of_another_version_are_named(backend: &Backend) {
     assert_eq!(repositories[0].get(key).await.unwrap().version, 0);
 }
 
-/// Both repositories that write to the database.
-pub(crate) fn both(backend: &Backend) -> [Arc<dyn StockRepository>; 2] {
-    [backend.row_lock(), backend.redlocked(&sim_locks())]
-}
-
 /// An instance with other lock nodes is refused, until the new list is adopted.
-pub(crate) async fn the_first_set_of_lock_nodes_stays_until_another_is_adopted(backend: &Backend) {
+#[apply(on_every_database)]
+async fn the_first_set_of_lock_nodes_stays_until_another_is_adopted(backend: &Backend) {
     let ttl = std::time::Duration::from_secs(10);
     let (mine, other) = (
         store::LockNodes::new(["a", "b"], ttl),

@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
+use macro_rules_attribute::apply;
 use stock::operation::{Operation, StockKey};
 use stock::request::{Change, OrderId, Request, RequestId};
 use stock::store::{self, PageSize};
 use stock::unit_of_work::UnitOfWork;
 
+use super::on_every_database;
 use crate::support::backends::Backend;
 use crate::support::records::{self, explained, fresh_order, lock, make, quantity};
 
 /// Closed holds are removed page by page. Open ones stay, also if an order has opened its hold again.
-pub(crate) async fn closed_holds_are_pruned(backend: &Backend) {
+#[apply(on_every_database)]
+async fn closed_holds_are_pruned(backend: &Backend) {
     let repository = backend.row_lock();
     let key = make(repository.as_ref(), 100).await;
     let change =
@@ -87,9 +90,8 @@ pub(crate) async fn closed_holds_are_pruned(backend: &Backend) {
 }
 
 /// Pruning removes the oldest entries. The rest must still explain the levels.
-pub(crate) async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else(
-    backend: &Backend,
-) {
+#[apply(on_every_database)]
+async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_else(backend: &Backend) {
     let repository = backend.row_lock();
     let keys = [
         records::make(repository.as_ref(), 10).await,
@@ -134,7 +136,8 @@ pub(crate) async fn a_pruned_log_ends_the_memory_of_its_requests_and_nothing_els
 
 /// Entries of different requests are mixed in the log. While it is pruned page by page, each request must be remembered
 /// or forgotten completely.
-pub(crate) async fn no_request_is_pruned_in_parts(backend: &Backend) {
+#[apply(on_every_database)]
+async fn no_request_is_pruned_in_parts(backend: &Backend) {
     let mut keys = Vec::new();
     for _ in 0..4 {
         keys.push(records::make(backend.row_lock().as_ref(), 1_000).await);

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use macro_rules_attribute::apply;
 use stock::error::RepositoryError;
 use stock::hold::{Held, Hold};
 use stock::note::Reason;
@@ -12,7 +13,7 @@ use stock::request::{Change, OrderId, Request};
 use stock::store::{PageSize, Store};
 use stock::unit_of_work::Answer;
 
-use super::Subject;
+use super::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{
     explained, fresh_key, fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses,
     quantity, seconds,
@@ -70,7 +71,8 @@ fn keys_of(answer: &Answer) -> Vec<StockKey> {
 }
 
 /// Each verb moves all units of the order in the state that it takes from, and none of another order.
-pub(crate) async fn a_whole_order_is_paid_shipped_cancelled_and_refunded(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_whole_order_is_paid_shipped_cancelled_and_refunded(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
     let (order, other) = (Order::new(subject), Order::new(subject));
     other.done(lock_lines(&[(a, 1)])).await;
@@ -102,7 +104,8 @@ pub(crate) async fn a_whole_order_is_paid_shipped_cancelled_and_refunded(subject
 }
 
 /// An order that has lost a hold cannot be paid or extended, until it is locked again.
-pub(crate) async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &Subject) {
     let [a, b, c] = make_in_warehouses(subject.repository(), [10; 3]).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 1), (b, 2)])).await;
@@ -145,7 +148,8 @@ pub(crate) async fn an_order_with_an_expired_hold_is_not_paid_in_part(subject: &
 }
 
 /// An extension sets the time of locked units, also to a shorter one and for a sold-out article. No unit moves.
-pub(crate) async fn an_order_is_extended_without_moving_units(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn an_order_is_extended_without_moving_units(subject: &Subject) {
     let [sold_out, paid] = two_records(subject, 2).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(paid, 1)])).await;
@@ -188,7 +192,8 @@ pub(crate) async fn an_order_is_extended_without_moving_units(subject: &Subject)
 }
 
 /// The first warehouse with the whole quantity gets the hold. A repeat is never decided again.
-pub(crate) async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
     let repository = subject.repository();
     let [near, middle, far] = make_in_warehouses(repository, [2, 6, 9]).await;
     let missing = StockKey::new(near.variant_id.get(), 77).expect("small");
@@ -238,7 +243,8 @@ pub(crate) async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Sub
 }
 
 /// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
-pub(crate) async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
     let repository = subject.repository();
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
@@ -305,7 +311,8 @@ impl StockRepository for Overtaken {
 }
 
 /// The order gets another record after its holds were read, and before their rows are locked.
-pub(crate) async fn an_order_that_grows_meanwhile_is_moved_whole(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn an_order_that_grows_meanwhile_is_moved_whole(subject: &Subject) {
     let [a, b] = two_records(subject, 10).await;
     let order = Order::new(subject);
     order.done(lock_lines(&[(a, 1)])).await;
@@ -318,7 +325,8 @@ pub(crate) async fn an_order_that_grows_meanwhile_is_moved_whole(subject: &Subje
 }
 
 /// Several repositories get each request of an order at the same time. No twin is refused.
-pub(crate) async fn a_verb_sent_at_once_is_carried_out_once(subject: &Subject) {
+#[apply(on_concurrent_repositories)]
+async fn a_verb_sent_at_once_is_carried_out_once(subject: &Subject) {
     let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
     let [a, b] = two_records(subject, 3).await;
     let lines = vec![

@@ -1,4 +1,4 @@
-//! The repository suite with resident records, on SQLite and MariaDB.
+//! Instances with resident records. After a check, Redis and the database must agree.
 
 use std::sync::Arc;
 
@@ -6,40 +6,15 @@ use stock::repository::{Resident, StockRepository};
 use stock::store::PageSize;
 use testkit::RedisServer;
 
+use crate::checks::repository::operations::a_rush_sells_what_there_is;
+use crate::checks::repository::{Check, Subject};
 use crate::support::backends::{Backend, locks_on, sim_nodes};
 use crate::support::resident::open;
 use crate::support::settled::Settled;
-use crate::support::suite::operations::a_rush_sells_what_there_is;
-use crate::support::suite::{self, Check, Subject};
 
-suite::tests!(all: sqlite);
-suite::tests!(all: mariadb);
-suite::tests!(concurrent: one_instance);
-
-async fn sqlite(check: Check) {
-    three_settled(&Backend::sqlite().await, check).await;
-}
-
-async fn mariadb(check: Check) {
-    three_settled(&Backend::mariadb().await, check).await;
-}
-
-async fn one_instance(check: Check) {
-    let backend = Backend::mariadb().await;
-    let instances = Instances::open(&backend, 1).await;
-    check(&instances.settled()).await;
-    instances.assert_agreement().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_rush_that_does_not_wait_for_the_log_sells_what_there_is() {
-    rush_without_waiting(&Backend::sqlite().await).await;
-    rush_without_waiting(&Backend::mariadb().await).await;
-}
-
-/// Runs a check with three instances, which write each request before they answer it.
-pub(crate) async fn three_settled(backend: &Backend, check: Check) {
-    let instances = Instances::open(backend, 3).await;
+/// Runs a check on instances that write each request before they answer it.
+pub(super) async fn settled(backend: &Backend, instances: usize, check: Check) {
+    let instances = Instances::open(backend, instances).await;
     check(&instances.settled()).await;
     instances.assert_agreement().await;
 }

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use macro_rules_attribute::apply;
 use stock::hold::{Held, Hold, HoldState};
 use stock::operation::Operation;
 use stock::repository::StockRepository;
 use stock::request::{Change, OrderId};
 use stock::store::{PageSize, Store};
 
-use super::Subject;
+use super::{Subject, on_every_repository};
 use crate::support::records::{explained, fresh_order, make, quantity, seconds};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
@@ -23,7 +24,8 @@ type Step<'a> = (
 );
 
 /// An order moves only the units that it holds, and other operations cannot take them.
-pub(crate) async fn an_order_moves_what_it_holds(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn an_order_moves_what_it_holds(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 20).await;
     let (mine, other) = (fresh_order(), fresh_order());
@@ -108,7 +110,8 @@ pub(crate) async fn an_order_moves_what_it_holds(subject: &Subject) {
 
 /// An expired hold stays until it is unlocked. A payment that comes earlier counts, and a later one is refused.
 /// Unlocking it again, or after it has changed, does nothing.
-pub(crate) async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     let (paid, late, prolonged) = (fresh_order(), fresh_order(), fresh_order());
@@ -191,7 +194,8 @@ pub(crate) async fn a_hold_lives_until_it_is_ended(subject: &Subject) {
 
 /// An order has paid for some of its locked units, and the rest has expired. The order keeps the paid units. For the
 /// others it gets the error that they have expired, until it locks again.
-pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, order) = (make(repository, 10).await, fresh_order());
     let change =
@@ -275,7 +279,8 @@ pub(crate) async fn what_is_not_paid_in_time_has_expired_beside_what_is(subject:
 }
 
 /// Lists an order's holds of several records, newest first.
-pub(crate) async fn the_holds_of_an_order_are_listed(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn the_holds_of_an_order_are_listed(subject: &Subject) {
     let repository = subject.repository();
     let (order, size) = (fresh_order(), PageSize::clamped(2));
     let mut keys = Vec::new();

@@ -2,19 +2,21 @@
 
 use std::sync::Arc;
 
+use macro_rules_attribute::apply;
 use stock::error::RepositoryError;
 use stock::operation::{Operation, StockKey};
 use stock::repository::StockRepository;
 use stock::request::{Change, MAX_CHANGES, Request, RequestId};
 use stock::store::PageSize;
 
-use super::{PATIENCE, Subject};
+use super::{PATIENCE, Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, fresh_key, fresh_order, make, quantity};
 
 use Operation::{Add, Lock, Reserve, Unlock};
 
 /// A batch is carried out completely, in the given order, or not at all. It may change a record several times.
-pub(crate) async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (first, second) = (make(repository, 5).await, make(repository, 5).await);
     let order = fresh_order();
@@ -79,7 +81,8 @@ pub(crate) async fn a_batch_is_done_whole_or_not_at_all(subject: &Subject) {
 }
 
 /// Batches with the same records in opposite orders must not deadlock.
-pub(crate) async fn opposite_batches_do_not_lock_each_other_out(subject: &Subject) {
+#[apply(on_concurrent_repositories)]
+async fn opposite_batches_do_not_lock_each_other_out(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let mut keys = Vec::new();
     for _ in 0..4 {
@@ -114,7 +117,8 @@ async fn lock_in_this_order(repository: Arc<dyn StockRepository>, keys: Vec<Stoc
 }
 
 /// The largest allowed number of changes succeeds, and one more is refused.
-pub(crate) async fn a_request_has_a_bounded_number_of_changes(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_request_has_a_bounded_number_of_changes(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 1).await;
     let add = Change::new(key, Add, quantity(1));

@@ -1,14 +1,16 @@
 //! A consumer gets 410 if it has missed a change, and only then.
 
+use macro_rules_attribute::apply;
+
+use super::on_every_server;
 use crate::support::followed::{Followed, SOON};
 
 async fn is_told(shop: &Followed) {
     shop.answer().await.is_problem(410, "changes_pruned");
 }
 
-pub(crate) async fn a_consumer_that_has_read_everything_continues_on_an_emptied_log(
-    mut shop: Followed,
-) {
+#[apply(on_every_server)]
+async fn a_consumer_that_has_read_everything_continues_on_an_emptied_log(mut shop: Followed) {
     assert_eq!(shop.prune_all().await, 2);
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.newest().await, shop.path);
@@ -22,7 +24,8 @@ pub(crate) async fn a_consumer_that_has_read_everything_continues_on_an_emptied_
     }
 }
 
-pub(crate) async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -32,7 +35,8 @@ pub(crate) async fn a_consumer_is_told_if_a_change_in_its_gap_was_pruned(mut sho
     is_told(&shop).await;
 }
 
-pub(crate) async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Followed) {
     let undone = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -43,9 +47,8 @@ pub(crate) async fn a_rollback_in_a_pruned_gap_is_no_missed_change(mut shop: Fol
     shop.until_no_gap().await;
 }
 
-pub(crate) async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_delivered(
-    mut shop: Followed,
-) {
+#[apply(on_every_server)]
+async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_delivered(mut shop: Followed) {
     shop.prune_all().await;
     let late = shop.under_way(1).await;
     shop.add(2).await;
@@ -57,7 +60,8 @@ pub(crate) async fn a_change_that_commits_after_the_pruning_of_newer_ones_is_del
 }
 
 /// Older versions delete the oldest entries, and leave no note for the feed.
-pub(crate) async fn a_consumer_is_told_of_what_an_older_version_has_pruned(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_consumer_is_told_of_what_an_older_version_has_pruned(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);

@@ -3,29 +3,35 @@
 use std::collections::HashSet;
 
 use futures_util::future::join_all;
+use macro_rules_attribute::apply;
 use stock::operation::Operation;
 use stock::request::{Change, OrderId, Request};
 use stock::store::PageSize;
 use stock::{Error, Inventory, NewRecord, RecordName, Selection};
 
+use super::on_every_database;
+use crate::checks::inventory::{a_refusal_names_its_line, the_largest_ids_stay_exact};
 use crate::support::backends::{Backend, sim_locks};
-use crate::support::inventory::{a_refusal_names_its_line, open, the_largest_ids_stay_exact};
+use crate::support::inventory::open;
 use crate::support::records::{explained, lock, quantity};
 
-pub(crate) async fn row_locks_keep_large_ids_and_name_refused_lines(backend: &Backend) {
+#[apply(on_every_database)]
+async fn row_locks_keep_large_ids_and_name_refused_lines(backend: &Backend) {
     let inventory = open(backend).await;
     the_largest_ids_stay_exact(&inventory).await;
     a_refusal_names_its_line(&inventory).await;
 }
 
-pub(crate) async fn leases_keep_large_ids_and_name_refused_lines(backend: &Backend) {
+#[apply(on_every_database)]
+async fn leases_keep_large_ids_and_name_refused_lines(backend: &Backend) {
     let builder = Inventory::builder(&backend.url).locks(sim_locks());
     let inventory = builder.open().await.unwrap();
     the_largest_ids_stay_exact(&inventory).await;
     a_refusal_names_its_line(&inventory).await;
 }
 
-pub(crate) async fn skus_are_compared_byte_by_byte(backend: &Backend) {
+#[apply(on_every_database)]
+async fn skus_are_compared_byte_by_byte(backend: &Backend) {
     let (longest, widest) = ("x".repeat(128), "👕".repeat(32));
     let skus = [
         "tee",
@@ -71,7 +77,8 @@ pub(crate) async fn skus_are_compared_byte_by_byte(backend: &Backend) {
     assert_eq!(other.get("Tee").await.unwrap_err().code(), "not_found");
 }
 
-pub(crate) async fn a_thousand_records_are_created_once(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_thousand_records_are_created_once(backend: &Backend) {
     let inventory = open(backend).await;
     let records = |count: u64| (0..count).map(|number| (format!("SKU-{number}"), number));
     let first = inventory.create_all(records(1_000)).await.unwrap();
@@ -98,7 +105,8 @@ pub(crate) async fn a_thousand_records_are_created_once(backend: &Backend) {
     }
 }
 
-pub(crate) async fn one_refused_line_creates_nothing(backend: &Backend) {
+#[apply(on_every_database)]
+async fn one_refused_line_creates_nothing(backend: &Backend) {
     let inventory = open(backend).await;
     let known = NewRecord::new("KNOWN", 5).variant(1).product(7);
     inventory.create_all([known.clone()]).await.unwrap();
@@ -132,7 +140,8 @@ pub(crate) async fn one_refused_line_creates_nothing(backend: &Backend) {
     }
 }
 
-pub(crate) async fn a_variant_gets_its_sku_later(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_variant_gets_its_sku_later(backend: &Backend) {
     let (inventory, other) = (open(backend).await, open(backend).await);
     let plain = NewRecord::new(RecordName::variant(1), 5).product(7);
     let record = inventory.create_all([plain]).await.unwrap()[0].record;
@@ -157,7 +166,8 @@ pub(crate) async fn a_variant_gets_its_sku_later(backend: &Backend) {
     assert_eq!(sku_in_log().await.unwrap().as_str(), "LATE");
 }
 
-pub(crate) async fn concurrent_creators_agree_on_each_variant(backend: &Backend) {
+#[apply(on_every_database)]
+async fn concurrent_creators_agree_on_each_variant(backend: &Backend) {
     let inventories = [open(backend).await, open(backend).await];
     let create = async |creator: usize| {
         let mut skus: Vec<_> = (creator..creator + 20)
@@ -178,7 +188,8 @@ pub(crate) async fn concurrent_creators_agree_on_each_variant(backend: &Backend)
     assert_eq!(count.await, [Some(25)]);
 }
 
-pub(crate) async fn a_warehouse_narrows_every_list(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_warehouse_narrows_every_list(backend: &Backend) {
     let inventory = open(backend).await;
     let record = |sku: &str, variant, warehouse, stock| {
         let name = RecordName::sku(sku).warehouse(warehouse);
@@ -223,7 +234,8 @@ async fn stocks(inventory: &Inventory, selection: &Selection) -> Vec<u64> {
     }
 }
 
-pub(crate) async fn a_record_lists_its_open_holds_only(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_record_lists_its_open_holds_only(backend: &Backend) {
     let inventory = open(backend).await;
     let key = inventory.create("TEE", 10).await.unwrap().key;
     let order = |id| OrderId::new(id).unwrap();

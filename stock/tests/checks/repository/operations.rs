@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use macro_rules_attribute::apply;
 use stock::error::RepositoryError;
 use stock::log::Audit;
 use stock::operation::{Id, Operation, StockKey};
@@ -12,7 +13,7 @@ use stock::request::Change;
 use stock::store::Creation;
 use stock::unit_of_work::Rejection;
 
-use super::{PATIENCE, Subject};
+use super::{PATIENCE, Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, fresh_key, make, quantity};
 
 use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
@@ -21,7 +22,8 @@ use Operation::{Add, Deduct, Lock, Release, Reserve, Reset, Unlock};
 const TASKS: u64 = 16;
 
 /// A second create returns the first record.
-pub(crate) async fn records_are_made_once(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn records_are_made_once(subject: &Subject) {
     let repository = subject.repository();
     let (key, product) = (fresh_key(), Id::new(7).expect("small"));
     let made = repository
@@ -46,7 +48,8 @@ pub(crate) async fn records_are_made_once(subject: &Subject) {
 }
 
 /// Reading and changing a missing record is an error.
-pub(crate) async fn records_that_are_not_there_are_not_found(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn records_that_are_not_there_are_not_found(subject: &Subject) {
     let repository = subject.repository();
     let missing = fresh_key();
     let read = repository.get(missing).await.expect_err("nothing there");
@@ -62,6 +65,7 @@ pub(crate) async fn records_that_are_not_there_are_not_found(subject: &Subject) 
 }
 
 /// Runs all seven operations, and checks the levels after each.
+#[apply(on_every_repository)]
 pub(crate) async fn orders_live_through_their_operations(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
@@ -93,7 +97,8 @@ pub(crate) async fn orders_live_through_their_operations(subject: &Subject) {
 }
 
 /// Checks each refusal and its code. The record must not change.
-pub(crate) async fn refusals_change_nothing(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn refusals_change_nothing(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let key = make(repository, 10).await;
     repository
@@ -130,6 +135,7 @@ pub(crate) async fn refusals_change_nothing(subject: &Subject) {
 
 /// Sixteen tasks buy all units of a record, through all repositories at once. No unit is sold twice or lost, and every
 /// change is logged once.
+#[apply(on_concurrent_repositories)]
 pub(crate) async fn a_rush_sells_what_there_is(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let stock = 100;

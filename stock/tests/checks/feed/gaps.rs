@@ -1,14 +1,15 @@
 //! The change feed while transactions commit in another order than their log numbers, or are rolled back.
 
-use serde_json::json;
+use macro_rules_attribute::apply;
 use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
 use stock::operation::StockKey;
 
-use crate::support::backends::Backend;
+use super::on_every_server;
 use crate::support::followed::{Followed, SOON, insert, versions, write_changes};
 
-pub(crate) async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_change_that_is_committed_late_is_delivered_late_and_once(mut shop: Followed) {
     let late = shop.under_way(1).await;
     for version in 1..=2 {
         shop.add(2).await;
@@ -23,9 +24,8 @@ pub(crate) async fn a_change_that_is_committed_late_is_delivered_late_and_once(m
     assert_eq!(shop.next().await, []);
 }
 
-pub(crate) async fn more_changes_than_fit_into_one_answer_may_be_committed_late(
-    mut shop: Followed,
-) {
+#[apply(on_every_server)]
+async fn more_changes_than_fit_into_one_answer_may_be_committed_late(mut shop: Followed) {
     let late = shop.under_way(2_500).await;
     shop.add(2).await;
     assert_eq!(shop.next().await, [(2, 1)]);
@@ -34,7 +34,8 @@ pub(crate) async fn more_changes_than_fit_into_one_answer_may_be_committed_late(
     assert_eq!(shop.next().await, []);
 }
 
-pub(crate) async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
     let an_hour_later =
@@ -46,7 +47,8 @@ pub(crate) async fn a_change_is_delivered_however_long_its_transaction_takes(mut
 }
 
 /// Locks on the end of the log keep an `INSERT` between taking its number and adding its row.
-pub(crate) async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut shop: Followed) {
     let url = shop.backend.url.clone();
     let connect = async || MySqlConnection::connect(&url).await.unwrap();
     let (mut slow, mut fast, mut blocker) = (connect().await, connect().await, connect().await);
@@ -70,7 +72,8 @@ pub(crate) async fn a_change_is_delivered_that_had_a_number_but_no_row_yet(mut s
     assert_eq!(shop.next().await, [(1, 1)]);
 }
 
-pub(crate) async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(mut shop: Followed) {
     shop.prune_all().await;
     let late = shop.under_way(1).await;
     shop.add(2).await;
@@ -79,22 +82,8 @@ pub(crate) async fn the_first_cursor_of_a_young_log_misses_no_open_transaction(m
     assert_eq!(shop.next().await, [(1, 1)]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn orders_that_are_sent_twice_do_not_stop_the_feed() {
-    let mut shop = Followed::open(Backend::mariadb().await).await;
-    for number in 0..300 {
-        let body = json!({"quantity": 1, "request_id": format!("order-{number}")});
-        for _ in 0..2 {
-            let client = &shop.running.client;
-            client.change(1, "add", body.clone()).await.ok();
-        }
-    }
-    assert_eq!(shop.next().await, versions(1, 1..=300));
-}
-
-pub(crate) async fn rollbacks_do_not_stop_the_feed_even_behind_a_stopped_writer(
-    mut shop: Followed,
-) {
+#[apply(on_every_server)]
+async fn rollbacks_do_not_stop_the_feed_even_behind_a_stopped_writer(mut shop: Followed) {
     let stopped = shop.under_way(1).await;
     let mut other = MySqlConnection::connect(&shop.backend.url).await.unwrap();
     for version in 1..=300 {
@@ -107,7 +96,8 @@ pub(crate) async fn rollbacks_do_not_stop_the_feed_even_behind_a_stopped_writer(
     shop.until_no_gap().await;
 }
 
-pub(crate) async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
     shop.add(1).await;
     let mut stopped = shop.under_way(0).await;
     let other = StockKey::new(2, 0).unwrap();
@@ -117,7 +107,8 @@ pub(crate) async fn a_locked_record_does_not_stop_the_feed(mut shop: Followed) {
 }
 
 /// Older versions keep the gap of a rollback for a minute.
-pub(crate) async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop: Followed) {
     let mut undone = shop.backend.store.begin().await.unwrap();
     write_changes(&mut undone, 1).await;
     undone.rollback().await;
@@ -132,7 +123,8 @@ pub(crate) async fn a_cursor_of_an_older_version_continues_in_its_gaps(mut shop:
 
 /// Other sessions can see a commit a moment before it is on the disk. A consumer must not know more than the database after a
 /// crash. That also holds for the commit with which another instance has stored the head.
-pub(crate) async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
+#[apply(on_every_server)]
+async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
     shop.add(1).await;
     let commits = "SELECT revision FROM stock_feed WHERE name = 'head' AND numbers = '3'";
     let is_stored = async || !shop.backend.by_hand(commits).await.is_empty();

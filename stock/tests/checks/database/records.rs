@@ -1,10 +1,12 @@
 //! Records in large requests and in lists, and records that Redis has.
 
+use macro_rules_attribute::apply;
 use stock::operation::{Id, MAX_INTEGER, Operation, StockKey};
 use stock::repository::StockRepository;
 use stock::request::{Change, Request, RequestId};
 use stock::store::{Creation, PageSize};
 
+use super::on_every_database;
 use crate::support::backends::{Backend, sim_locks};
 use crate::support::records::{self, lock};
 
@@ -64,14 +66,16 @@ async fn a_request_over_a_thousand_records(backend: &Backend, repository: &dyn S
     }
 }
 
-pub(crate) async fn a_thousand_records_at_once(backend: &Backend) {
+#[apply(on_every_database)]
+async fn a_thousand_records_at_once(backend: &Backend) {
     for repository in [backend.row_lock(), backend.redlocked(&sim_locks())] {
         a_request_over_a_thousand_records(backend, repository.as_ref()).await;
     }
 }
 
 /// Only the resident repository can change a resident record.
-pub(crate) async fn levels_in_redis_are_left_alone(backend: &Backend) {
+#[apply(on_every_database)]
+async fn levels_in_redis_are_left_alone(backend: &Backend) {
     let repository = backend.row_lock();
     let (key, other) = (
         records::make(repository.as_ref(), 10).await,
@@ -96,7 +100,8 @@ pub(crate) async fn levels_in_redis_are_left_alone(backend: &Backend) {
 }
 
 /// Records by variant, by product, and by variants in a warehouse, page by page.
-pub(crate) async fn records_are_listed_page_by_page(backend: &Backend) {
+#[apply(on_every_database)]
+async fn records_are_listed_page_by_page(backend: &Backend) {
     use stock::store::Filter;
 
     let (repository, product) = (backend.row_lock(), Id::new(5).unwrap());

@@ -1,18 +1,20 @@
 //! Repeated requests.
 
+use macro_rules_attribute::apply;
 use stock::operation::{Operation, StockKey};
 use stock::request::{Change, OrderId, Request, RequestId};
 use stock::store::PageSize;
 use stock::unit_of_work::Answer;
 
-use super::Subject;
+use super::{Subject, on_concurrent_repositories, on_every_repository};
 use crate::support::records::{explained, fresh_key, fresh_order, make, quantity, seconds};
 
 use Operation::{Add, Lock, Unlock};
 
 /// A repeated request changes nothing and gets its first answer, even if the levels would not allow it any more.
 /// Another request with the same id is a conflict.
-pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_request_that_comes_again_gets_its_first_answer(subject: &Subject) {
     let (repository, store) = (subject.repository(), subject.store.as_ref());
     let (key, other) = (make(repository, 10).await, make(repository, 10).await);
     let id = RequestId::make();
@@ -60,7 +62,8 @@ pub(crate) async fn a_request_that_comes_again_gets_its_first_answer(subject: &S
 }
 
 /// A refused request is not remembered. If it is possible later, it succeeds.
-pub(crate) async fn a_refused_request_is_decided_anew(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn a_refused_request_is_decided_anew(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 1).await;
     let request = Request::one(Change::new(key, Lock, quantity(2))).id(RequestId::make());
@@ -84,7 +87,8 @@ pub(crate) async fn a_refused_request_is_decided_anew(subject: &Subject) {
 }
 
 /// A request that several repositories get at the same time is carried out once, and all callers get the same answer.
-pub(crate) async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject) {
+#[apply(on_concurrent_repositories)]
+async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject) {
     let (repositories, store) = (&subject.repositories, subject.store.as_ref());
     let keys = [
         make(repositories[0].as_ref(), 10).await,
@@ -117,7 +121,8 @@ pub(crate) async fn a_request_sent_at_once_is_carried_out_once(subject: &Subject
 }
 
 /// The log has the requests, their orders and their sequence. Ids made by the service work like those of clients.
-pub(crate) async fn the_log_tells_what_was_asked_for(subject: &Subject) {
+#[apply(on_every_repository)]
+async fn the_log_tells_what_was_asked_for(subject: &Subject) {
     let repository = subject.repository();
     let key = make(repository, 10).await;
     let order = order();

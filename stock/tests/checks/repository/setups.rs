@@ -1,0 +1,9 @@
+//! The setups of each tier. A setup makes a [`Subject`](super::Subject), and runs a check on it.
+
+#[cfg(feature = "server-tests")]
+pub(super) mod containers;
+#[cfg(feature = "server-tests")]
+pub(crate) mod residents;
+#[cfg(feature = "server-tests")]
+pub(crate) mod servers;
+pub(super) mod standalone;

@@ -1,6 +1,7 @@
 //! Unlocks the units of expired holds.
 //!
-//! Instances take turns by a named lock of the database, so this works without lock nodes. The turn only saves work.
+//! One instance at a time does so, under a named lock of the database, so this works without lock nodes. The lock only
+//! saves work.
 //! Each instance sends the same request for a hold, with an id made of the hold and its expiry time. The request is
 //! refused if the hold has changed since it was listed. So a hold cannot expire twice, and not after it was paid or
 //! prolonged.
@@ -19,8 +20,8 @@ use metrics::counter;
 use crate::domain::code::Code;
 use crate::domain::hold::Hold;
 use crate::domain::operation::StockKey;
-use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
+use crate::engine::{Failure, Job};
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
@@ -64,12 +65,12 @@ impl HoldExpiry {
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe. Another instance then takes the turn.
+    /// Cancel-safe. Another instance then gets the lock.
     pub async fn run(&self) -> Infallible {
         // A long outage of the database is logged only once.
         let mut is_failing = false;
         loop {
-            let (name, error) = match self.take_turn().await {
+            let (name, error) = match self.pass_under_lock().await {
                 Ok(Some(Pass { error: None, .. })) => ("done", None),
                 Ok(Some(Pass { error, .. })) => ("failed", error),
                 Ok(None) => ("elsewhere", None),
@@ -90,31 +91,32 @@ impl HoldExpiry {
         }
     }
 
-    /// Makes one pass over all expired holds. `None` if another instance has the turn.
+    /// Makes one pass over all expired holds. `None` if another instance has the lock for that.
     ///
     /// # Errors
     ///
-    /// [`StoreError`] if the database cannot list the expired holds, or does not answer about the turn.
+    /// [`StoreError`] if the database cannot list the expired holds, or does not answer about the lock.
     ///
     /// # Cancel safety
     ///
     /// As [`run`](Self::run).
     pub async fn pass(&self) -> Result<Option<ExpiryReport>, StoreError> {
-        Ok(self.take_turn().await?.map(|pass| pass.report))
+        Ok(self.pass_under_lock().await?.map(|pass| pass.report))
     }
 
-    async fn take_turn(&self) -> Result<Option<Pass>, StoreError> {
-        let Some(turn) = self.repository.store().expiry_lock().await? else {
+    async fn pass_under_lock(&self) -> Result<Option<Pass>, StoreError> {
+        let Some(lock) = self.repository.store().expiry_lock().await? else {
             return Ok(None);
         };
         let pass = self.all_pages().await;
-        turn.end().await;
+        lock.end().await;
         pass.map(Some)
     }
 
     async fn all_pages(&self) -> Result<Pass, StoreError> {
         let store = self.repository.store();
-        let (mut pass, mut after) = (Pass::default(), None);
+        let mut pass = Pass::default();
+        let mut after = None;
         loop {
             let page = store.due_holds(after, self.page).await?;
             self.unlock(&page.items, &mut pass).await;
@@ -127,21 +129,21 @@ impl HoldExpiry {
 
     /// Unlocks these holds, with one transaction for each record.
     async fn unlock(&self, holds: &[Hold], pass: &mut Pass) {
-        let mut records: BTreeMap<StockKey, Vec<Request>> = BTreeMap::new();
+        let mut records: BTreeMap<StockKey, Vec<Job>> = BTreeMap::new();
         for hold in holds {
             if pass.failed_records.contains(&hold.key) {
                 count(&mut pass.report.failed, "failed");
             } else if let Some(request) = hold.expire() {
-                records.entry(hold.key).or_default().push(request);
+                records.entry(hold.key).or_default().push(Job::new(request));
             }
         }
         let at_once = self.repository.store().write_connections() / CONNECTION_SHARE;
         let mut transactions = stream::iter(records)
-            .map(|(key, requests)| async move { (key, self.repository.apply_each(requests).await) })
+            .map(|(key, jobs)| async move { (key, self.repository.run_together(jobs).await) })
             .buffer_unordered(at_once.max(1));
-        while let Some((key, outcomes)) = transactions.next().await {
-            for outcome in outcomes {
-                pass.add(key, outcome);
+        while let Some((key, verdicts)) = transactions.next().await {
+            for verdict in verdicts {
+                pass.add(key, verdict.map_err(Failure::into_error));
             }
         }
     }

@@ -1,10 +1,12 @@
 //! A running instance: database, locks, repository, cache, and background tasks. Shutdown ends them in an order that
 //! loses nothing.
 
-mod inner;
+mod background;
+mod config;
 mod local_node;
 mod lock_nodes;
 mod mode;
+mod repository;
 mod requirements;
 mod warm_up;
 
@@ -12,25 +14,21 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use redlock::Redlock;
 use tokio::task::JoinHandle;
 
 pub use self::local_node::LocalNode;
 pub use self::lock_nodes::{Locks, lock_nodes};
 pub use self::mode::Mode;
 
-use self::inner::Inner;
-use self::requirements::{check, prepare};
+pub(crate) use self::config::{Config, LockSource};
+use self::repository::Uncached;
+use self::requirements::prepare;
 use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
-use crate::domain::log::LogEntry;
-use crate::domain::operation::StockKey;
-use crate::domain::request::RequestId;
-use crate::expiry::HoldExpiry;
-use crate::repository::{RepositoryError, Resident, StockRepository};
+use crate::failpoint;
+use crate::repository::{Resident, StockRepository};
 use crate::settings::{LEASE, RepositoryKind, Settings};
 use crate::store::{self, Access, Store, Writers};
-use crate::{failpoint, retention};
 
 /// An instance. Its parts may be used concurrently. [`close`](Self::close) ends it.
 #[derive(Debug)]
@@ -38,10 +36,10 @@ pub struct Instance {
     kind: RepositoryKind,
     store: Arc<Store>,
     repository: Arc<dyn StockRepository>,
-    inner: Inner,
+    uncached: Uncached,
     cache: Option<Cached>,
     locks: Locks,
-    /// Unlocks expired holds, and deletes old log entries.
+    request_timeout: Duration,
     background: Option<JoinHandle<()>>,
 }
 
@@ -54,95 +52,65 @@ impl Instance {
     /// nodes than those of the other instances. Otherwise the error names the server that does not answer, and the
     /// cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
-        let instance = Self::open_without_background(settings, mode).await?;
-        Ok(instance.with_background(settings))
+        Self::open_with(&Config::of(settings, mode)?).await
     }
 
-    /// Like [`open`](Self::open), but the instance neither unlocks expired holds nor prunes the log.
-    pub(crate) async fn open_without_background(
-        settings: &Settings,
-        mode: Mode,
-    ) -> anyhow::Result<Self> {
+    /// Opens all parts of a configuration, of which [`Settings`] are a frozen view.
+    pub(crate) async fn open_with(config: &Config) -> anyhow::Result<Self> {
         failpoint::plant();
-        let database = settings.database()?;
-        check(settings, &database, mode)?;
-        Self::open_store(settings, mode, Locks::new(settings, mode)?).await
-    }
-
-    /// Like [`open`](Self::open), with the lock manager of the caller in place of the lock nodes of the settings.
-    pub(crate) async fn open_with_locks(
-        settings: &Settings,
-        redlock: Redlock,
-    ) -> anyhow::Result<Self> {
-        let instance = Self::open_store(settings, Mode::Service, Locks::of_caller(redlock)).await?;
-        Ok(instance.with_background(settings))
-    }
-
-    async fn open_store(settings: &Settings, mode: Mode, locks: Locks) -> anyhow::Result<Self> {
-        let database = settings.database()?;
-        let writers = match settings.repository {
+        let locks = Locks::new(config)?;
+        let writers = match config.repository {
             RepositoryKind::Redlock | RepositoryKind::Resident => Writers::HoldLeases,
             RepositoryKind::RowLock => Writers::Queue,
         };
         let access = Access {
             lease: LEASE,
             writers,
-            connections: settings.database_connections,
+            connections: config.connections,
         };
-        let store = store::open_with(&database, access).await;
-        let store = store.with_context(|| format!("{database} cannot be opened"))?;
-        let opened = Self::over(settings, mode, store.clone(), locks).await;
+        let store = store::open_with(&config.database, access).await;
+        let store = store.with_context(|| format!("{} cannot be opened", config.database))?;
+        let opened = Self::over(config, store.clone(), locks).await;
         if opened.is_err() {
             store.close().await;
         }
         opened
     }
 
-    async fn over(
-        settings: &Settings,
-        mode: Mode,
-        store: Arc<Store>,
-        locks: Locks,
-    ) -> anyhow::Result<Self> {
-        let (kind, database) = (settings.repository, settings.database()?);
-        prepare(settings, mode, store.as_ref(), &database, &locks).await?;
-        let inner = Inner::open(settings, &store, &locks).await?;
-        // Resident records are in Redis already, so they are not cached.
-        let near = cache::Settings {
-            redis: settings.redis()?,
-            database: Some(database.to_string()),
-            capacity: settings.cache_capacity,
+    async fn over(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
+        prepare(config, &store).await?;
+        let uncached = Uncached::open(config, &store, &locks).await?;
+        let cache_settings = cache::Settings {
+            redis: config.redis.clone(),
+            database: Some(config.database.to_string()),
+            capacity: config.cache_capacity,
             ..cache::Settings::default()
         };
-        let cache =
-            (kind != RepositoryKind::Resident).then(|| Cached::new(inner.repository(), &near));
+        // Resident records are in Redis already, so they are not cached.
+        let cache = (config.repository != RepositoryKind::Resident)
+            .then(|| Cached::new(uncached.repository(), &cache_settings));
         let repository = cache
             .clone()
-            .map_or_else(|| inner.repository(), |cache| Arc::new(cache) as Arc<_>);
-        if let Some(cache) = cache.clone().filter(|_| !settings.cache_warm.is_empty()) {
-            tokio::spawn(warm_up(cache, settings.cache_warm.clone()));
+            .map_or_else(|| uncached.repository(), |cache| Arc::new(cache) as Arc<_>);
+        if let Some(cache) = cache.clone().filter(|_| !config.cache_warm.is_empty()) {
+            tokio::spawn(warm_up(cache, config.cache_warm.clone()));
         }
+        let background = config
+            .has_background_jobs
+            .then(|| background::start(repository.clone(), config.retention));
         Ok(Self {
-            kind,
+            kind: config.repository,
             store,
             repository,
-            inner,
+            uncached,
             cache,
             locks,
-            background: None,
+            request_timeout: config.request_timeout,
+            background,
         })
     }
 
-    fn with_background(mut self, settings: &Settings) -> Self {
-        let expiry = HoldExpiry::new(self.inner.for_expiry(&self.store, self.cache.as_ref()));
-        let retention = retention::run(self.store.clone(), settings.retention);
-        self.background = Some(tokio::spawn(async move {
-            tokio::join!(expiry.run(), retention);
-        }));
-        self
-    }
-
-    /// Stops unlocking expired holds and pruning the log.
+    /// Stops the background jobs.
     pub(crate) fn stop_background(&self) {
         if let Some(background) = &self.background {
             background.abort();
@@ -176,33 +144,15 @@ impl Instance {
 
     /// The resident repository, if this instance uses it.
     pub fn resident(&self) -> Option<&Resident> {
-        match &self.inner {
-            Inner::Resident(resident) => Some(resident),
+        match &self.uncached {
+            Uncached::Resident(resident) => Some(resident),
             _ => None,
         }
     }
 
-    /// Notes records that a caller gets from the database, so that the cache has no older ones.
-    pub(crate) fn saw(&self, versions: impl IntoIterator<Item = (StockKey, u64)>) {
-        if let Some(cache) = &self.cache {
-            for (key, version) in versions {
-                cache.saw(key, version);
-            }
-        }
-    }
-
-    /// The log entries of a request that was answered, also if it still waits in Redis.
-    pub(crate) async fn find_request(
-        &self,
-        id: &RequestId,
-    ) -> Result<Vec<LogEntry>, RepositoryError> {
-        let ids = std::slice::from_ref(id);
-        let entries = self.store.find_requests(ids).await?;
-        let Some(resident) = self.resident().filter(|_| entries.is_empty()) else {
-            return Ok(entries);
-        };
-        resident.write_back_request(id).await?;
-        Ok(self.store.find_requests(ids).await?)
+    /// How long a request may take.
+    pub(crate) fn request_timeout(&self) -> Duration {
+        self.request_timeout
     }
 
     /// Shuts the instance down: finishes and answers requests, writes orders of resident records to the database,
@@ -227,7 +177,7 @@ impl Instance {
                 clean = false;
             }
         };
-        step("repository", self.inner.close(left()).await);
+        step("repository", self.uncached.close(left()).await);
         if let Some(cache) = &self.cache {
             // An unreachable Redis must not delay the shutdown. Its old records expire.
             let patience = left().min(Duration::from_secs(1));

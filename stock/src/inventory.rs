@@ -1,7 +1,7 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
 //! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `order`, `goods` and
-//! `requests` (changing records), `lists`, `changes` (the feed), `error`.
+//! `requests` (changing records), `reads`, `lists`, `changes` (the feed), `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -18,9 +18,9 @@ mod line;
 mod lists;
 mod name;
 mod order;
+mod reads;
 mod requests;
 mod skus;
-mod stored;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -61,6 +61,7 @@ pub mod cache;
 #[doc(hidden)]
 pub mod cli;
 pub mod domain;
+mod engine;
 pub mod expiry;
 mod failpoint;
 #[cfg(feature = "service")]

@@ -20,6 +20,11 @@ pub struct RedisAddress {
     pub tls: bool,
 }
 
+/// Whether a text is only a name or an address. People write whole URLs there, whose passwords messages would show.
+pub(crate) fn is_bare_host(host: &str) -> bool {
+    !host.contains(['/', '@', ' ']) && host.matches(':').count() != 1
+}
+
 impl IntoConnectionInfo for RedisAddress {
     fn into_connection_info(self) -> RedisResult<ConnectionInfo> {
         let settings = RedisConnectionInfo::default().set_db(self.db.into());

@@ -4,9 +4,6 @@
 //! because they all write alike: they change rows in memory ([`UnitOfWork`](crate::domain::unit_of_work::UnitOfWork)),
 //! and write them together with the log entries in one transaction, if the versions are still the same.
 
-mod batch;
-pub mod error;
-mod lost_commit;
 pub mod redlocked;
 pub mod resident;
 pub mod row_lock;
@@ -22,16 +19,19 @@ use crate::domain::order::OrderRequest;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Change, Request};
 use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::engine::{Failure, Job, Verdict};
 use crate::store::{Creation, Store};
 
 pub use futures_util::future::BoxFuture;
 
-pub use self::error::RepositoryError;
 pub use self::redlocked::Redlocked;
 pub use self::resident::Resident;
 pub use self::row_lock::RowLock;
+pub(crate) use self::whole_order::run_order;
+pub use crate::engine::error;
+pub use crate::engine::error::RepositoryError;
 
-/// How many requests of `apply_each` run at the same time, if each needs its own transaction.
+/// How many jobs of `run_together` run at the same time, if each needs its own transaction.
 const EACH_AT_ONCE: usize = 16;
 
 /// Creates, reads and changes stock records. Each method fails with a [`RepositoryError`].
@@ -57,18 +57,22 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ///
     /// As [`apply`](Self::apply).
     fn apply_order(&self, order: OrderRequest) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(whole_order::apply(self, order))
+        Box::pin(public_view(run_order(self, order)))
     }
 
-    /// Carries out background requests for one record, each as [`apply`](Self::apply) does, but in
-    /// one transaction where the repository can. Returns their outcomes in the same order.
+    /// Like [`apply`](Self::apply), with all that is known of a failure. The repositories of this crate implement it, and
+    /// `apply` is their view of it.
     #[doc(hidden)]
-    fn apply_each(
-        &self,
-        requests: Vec<Request>,
-    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
-        let outcomes = stream::iter(requests).map(|request| self.apply(request));
-        Box::pin(outcomes.buffered(EACH_AT_ONCE).collect())
+    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+        Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?) })
+    }
+
+    /// Runs background jobs for one record, in one transaction where the repository can. Returns their verdicts in the
+    /// same order.
+    #[doc(hidden)]
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+        let verdicts = stream::iter(jobs).map(|job| self.run(job));
+        Box::pin(verdicts.buffered(EACH_AT_ONCE).collect())
     }
 
     /// Makes one change under a new id. Returns the record after it.
@@ -124,6 +128,13 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     ) -> BoxFuture<'a, Result<(), RepositoryError>> {
         Box::pin(async { Ok(()) })
     }
+}
+
+/// Turns a verdict into the result that programs get.
+pub(crate) async fn public_view(
+    verdict: impl Future<Output = Verdict>,
+) -> Result<Answer, RepositoryError> {
+    verdict.await.map_err(Failure::into_error)
 }
 
 /// The level that answered a read.

@@ -103,7 +103,6 @@ impl BoundListener {
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = CancellationToken::new();
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
-        tokio::spawn(api::keep_head(instance.store().clone(), closing.clone()));
         let app = Arc::new(Shared::new(
             instance,
             self.settings.clone(),

@@ -33,7 +33,7 @@ use redlock::node::split_urls;
 use self::kinds::word;
 use self::values::{address, age, host, number, origin, record, restart_guard, seconds, switch};
 use crate::domain::operation::StockKey;
-use crate::redis_address::RedisAddress;
+use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::store::url::{ALLOWED, mask};
 use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 
@@ -211,7 +211,7 @@ impl Settings {
         let Some(host) = self.redis_host.as_ref().map(Secret::reveal) else {
             return Ok(None);
         };
-        if host.contains(['/', '@', ' ']) || host.matches(':').count() == 1 {
+        if !is_bare_host(host) {
             let reason =
                 "expected only a name or an address; set REDIS_PORT and REDIS_PASSWORD separately";
             return Err(SettingsError::new("REDIS_HOST", mask(host), reason));

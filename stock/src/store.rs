@@ -8,54 +8,49 @@
     reason = "`StoreError` says what each error means"
 )]
 
-pub(crate) mod backup;
+// Each table has a module with its statements, its rows and its methods. `changeset`, `creation` and `pruning` write
+// several tables. `db` knows none.
 pub(crate) mod changes;
+mod changeset;
 pub(crate) mod conflict;
-mod connection;
-pub(crate) mod creation;
-mod due_holds;
+mod creation;
+mod db;
 pub mod error;
-mod lists;
-mod literals;
+mod holds;
 pub mod lock_nodes;
-mod migrations;
-mod mysql;
-mod notes;
-mod orders;
+mod log;
 pub mod page;
 mod pruning;
-mod refusals;
-mod rows;
-pub(crate) mod skus;
-mod sqlite;
-mod statement;
-mod statements;
-mod timeout;
+mod records;
+mod schema;
+mod skus;
 pub mod transaction;
-pub mod url;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use metrics::gauge;
 use sqlx::Connection as _;
-use sqlx::migrate::Migrator;
 use sqlx::mysql::MySqlConnection;
 
-use crate::domain::log::{Audit, LogEntry};
-use crate::domain::operation::{Id, Quantity, StockKey};
-use crate::domain::record::{RowWrite, StockRecord, StockRow};
-use crate::domain::request::RequestId;
+use self::db::mysql;
+use self::db::pool::Pool;
+use self::db::row::Row;
+use self::db::statement::Statement;
+use crate::domain::log::Audit;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
 
-use self::connection::Pool;
-use self::rows::Row;
-use self::statement::{Sql, Statement};
-
+pub(crate) use self::changeset::Locked;
+pub(crate) use self::db::backup;
+pub use self::db::url;
+pub use self::db::url::{DatabaseUrl, InvalidDatabaseUrl};
 pub use self::error::StoreError;
 pub use self::lock_nodes::LockNodes;
 pub use self::page::{Filter, MAX_PAGE, Page, PageSize};
+pub(crate) use self::records::writes::NewRow;
+pub(crate) use self::records::{LockWait, Search};
+pub(crate) use self::skus::Binding;
 pub use self::transaction::Transaction;
-pub use self::url::{DatabaseUrl, InvalidDatabaseUrl};
 
 /// A database. If it stops answering, calls fail with [`StoreError::Unavailable`] after some seconds.
 #[derive(Debug)]
@@ -104,10 +99,7 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
 
 /// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
-    let [writers, readers] = match url {
-        DatabaseUrl::MySql(url) => mysql::open(url, access).await?,
-        DatabaseUrl::Sqlite(url) => sqlite::open(url).await?,
-    };
+    let [writers, readers] = Pool::open(url, access).await?;
     Ok(Arc::new(Store {
         url: url.clone(),
         writers,
@@ -164,79 +156,6 @@ impl Store {
         &self.url
     }
 
-    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes may do so at once: the
-    /// others wait for the first one.
-    pub async fn migrate(&self) -> Result<(), StoreError> {
-        let first = match self.check_migrations().await {
-            // A newer version has migrated, and may still be at it.
-            Ok(true) => return Ok(()),
-            Err(error @ StoreError::NewerSchema { .. }) => return Err(error),
-            Err(StoreError::OlderSchema { missing }) => Some(missing),
-            Err(_) => Some(1),
-            Ok(false) => None,
-        };
-        match &self.writers {
-            Pool::MySql(pool, _) => mysql::migrate(pool).await,
-            Pool::Sqlite(pool) => sqlite::migrate(pool, first).await,
-        }
-    }
-
-    /// Whether an instance of this version can work here: the tables are right, and the server accepts writes.
-    ///
-    /// Migrations of newer versions are no reason to refuse, unless their names begin with `breaking`. True if there are any.
-    pub async fn check_schema(&self) -> Result<bool, StoreError> {
-        let is_newer = self.check_migrations().await?;
-        // SQLite would wait for its turn to write.
-        if let Pool::MySql(..) = &self.writers {
-            // Uses a connection for reads, because those for writes may all wait for rows.
-            let mut session = self.readers.session().await?;
-            session
-                .execute(Statement::new(&statements::TRY_TO_WRITE, []))
-                .await?;
-            session.back();
-        }
-        Ok(is_newer)
-    }
-
-    async fn check_migrations(&self) -> Result<bool, StoreError> {
-        let migration = |row: &Row| {
-            Ok((
-                row.unsigned("version")?,
-                row.string("description")?,
-                row.unsigned("done")? != 0,
-            ))
-        };
-        let found = self
-            .find(Statement::new(&statements::MIGRATIONS, []), migration)
-            .await?;
-        let migrator: &Migrator = match &self.writers {
-            Pool::MySql(..) => &migrations::MYSQL,
-            Pool::Sqlite(_) => &migrations::SQLITE,
-        };
-        let known: Vec<_> = migrator
-            .iter()
-            .map(|migration| migration.version.cast_unsigned())
-            .collect();
-        let breaks = |(version, name, _): &(u64, String, bool)| {
-            !known.contains(version) && name.starts_with("breaking")
-        };
-        if let Some((version, name, _)) = found.iter().find(|migration| breaks(migration)) {
-            return Err(StoreError::NewerSchema {
-                migration: format!("{version} {name}"),
-            });
-        }
-        let is_newer = found.iter().any(|(version, ..)| !known.contains(version));
-        gauge!("stock_schema_is_newer").set(f64::from(is_newer));
-        match known.iter().find(|version| {
-            !found
-                .iter()
-                .any(|(found, _, is_done)| found == *version && *is_done)
-        }) {
-            Some(&missing) => Err(StoreError::OlderSchema { missing }),
-            None => Ok(is_newer),
-        }
-    }
-
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         Ok(Transaction {
@@ -251,10 +170,7 @@ impl Store {
 
     /// How many transactions can be open at once.
     pub(crate) fn write_connections(&self) -> usize {
-        match &self.writers {
-            Pool::MySql(pool, _) => pool.options().get_max_connections() as usize,
-            Pool::Sqlite(_) => 1,
-        }
+        self.writers.size()
     }
 
     /// All that a reading statement finds.
@@ -269,118 +185,42 @@ impl Store {
         found.iter().map(read).collect()
     }
 
-    /// Executes a single statement that writes. Returns how many rows it has found.
+    /// What a statement finds. Its last value is how many rows it may return: one more than fit, to see whether there is
+    /// another page.
+    async fn page<T>(
+        &self,
+        statement: Statement<'_>,
+        size: PageSize,
+        read: fn(&Row) -> Result<T, StoreError>,
+        cursor: fn(&T) -> u64,
+    ) -> Result<Page<T>, StoreError> {
+        let found = self
+            .find(statement.bind(u64::from(size.get()) + 1), read)
+            .await?;
+        Ok(Page::new(found, size, cursor))
+    }
+
+    /// Executes a single statement in a transaction. Returns how many rows it has found.
     async fn execute(&self, statement: Statement<'_>) -> Result<u64, StoreError> {
-        let mut session = self.writers.session().await?;
+        let mut session = self.writers.session().await?.begin().await?;
         let found = session.execute(statement).await?;
-        session.back();
+        session.commit().await?;
         Ok(found)
     }
 
-    /// The row of a record, or `None` if there is none. Locks nothing.
-    pub async fn read(&self, key: StockKey) -> Result<Option<StockRow>, StoreError> {
-        Ok(self.read_many(&[key]).await?.pop())
-    }
-
-    /// The rows of those records that exist, sorted by key. Locks nothing.
-    pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(of_keys(&statements::READ, keys), rows::stock)
-            .await
-    }
-
-    /// The log entries of these requests: those of one request together and in order. Locks nothing, so a request that is
-    /// being carried out may appear a moment later.
-    pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
-        Ok(transaction::by_request(
-            self.find(transaction::of_requests(ids), rows::entry)
-                .await?,
-        ))
-    }
-
-    /// Makes a record. All its units are available. A record that exists is left as it is.
-    pub async fn create(
-        &self,
-        product_id: Id,
-        key: StockKey,
-        stock: Quantity,
-    ) -> Result<Creation, StoreError> {
-        if let Some(row) = self.read(key).await? {
-            return Ok(Creation::Existing(row.record));
-        }
-        let mut transaction = self.begin().await?;
-        let row = match transaction.create(product_id, key, stock).await {
-            Ok(row) => row,
-            Err(error) => {
-                transaction.rollback().await;
-                let row = if error.is_unique_violation() {
-                    self.read(key).await?
-                } else {
-                    None
-                };
-                return row.map(|row| Creation::Existing(row.record)).ok_or(error);
-            }
-        };
-        match transaction.commit().await {
-            // This waits until the lost transaction has ended.
-            Err(StoreError::Unknown(lost)) => match self.rewrite(key).await {
-                Ok(Some(found)) if found.record.id == row.record.id => {}
-                Ok(_) => return Err(*lost),
-                Err(_) => return Err(StoreError::Unknown(lost)),
-            },
-            committed => committed?,
-        }
-        Ok(Creation::Created(row.record))
-    }
-
-    /// Writes a row as it is, and returns it. Other sessions can see a commit a moment before it is on the disk. The commit
-    /// of this write reaches the disk after all those that could be seen before.
-    async fn rewrite(&self, key: StockKey) -> Result<Option<StockRow>, StoreError> {
-        let mut transaction = self.begin().await?;
-        let row = transaction.lock_rows(&[key]).await?.pop();
-        if let Some(row) = row {
-            transaction.write(&[RowWrite::new(&row, row)]).await?;
-        }
-        transaction.commit().await?;
-        Ok(row)
-    }
-
-    /// The lock nodes that the instances on this database have agreed on: `mine`, if there were none.
-    pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
-        self.execute(of_nodes(&statements::AGREE, mine)).await?;
-        let agreed = self
-            .find(
-                Statement::new(&statements::LOCK_NODES, []),
-                rows::lock_nodes,
-            )
-            .await?
-            .pop();
-        agreed.ok_or_else(|| conflict::Cause::RowMissing.into())
-    }
-
-    /// Replaces the lock nodes that the instances on this database have agreed on.
-    pub async fn adopt_lock_nodes(&self, mine: &LockNodes) -> Result<(), StoreError> {
-        self.execute(of_nodes(&statements::ADOPT, mine))
-            .await
-            .map(drop)
-    }
-
-    /// The turn to unlock expired holds, among all instances on this database. `None` while another instance has it. Always
-    /// granted for SQLite, where all instances are on one machine.
+    /// The lock for unlocking expired holds, among all instances on this database. `None` while another instance has it.
+    /// Always granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
-        match &self.url {
-            DatabaseUrl::MySql(url) => {
-                // Every instance comes here once a second, so the pools soon leave a silent address.
-                let connection = mysql::choose_address(url, [&self.writers, &self.readers]).await?;
-                mysql::expiry_lock(connection).await
-            }
-            DatabaseUrl::Sqlite(_) => Ok(Some(DatabaseLock(None))),
+        match &self.writers {
+            Pool::MySql(server) => mysql::expiry_lock(&server.pool).await,
+            Pool::Sqlite(_) => Ok(Some(DatabaseLock(None))),
         }
     }
 
     /// The server's settings under which it may lose commits in a crash, each with its value and what is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.readers {
-            Pool::MySql(pool, _) => mysql::durability_warnings(pool).await,
+            Pool::MySql(server) => mysql::durability_warnings(&server.pool).await,
             Pool::Sqlite(_) => Ok(Vec::new()),
         }
     }
@@ -390,17 +230,4 @@ impl Store {
         self.readers.close().await;
         self.writers.close().await;
     }
-}
-
-/// A statement that finds records by their keys: the first one for a single record, else the second one.
-fn of_keys([single, several]: &'static [Sql; 2], keys: &[StockKey]) -> Statement<'static> {
-    let numbers = |key: &StockKey| [key.variant_id.get(), key.warehouse_id.get()];
-    match keys {
-        [key] => Statement::new(single, numbers(key).map(Into::into)),
-        keys => Statement::new(several, []).rows(keys.iter().map(numbers)),
-    }
-}
-
-fn of_nodes<'a>(sql: &'static Sql, nodes: &'a LockNodes) -> Statement<'a> {
-    Statement::new(sql, [nodes.nodes.as_str().into(), nodes.max_ttl_ms.into()])
 }

@@ -47,6 +47,7 @@ const STOCK: House = House {
         &["expiry", "retention"],
         &["cache"],
         &["repository"],
+        &["engine"],
         &["settings"],
         &["store"],
         &["metrics", "redis_address", "redis"],

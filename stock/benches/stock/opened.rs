@@ -47,10 +47,7 @@ impl Opened {
             Contender::UnitRows => Self::Plain(Arc::new(UnitRows::new(&url, store)?)),
             Contender::Redlock | Contender::NoLeases => {
                 let redlock = locks(orders).await?;
-                let mut repository = Redlocked::new(store, redlock.clone());
-                if orders.contender == Contender::NoLeases {
-                    repository = repository.without_leases();
-                }
+                let repository = Redlocked::new(store, redlock.clone());
                 Self::Redlock(Arc::new(repository), redlock)
             }
             Contender::Resident => {

@@ -12,14 +12,14 @@ use super::Settings;
 use super::local::ReadStamp;
 use super::redis_task;
 use super::shared::Shared;
-use crate::domain::hold::Refusal;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::{Change, Request};
+use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::engine::{Failure, Job, Verdict};
 use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
-use crate::repository::{BoxFuture, Level, Read, StockRepository};
+use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
 use crate::store::{Creation, MAX_PAGE, Store};
 
 /// A record that took longer to read is not written to Redis, because newer versions may have expired there since.
@@ -96,9 +96,9 @@ impl Cached {
         self.shared.has_redis && timeout(within, self.shared.connected()).await.is_ok()
     }
 
-    /// A number that rises when the cache is cleared.
-    pub(crate) fn era(&self) -> u64 {
-        self.shared.local.era()
+    /// How often the cache was cleared.
+    pub(crate) fn clearings(&self) -> u64 {
+        self.shared.local.clearings()
     }
 
     /// Loads records into both levels.
@@ -155,7 +155,7 @@ impl Cached {
         self.shared.send(record.key, Some(record));
     }
 
-    async fn look(&self, key: StockKey) -> Result<Read, RepositoryError> {
+    async fn read_nearest(&self, key: StockKey) -> Result<Read, RepositoryError> {
         if let Some(record) = self.shared.local.get(key) {
             return Ok(Read {
                 record,
@@ -163,10 +163,10 @@ impl Cached {
             });
         }
         // In a box, so that a hit does not copy the state of a query.
-        Box::pin(self.look_further(key)).await
+        Box::pin(self.read_beyond_process(key)).await
     }
 
-    async fn look_further(&self, key: StockKey) -> Result<Read, RepositoryError> {
+    async fn read_beyond_process(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
             // A read that began before this caller came may bring an older version.
@@ -188,7 +188,8 @@ impl Cached {
     }
 
     async fn fetch_from_database(&self, key: StockKey) -> Result<Read, RepositoryError> {
-        let (stamp, asked) = (self.shared.local.stamp(), Instant::now());
+        let stamp = self.shared.local.stamp();
+        let asked = Instant::now();
         let record = self.inner.get(key).await?;
         self.shared.local.put(record, stamp);
         if asked.elapsed() < FRESH {
@@ -200,46 +201,32 @@ impl Cached {
         })
     }
 
-    /// Carries out a request, and caches what its outcome shows.
-    async fn apply_and_keep(self, request: Request) -> Result<Answer, RepositoryError> {
+    /// Runs a job, and caches what its verdict shows.
+    async fn run_and_keep(self, job: Job) -> Verdict {
         let stamp = self.shared.local.stamp();
-        let changes = request.changes.clone();
-        let keys = request.keys();
-        let outcome = self.inner.apply(request).await;
-        match &outcome {
-            Err(RepositoryError::Rejected(rejection)) if !self.explains(rejection, &changes) => {
-                Box::pin(self.catch_up(keys)).await;
-            }
-            outcome => self.learn(outcome, keys, stamp),
-        }
-        outcome
+        let keys = job.keys.clone();
+        let verdict = self.inner.run(job).await;
+        self.learn(&verdict, keys, stamp).await;
+        verdict
     }
 
-    async fn apply_each_and_keep(
-        self,
-        requests: Vec<Request>,
-    ) -> Vec<Result<Answer, RepositoryError>> {
+    async fn run_together_and_keep(self, jobs: Vec<Job>) -> Vec<Verdict> {
         let stamp = self.shared.local.stamp();
-        let keys: Vec<_> = requests.iter().map(Request::keys).collect();
-        let outcomes = self.inner.apply_each(requests).await;
-        for (outcome, keys) in outcomes.iter().zip(keys) {
-            self.learn(outcome, keys, stamp);
+        let keys: Vec<_> = jobs.iter().map(|job| job.keys.clone()).collect();
+        let verdicts = self.inner.run_together(jobs).await;
+        for (verdict, keys) in verdicts.iter().zip(keys) {
+            self.learn(verdict, keys, stamp).await;
         }
-        outcomes
+        verdicts
     }
 
-    /// Caches the records of an answer. Drops the records of a request whose outcome is unknown.
-    fn learn(
-        &self,
-        outcome: &Result<Answer, RepositoryError>,
-        keys: Vec<StockKey>,
-        stamp: ReadStamp,
-    ) {
-        match outcome {
-            // The records of a repeated answer may be old.
+    /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
+    async fn learn(&self, verdict: &Verdict, keys: Vec<StockKey>, stamp: ReadStamp) {
+        match verdict {
+            // The records of a retry may be old.
             Ok(answer) if answer.replayed => {
                 for record in &answer.records {
-                    self.saw(record.key, record.version);
+                    self.note_version(record.key, record.version);
                 }
             }
             Ok(answer) => {
@@ -247,13 +234,22 @@ impl Cached {
                     self.committed(*record, stamp);
                 }
             }
-            Err(RepositoryError::OutcomeUnknown { .. }) => self.invalidate(keys),
+            Err(Failure::Refused {
+                rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
+                ..
+            }) => {}
+            // The repository of another program does not say which records it has seen.
+            Err(Failure::Refused { records, .. }) if records.is_empty() => {
+                Box::pin(self.catch_up(keys)).await;
+            }
+            Err(Failure::Refused { records, .. }) => self.keep_news(records, stamp),
+            Err(Failure::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
             Err(_) => {}
         }
     }
 
     /// Notes that a caller was shown this version of a record. Later reads return no older one.
-    pub(crate) fn saw(&self, key: StockKey, version: u64) {
+    pub(crate) fn note_version(&self, key: StockKey, version: u64) {
         self.shared.local.raise(key, version);
     }
 
@@ -261,43 +257,17 @@ impl Cached {
     pub(crate) fn exists(&self, record: &StockRecord) {
         // No version is older than 0, so a large import need not push other records out of the cache.
         if record.version > 0 {
-            self.saw(record.key, record.version);
+            self.note_version(record.key, record.version);
         }
         self.shared.single_flight.cut(record.key);
     }
 
-    /// Whether a refusal says nothing new about its records. So the buyers of a sold-out article
-    /// cause no reads.
-    fn explains(&self, rejection: &Rejection, changes: &[Change]) -> bool {
-        let Rejection::Refused { key, reason } = rejection else {
-            return matches!(
-                rejection,
-                Rejection::NotFound { .. } | Rejection::Conflict { .. }
-            );
-        };
-        changes
-            .iter()
-            .any(|change| self.refuses_alike(change, *key, reason))
-    }
-
-    /// Whether the cached levels give this change the refusal that it got for the record `key`.
-    fn refuses_alike(&self, change: &Change, key: StockKey, reason: &Refusal) -> bool {
-        let levels = |key| Some(self.shared.local.newest(key)?.levels);
-        match reason {
-            Refusal::Levels(error) if change.key == key => levels(key).is_some_and(|levels| {
-                levels.apply(change.operation, change.quantity).as_ref() == Err(error)
-            }),
-            Refusal::Kept { available, .. } => {
-                levels(key).is_some_and(|levels| levels.available() == *available)
+    /// Keeps those of these records that the cache lacks. So the buyers of a sold-out article cause no writes to Redis.
+    fn keep_news(&self, records: &[StockRecord], stamp: ReadStamp) {
+        for record in records {
+            if self.shared.local.get(record.key) != Some(*record) {
+                self.committed(*record, stamp);
             }
-            Refusal::NoWarehouse { quantity, most } if change.quantity.get() == *quantity => {
-                // The refusal names the first warehouse that has the record.
-                let keys = change.candidates().skip_while(|other| *other != key);
-                let spare = |key| Some(levels(key)?.available().saturating_sub(change.kept()));
-                let spare: Option<Vec<_>> = keys.map(spare).collect();
-                spare.is_some_and(|spare| spare.iter().max() == Some(most))
-            }
-            _ => false,
         }
     }
 
@@ -307,9 +277,9 @@ impl Cached {
         let stamp = self.shared.local.stamp();
         match timeout(FRESH, self.inner.store().read_many(&keys)).await {
             Ok(Ok(rows)) => {
-                for row in rows.iter().filter(|row| row.resident_epoch.is_none()) {
-                    self.committed(row.record, stamp);
-                }
+                let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
+                let records: Vec<_> = rows.map(|row| row.record).collect();
+                self.keep_news(&records, stamp);
             }
             _ => self.invalidate(keys),
         }
@@ -345,16 +315,15 @@ impl StockRepository for Cached {
 
     /// Continues if the future is dropped, so that the cache learns of the change.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(FinishOnDrop::new(self.clone().apply_and_keep(request)))
+        Box::pin(public_view(self.run(Job::new(request))))
     }
 
-    fn apply_each(
-        &self,
-        requests: Vec<Request>,
-    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
-        Box::pin(FinishOnDrop::new(
-            self.clone().apply_each_and_keep(requests),
-        ))
+    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+        Box::pin(FinishOnDrop::new(self.clone().run_and_keep(job)))
+    }
+
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+        Box::pin(FinishOnDrop::new(self.clone().run_together_and_keep(jobs)))
     }
 
     fn create(
@@ -380,7 +349,7 @@ impl StockRepository for Cached {
 
     fn read(&self, key: StockKey) -> BoxFuture<'_, Result<Read, RepositoryError>> {
         Box::pin(async move {
-            let found = self.look(key).await?;
+            let found = self.read_nearest(key).await?;
             self.shared.reads[found.level as usize].increment(1);
             Ok(found)
         })

@@ -16,14 +16,16 @@ use crate::domain::record::StockRecord;
 pub(super) struct Local {
     /// Entries are changed in place, because moka locks the key and queues a write for each one that is replaced.
     known: Cache<StockKey, Arc<Mutex<Known>>>,
-    /// Rises when messages from other instances begin or cease to arrive. Records of an earlier epoch are not used.
-    epoch: AtomicU64,
-    /// Rises when the cache is cleared. Then the known versions are invalid too.
-    era: AtomicU64,
+    /// How often messages from other instances began or ceased to arrive, or the cache was cleared. Records from before
+    /// the last reset are not used.
+    resets: AtomicU64,
+    /// How often the cache was cleared. Then the known versions are invalid too.
+    clearings: AtomicU64,
     /// Whether messages from other instances arrive.
-    hears: AtomicBool,
+    is_subscribed: AtomicBool,
     ttl: Duration,
-    blind: Duration,
+    /// How long a record is kept while no messages arrive.
+    short_ttl: Duration,
 }
 
 /// What this instance knows of a record.
@@ -33,7 +35,7 @@ struct Known {
     min_version: u64,
     /// The record with that version.
     record: Option<StockRecord>,
-    epoch: u64,
+    resets: u64,
     until: Instant,
     /// When all of this is forgotten. The database may have been restored, and lack that version.
     expires: Instant,
@@ -52,9 +54,9 @@ impl Known {
 /// Taken before a record is read. The record is kept only if the cache was not reset since.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReadStamp {
-    epoch: u64,
-    era: u64,
-    hears: bool,
+    resets: u64,
+    clearings: u64,
+    is_subscribed: bool,
 }
 
 impl Local {
@@ -64,23 +66,23 @@ impl Local {
                 .max_capacity(settings.capacity)
                 .time_to_idle(settings.ttl)
                 .build(),
-            epoch: AtomicU64::new(0),
-            era: AtomicU64::new(0),
-            hears: AtomicBool::new(false),
+            resets: AtomicU64::new(0),
+            clearings: AtomicU64::new(0),
+            is_subscribed: AtomicBool::new(false),
             ttl: settings.ttl,
-            blind: settings.blind,
+            short_ttl: settings.blind,
         }
     }
 
     /// Returns a stamp for a read or a change that begins now.
     pub(super) fn stamp(&self) -> ReadStamp {
-        // NOTE: the epoch must be read first, because it is raised last. A stamp with a new epoch then has the new
-        // `era` and `hears` too.
-        let epoch = self.epoch.load(Ordering::SeqCst);
+        // NOTE: `resets` must be read first, because it is raised last. A stamp with its new value then has the other new
+        // values too.
+        let resets = self.resets.load(Ordering::SeqCst);
         ReadStamp {
-            epoch,
-            era: self.era.load(Ordering::SeqCst),
-            hears: self.hears(),
+            resets,
+            clearings: self.clearings.load(Ordering::SeqCst),
+            is_subscribed: self.is_subscribed(),
         }
     }
 
@@ -88,13 +90,8 @@ impl Local {
     pub(super) fn get(&self, key: StockKey) -> Option<StockRecord> {
         let known = self.known(key)?;
         let is_good =
-            known.epoch == self.epoch.load(Ordering::SeqCst) && Instant::now() < known.until;
+            known.resets == self.resets.load(Ordering::SeqCst) && Instant::now() < known.until;
         known.record.filter(|_| is_good)
-    }
-
-    /// The record with the largest known version, also if it is too old to be used.
-    pub(super) fn newest(&self, key: StockKey) -> Option<StockRecord> {
-        self.known(key)?.record
     }
 
     /// The largest version of the record that this instance knows, or 0.
@@ -105,14 +102,19 @@ impl Local {
     /// Keeps a record, unless there is a newer version.
     pub(super) fn put(&self, record: StockRecord, stamp: ReadStamp) {
         let now = Instant::now();
-        let until = now + if stamp.hears { self.ttl } else { self.blind };
+        let until = now
+            + if stamp.is_subscribed {
+                self.ttl
+            } else {
+                self.short_ttl
+            };
         let entry = self.entry(record.key);
         let mut known = entry.lock();
-        if record.version >= known.min_version(now) && stamp.era == self.era() {
+        if record.version >= known.min_version(now) && stamp.clearings == self.clearings() {
             *known = Known {
                 min_version: record.version,
                 record: Some(record),
-                epoch: stamp.epoch,
+                resets: stamp.resets,
                 until,
                 expires: now + self.ttl,
             };
@@ -125,7 +127,8 @@ impl Local {
         let mut known = entry.lock();
         let now = Instant::now();
         if known.min_version(now) < version {
-            (known.min_version, known.record) = (version, None);
+            known.min_version = version;
+            known.record = None;
             known.expires = now + self.ttl;
         }
     }
@@ -146,7 +149,7 @@ impl Local {
         let nothing = || Known {
             min_version: 0,
             record: None,
-            epoch: 0,
+            resets: 0,
             until: Instant::now(),
             expires: Instant::now(),
         };
@@ -155,24 +158,24 @@ impl Local {
 
     /// Starts or stops the use of messages from other instances. Changes may have been missed, so all records are
     /// dropped.
-    pub(super) fn set_hears(&self, hears: bool) {
-        if self.hears.swap(hears, Ordering::SeqCst) != hears {
-            self.epoch.fetch_add(1, Ordering::SeqCst);
+    pub(super) fn set_subscribed(&self, is_subscribed: bool) {
+        if self.is_subscribed.swap(is_subscribed, Ordering::SeqCst) != is_subscribed {
+            self.resets.fetch_add(1, Ordering::SeqCst);
         }
     }
 
-    pub(super) fn hears(&self) -> bool {
-        self.hears.load(Ordering::SeqCst)
+    pub(super) fn is_subscribed(&self) -> bool {
+        self.is_subscribed.load(Ordering::SeqCst)
     }
 
-    pub(super) fn era(&self) -> u64 {
-        self.era.load(Ordering::SeqCst)
+    pub(super) fn clearings(&self) -> u64 {
+        self.clearings.load(Ordering::SeqCst)
     }
 
     /// Drops all records and versions.
-    pub(super) fn start_over(&self) {
-        self.era.fetch_add(1, Ordering::SeqCst);
-        self.epoch.fetch_add(1, Ordering::SeqCst);
+    pub(super) fn clear(&self) {
+        self.clearings.fetch_add(1, Ordering::SeqCst);
+        self.resets.fetch_add(1, Ordering::SeqCst);
         self.known.invalidate_all();
     }
 }
@@ -200,7 +203,7 @@ mod tests {
 
     fn local() -> Local {
         let local = Local::new(&Settings::default());
-        local.set_hears(true);
+        local.set_subscribed(true);
         local
     }
 
@@ -239,9 +242,9 @@ mod tests {
         let local = local();
         let before = local.stamp();
         local.put(record(3), before);
-        local.set_hears(false);
+        local.set_subscribed(false);
         assert_eq!(local.get(key()), None);
-        local.set_hears(true);
+        local.set_subscribed(true);
         assert_eq!(local.get(key()), None);
         local.put(record(3), before);
         assert_eq!(local.get(key()), None, "its reader had begun before");
@@ -267,11 +270,11 @@ mod tests {
     }
 
     #[test]
-    fn a_new_era_takes_older_versions() {
+    fn a_cleared_cache_takes_older_versions() {
         let local = local();
         let before = local.stamp();
         local.put(record(9), before);
-        local.start_over();
+        local.clear();
         assert_eq!((local.get(key()), local.min_version(key())), (None, 0));
         local.put(record(9), before);
         assert_eq!(

@@ -58,7 +58,7 @@ async fn session(
     let hearing = Arc::downgrade(shared);
     let hear = move |message: &str| {
         if let Some(shared) = hearing.upgrade() {
-            shared.hear(message);
+            shared.receive(message);
         }
     };
     let mut connection = Connection::open(info, ANSWER, hear).await?;

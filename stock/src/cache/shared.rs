@@ -63,7 +63,7 @@ impl Shared {
     pub(super) fn set_connection(&self, commands: Option<MultiplexedConnection>) {
         let is_connected = commands.is_some();
         self.redis.set_link(commands);
-        self.local.set_hears(is_connected);
+        self.local.set_subscribed(is_connected);
         self.is_connected.send_replace(is_connected);
         gauge!("stock_cache_connected").set(f64::from(u8::from(is_connected)));
     }
@@ -74,13 +74,13 @@ impl Shared {
     }
 
     /// Handles a message of another instance.
-    pub(super) fn hear(&self, message: &str) {
+    pub(super) fn receive(&self, message: &str) {
         counter!("stock_cache_invalidations_total").increment(1);
         match Hint::parse(message) {
             Some(Hint::Changed(key, version)) => self.local.raise(key, version),
             Some(Hint::Doubtful(key)) => self.local.forget(key),
             // The next heartbeat returns the new generation.
-            Some(Hint::Cleared) => self.start_over(),
+            Some(Hint::Cleared) => self.clear(),
             None => tracing::debug!(
                 message,
                 "an instance of another version sends unknown messages"
@@ -91,13 +91,13 @@ impl Shared {
     /// Drops all records if Redis has a new generation.
     pub(super) fn adopt(&self, generation: u64) {
         if self.redis.adopt(generation) {
-            self.start_over();
+            self.clear();
         }
     }
 
-    fn start_over(&self) {
+    fn clear(&self) {
         tracing::info!("the cache was cleared");
-        self.local.start_over();
+        self.local.clear();
         // The records may be from before a restore. But other instances must learn that they have changed.
         self.pending.expire();
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::cache;
-use crate::instance::{Instance, Mode};
+use crate::instance::{Config, Instance, Mode};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Settings};
 use crate::store::DatabaseUrl;
@@ -39,7 +39,11 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
     }
     settings.cache_capacity = 0;
     settings.cache_warm.clear();
-    let instance = Instance::open_without_background(&settings, Mode::Service).await?;
+    let config = Config {
+        has_background_jobs: false,
+        ..Config::of(&settings, Mode::Service)?
+    };
+    let instance = Instance::open_with(&config).await?;
     let inventory = Inventory::from(instance);
     inventory.write_back().await?;
     Ok(inventory)

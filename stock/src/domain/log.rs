@@ -1,6 +1,5 @@
 //! The change log: one entry for every change, and the check that the entries explain the levels.
 
-use std::collections::HashMap;
 use std::time::SystemTime;
 
 use crate::domain::hold::Held;
@@ -67,26 +66,24 @@ impl LogEntry {
     }
 }
 
-/// The notes of log entries. Most entries have none.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Notes(HashMap<(RequestId, u32), Note>);
+/// Everything that a writer stores of one change. [`LogEntry`] is frozen, so new columns go here.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Entry {
+    pub(crate) change: LogEntry,
+    pub(crate) note: Note,
+}
 
-impl Notes {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+impl Entry {
+    /// Whether this entry was written for a change that asked for the same.
+    pub(crate) fn is_of(&self, change: &Change) -> bool {
+        self.change.is_of(change) && self.note == change.note().unwrap_or_default()
     }
+}
 
-    /// The note of an entry, if it has one.
-    pub(crate) fn of(&self, entry: &LogEntry) -> Option<&Note> {
-        self.0.get(&(entry.request_id.clone(), entry.position))
-    }
-
-    /// Keeps the note of an entry, if it has one.
-    pub(crate) fn add(&mut self, entry: &LogEntry, note: Option<Note>) {
-        if let Some(note) = note {
-            self.0
-                .insert((entry.request_id.clone(), entry.position), note);
-        }
+impl From<LogEntry> for Entry {
+    fn from(change: LogEntry) -> Self {
+        let note = Note::default();
+        Self { change, note }
     }
 }
 

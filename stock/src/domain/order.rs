@@ -6,8 +6,8 @@
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{
-    Change, ExpiresIn, Intent, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId,
-    RefusedLine, Request, RequestId, Step, WholeOrder,
+    Change, ExpiresIn, Intent, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId, Request,
+    RequestId, Step, WholeOrder,
 };
 
 /// A request for a whole order: all or nothing, for at most [`MAX_ORDER_RECORDS`] records.
@@ -25,7 +25,6 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
-    pub(crate) refused_line: RefusedLine,
 }
 
 /// What happens to an order.
@@ -122,7 +121,6 @@ impl OrderRequest {
             verb,
             reason: None,
             reference: None,
-            refused_line: RefusedLine::default(),
         }
     }
 
@@ -162,7 +160,6 @@ impl OrderRequest {
             Verb::Extend(time) => (Vec::new(), Some(step(Operation::Lock, Some(*time)))),
         };
         let mut request = Request::batch(changes).id(self.request_id.clone());
-        request.refused_line = self.refused_line.clone();
         request.order = Some(Box::new(WholeOrder {
             order_id: self.order_id.clone(),
             step,

@@ -3,7 +3,6 @@
 mod change;
 mod ids;
 mod invalid;
-mod refused_line;
 mod whole_order;
 
 use crate::domain::operation::StockKey;
@@ -14,7 +13,6 @@ pub use self::ids::{ExpiresIn, OrderId, RequestId};
 pub use self::invalid::{
     InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS, MAX_WAREHOUSES,
 };
-pub(crate) use self::refused_line::RefusedLine;
 pub(crate) use self::whole_order::{Step, WholeOrder};
 
 /// One change or several, all or nothing.
@@ -28,7 +26,6 @@ pub struct Request {
     pub(crate) resident_access: ResidentAccess,
     /// Set if the request concerns a whole order.
     pub(crate) order: Option<Box<WholeOrder>>,
-    pub(crate) refused_line: RefusedLine,
 }
 
 /// Which resident records a request may change in the database. Only the resident repository may change them, because
@@ -72,7 +69,6 @@ impl Request {
             changes,
             resident_access: ResidentAccess::Denied,
             order: None,
-            refused_line: RefusedLine::default(),
         }
     }
 

@@ -6,6 +6,7 @@
 
 mod changed;
 mod draft;
+mod frozen;
 mod rejection;
 mod whole_order;
 
@@ -15,24 +16,23 @@ use std::ops::Range;
 
 use self::draft::{Draft, HoldSlot, RowSlot, State};
 use crate::domain::hold::{Hold, Refusal};
-use crate::domain::log::{LogEntry, Notes};
+use crate::domain::log::Entry;
+use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
-use crate::domain::request::{Change, OrderId, Request, RequestId};
+use crate::domain::request::{Change, Request, RequestId};
 
 pub use self::changed::Changed;
+pub use self::frozen::Writes;
+pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
-
-/// The key of a hold: the number of the record, and the order.
-type Place = (u64, OrderId);
 
 /// The rows that were read, and their changes. A row that is not here does not exist in the database.
 #[derive(Debug, Clone, Default)]
 pub struct UnitOfWork {
     state: State,
     /// The entries that were in the log already, followed by those of the new changes.
-    entries: Vec<LogEntry>,
+    entries: Vec<Entry>,
     logged_before: usize,
-    notes: Notes,
     /// The entries of each request that was carried out.
     known: HashMap<RequestId, Range<usize>>,
 }
@@ -58,51 +58,22 @@ impl UnitOfWork {
         });
     }
 
-    /// Sets the log entries of all requests that were carried out earlier. Those of one request are together, in the
-    /// order of their position. Must be called before any request is applied.
-    pub fn put_known(&mut self, entries: Vec<LogEntry>) {
+    /// Sets the log entries of all requests that were applied earlier. Those of one request are together, in the order
+    /// of their position. Must be called before any request is decided.
+    pub(crate) fn put_logged(&mut self, entries: Vec<Entry>) {
         for (index, entry) in entries.iter().enumerate() {
             self.known
-                .entry(entry.request_id.clone())
+                .entry(entry.change.request_id.clone())
                 .or_insert(index..index)
                 .end = index + 1;
         }
-        (self.logged_before, self.entries) = (entries.len(), entries);
+        self.logged_before = entries.len();
+        self.entries = entries;
     }
 
-    /// Like [`put_known`](Self::put_known), with the notes of the entries.
-    pub(crate) fn put_known_with_notes(&mut self, entries: Vec<LogEntry>, notes: Notes) {
-        self.put_known(entries);
-        self.notes = notes;
-    }
-
-    /// The holds that these requests need, sorted and without duplicates. A request for a whole order needs all holds
-    /// of the order instead.
-    #[must_use]
-    pub fn needed_holds<'a>(&self, requests: impl IntoIterator<Item = &'a Request>) -> Vec<Place> {
-        let changes = requests
-            .into_iter()
-            .filter(|request| request.order.is_none())
-            .flat_map(|request| &request.changes);
-        let place = |change: &Change| {
-            Some((
-                self.state.rows.get(&change.key)?.now.record.id,
-                change.hold_of()?.clone(),
-            ))
-        };
-        let mut needed: Vec<_> = changes.filter_map(place).collect();
-        needed.sort_unstable();
-        needed.dedup();
-        needed
-    }
-
-    /// Carries out a request completely or not at all. If it was carried out before, it changes nothing and gets its
-    /// first answer.
-    ///
-    /// # Errors
-    ///
-    /// [`Rejection`]. Then nothing has changed.
-    pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
+    /// Applies a request completely or not at all. If it was applied before, it changes nothing and gets its first
+    /// response.
+    pub(crate) fn decide(&mut self, request: &Request) -> Result<Answer, Rejected> {
         let request_id = request.request_id.clone();
         if let Some(entries) = self.known.get(&request_id) {
             return Ok(Answer {
@@ -112,23 +83,20 @@ impl UnitOfWork {
             });
         }
         let changes = self.changes_of(request)?;
-        for (index, change) in changes.iter().enumerate() {
+        for (line, change) in changes.iter().enumerate() {
             self.check_expected(change)
-                .inspect_err(|_| request.refused_line.note(index))?;
+                .map_err(|rejection| rejection.at(line))?;
         }
         let mut draft = Draft::default();
-        for (index, change) in changes.iter().enumerate() {
+        for (line, change) in changes.iter().enumerate() {
             draft
                 .apply(&self.state, request, change)
-                .inspect_err(|_| request.refused_line.note(index))?;
+                .map_err(|rejection| rejection.at(line))?;
         }
         if let Some(order) = request.order.as_ref().filter(|order| order.step.is_none()) {
             draft.renew_order(&self.state, request, order)?;
         }
         let (entries, records) = draft.merge_into(&mut self.state);
-        for (entry, change) in entries.iter().zip(changes.iter()) {
-            self.notes.add(entry, change.note());
-        }
         let first = self.entries.len();
         self.entries.extend(entries);
         self.known
@@ -138,6 +106,14 @@ impl UnitOfWork {
             records,
             replayed: false,
         })
+    }
+
+    /// The present state of those of these records that exist and are not resident.
+    pub(crate) fn records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
+        let rows = keys.iter().filter_map(|key| self.state.rows.get(key));
+        rows.filter(|slot| slot.now.resident_epoch.is_none())
+            .map(|slot| slot.now.record)
+            .collect()
     }
 
     /// The changes of a request: its own, or those that move what its order holds now.
@@ -151,14 +127,8 @@ impl UnitOfWork {
         Ok(Cow::Owned(changes))
     }
 
-    /// Takes the notes of the log entries, which must be written with them.
-    pub(crate) fn take_notes(&mut self) -> Notes {
-        std::mem::take(&mut self.notes)
-    }
-
     /// Returns everything that must be written, sorted by record.
-    #[must_use]
-    pub fn into_writes(mut self) -> Writes {
+    pub(crate) fn finish(mut self) -> Changeset {
         let changed = self
             .state
             .rows
@@ -168,7 +138,7 @@ impl UnitOfWork {
             .map(|slot| RowWrite::new(&slot.read, slot.now))
             .collect();
         let mut entries = self.entries.split_off(self.logged_before);
-        entries.sort_unstable_by_key(|entry| (entry.key, entry.version));
+        entries.sort_unstable_by_key(|entry| (entry.change.key, entry.change.version));
         let mut holds: Vec<_> = self
             .state
             .holds
@@ -176,7 +146,7 @@ impl UnitOfWork {
             .filter_map(|slot| slot.has_changed.then_some(slot.hold))
             .collect();
         holds.sort_unstable_by(|a, b| (a.key, &a.order_id).cmp(&(b.key, &b.order_id)));
-        Writes {
+        Changeset {
             rows,
             entries,
             holds,
@@ -210,51 +180,48 @@ impl UnitOfWork {
     fn first_records(
         &self,
         request: &Request,
-        entries: &[LogEntry],
+        entries: &[Entry],
     ) -> Result<Vec<StockRecord>, Rejection> {
         let conflict = || Rejection::Conflict {
             request_id: request.request_id.clone(),
         };
-        if !self.is_repeat(request, entries) {
+        if !is_retry(request, entries) {
             return Err(conflict());
         }
+        let logged = || entries.iter().map(|entry| &entry.change);
         if let Some(order) = &request.order {
-            order.require_locked(&request.keys(), entries.iter().map(|entry| entry.key))?;
+            order.require_locked(&request.keys(), logged().map(|change| change.key))?;
         }
-        let record = |entry: &LogEntry| {
-            let slot = self.state.rows.get(&entry.key).ok_or_else(conflict)?;
-            Ok(entry.record_after(slot.now.record.product_id))
-        };
-        entries.iter().map(record).collect()
-    }
-
-    /// Whether the request asks for the same as the one that wrote these entries.
-    fn is_repeat(&self, request: &Request, entries: &[LogEntry]) -> bool {
-        let is_same = |entry: &LogEntry, change: &Change| {
-            entry.is_of(change) && self.notes.of(entry) == change.note().as_ref()
-        };
-        if let Some((order, step)) = request.order.as_ref().zip(request.step()) {
-            return entries.iter().all(|entry| {
-                is_same(
-                    entry,
-                    &step.change(&order.order_id, entry.key, entry.quantity),
-                )
-            });
-        }
-        let mut both = entries.iter().zip(&request.changes);
-        entries.len() == request.changes.len() && both.all(|(entry, change)| is_same(entry, change))
+        logged()
+            .map(|change| {
+                let slot = self.state.rows.get(&change.key).ok_or_else(conflict)?;
+                Ok(change.record_after(slot.now.record.product_id))
+            })
+            .collect()
     }
 }
 
+/// Whether the request asks for the same as the one that wrote these entries.
+fn is_retry(request: &Request, entries: &[Entry]) -> bool {
+    if let Some((order, step)) = request.order.as_ref().zip(request.step()) {
+        return entries.iter().all(|entry| {
+            let logged = &entry.change;
+            entry.is_of(&step.change(&order.order_id, logged.key, logged.quantity))
+        });
+    }
+    let mut both = entries.iter().zip(&request.changes);
+    entries.len() == request.changes.len() && both.all(|(entry, change)| entry.is_of(change))
+}
+
 /// Everything that one transaction must write.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Writes {
+#[derive(Debug, Default)]
+pub(crate) struct Changeset {
     /// Rows that changed.
-    pub rows: Vec<RowWrite>,
+    pub(crate) rows: Vec<RowWrite>,
     /// One entry for each change, sorted by record and version.
-    pub entries: Vec<LogEntry>,
+    pub(crate) entries: Vec<Entry>,
     /// Changed and new holds.
-    pub holds: Vec<Hold>,
+    pub(crate) holds: Vec<Hold>,
 }
 
 /// The answer to a request.

@@ -5,9 +5,10 @@ use std::time::Duration;
 use redlock::Redlock;
 use url::Url;
 
+use super::config::{Config, LockSource};
 use super::local_node::LocalNode;
 use super::mode::Mode;
-use crate::settings::{LEASE, Settings, SettingsError};
+use crate::settings::{LEASE, SettingsError};
 use crate::store::LockNodes;
 
 /// The number of in-process nodes, if no URLs are set.
@@ -30,8 +31,12 @@ pub struct Locks {
 
 impl Locks {
     /// Creates the lock manager, without connecting yet.
-    pub(super) fn new(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
-        let urls = settings.nodes()?;
+    pub(super) fn new(config: &Config) -> Result<Self, SettingsError> {
+        if let LockSource::Caller(redlock) = &config.locks {
+            return Ok(Self::of_caller(redlock.clone()));
+        }
+        let mode = config.mode;
+        let urls = config.node_urls();
         let local: Vec<_> = match urls.len() {
             0 => (1..=LOCAL_NODES)
                 .map(|number| LocalNode::new(number, mode))
@@ -47,7 +52,7 @@ impl Locks {
         let builder = local
             .iter()
             .fold(builder, |builder, node| builder.node(node.handle()));
-        let builder = builder.restart_guard(settings.redlock_restart_guard);
+        let builder = builder.restart_guard(config.restart_guard);
         let redlock = builder
             .build()
             .map_err(|error| SettingsError::of_nodes(&urls, error))?;
@@ -60,18 +65,13 @@ impl Locks {
     }
 
     /// The lock manager of a program that uses this library.
-    pub(super) fn of_caller(redlock: Redlock) -> Self {
+    fn of_caller(redlock: Redlock) -> Self {
         Self {
             redlock,
             local: Vec::new(),
             urls: Vec::new(),
             lease: LEASE,
         }
-    }
-
-    /// Whether the nodes are those of the settings. The nodes of a caller's lock manager are unknown.
-    pub(super) fn knows_nodes(&self) -> bool {
-        !(self.urls.is_empty() && self.local.is_empty())
     }
 
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.

@@ -1,66 +1,33 @@
-//! What must hold before an instance starts: settings that fit together, usable tables, and the
-//! lock nodes of the other instances.
+//! What must hold before an instance starts: usable tables, and the lock nodes of the other instances.
 
 use anyhow::Context;
 
-use super::lock_nodes::{Locks, lock_nodes};
+use super::config::{Config, LockSource};
+use super::lock_nodes::lock_nodes;
 use super::mode::Mode;
-use crate::settings::{RepositoryKind, Settings, SettingsError};
+use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store};
 
-/// Checks settings that depend on each other.
-pub(super) fn check(
-    settings: &Settings,
-    database: &DatabaseUrl,
-    mode: Mode,
-) -> Result<(), SettingsError> {
-    let kind = settings.repository;
-    if kind == RepositoryKind::Resident && settings.redis_host.is_none() {
-        return Err(no_redis());
-    }
-    // A database server may have other instances on other machines.
-    let needs_nodes = kind != RepositoryKind::RowLock && matches!(database, DatabaseUrl::MySql(_));
-    if mode == Mode::Service && needs_nodes && settings.redlock_nodes.is_none() {
-        let reason = "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
-        return Err(SettingsError::NotSet {
-            variable: "REDLOCK_NODES",
-            reason: reason.into(),
-        });
-    }
-    Ok(())
-}
-
-pub(super) fn no_redis() -> SettingsError {
-    let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
-    SettingsError::NotSet {
-        variable: "REDIS_HOST",
-        reason,
-    }
-}
-
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
-pub(super) async fn prepare(
-    settings: &Settings,
-    mode: Mode,
-    store: &Store,
-    database: &DatabaseUrl,
-    locks: &Locks,
-) -> anyhow::Result<()> {
-    let tables = if settings.migrates() {
+pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()> {
+    let database = &config.database;
+    let tables = if config.migrates {
         store.migrate().await
     } else {
         store.check_schema().await.map(drop)
     };
     tables.with_context(|| format!("the tables of {database} cannot be used"))?;
-    if mode == Mode::Service {
-        warn_of_forgetfulness(store, database).await;
+    // The demo has its own record.
+    if config.mode == Mode::Demo {
+        return Ok(());
     }
-    // Row locks need no lock nodes, and the demo has its own record.
-    if mode == Mode::Demo || settings.repository == RepositoryKind::RowLock || !locks.knows_nodes()
+    warn_of_forgetfulness(store, database).await;
+    // Row locks need no lock nodes, and those of a caller's lock manager are unknown.
+    if config.repository == RepositoryKind::RowLock || matches!(config.locks, LockSource::Caller(_))
     {
         return Ok(());
     }
-    agree(&settings.nodes()?, store, database).await
+    agree(&config.node_urls(), store, database).await
 }
 
 /// Refuses lock nodes that differ from those of the other instances.

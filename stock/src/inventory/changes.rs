@@ -2,6 +2,7 @@
 
 use super::Inventory;
 use super::error::Error;
+use super::reads::Awaited;
 use crate::domain::log::NotedEntry;
 use crate::domain::sku::WithSku;
 use crate::store::changes::{ChangeCursor, Head};
@@ -24,12 +25,10 @@ impl Inventory {
         after: &ChangeCursor,
         head: &Head,
     ) -> Result<Option<ChangePage>, Error> {
-        let Some(changes) = self.store().changes(after, head).await? else {
+        let changes = self.store().changes(after, head);
+        let Some(changes) = self.read_stored(Awaited::Nothing, changes).await? else {
             return Ok(None);
         };
-        let entries = changes.entries.iter().map(|logged| &logged.entry);
-        self.instance
-            .saw(entries.map(|entry| (entry.key, entry.version)));
         let items = self.with_skus(changes.entries, |logged| logged.entry.key);
         Ok(Some(ChangePage {
             items: items.await?,

@@ -22,14 +22,13 @@ use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
 use crate::store::conflict::Cause;
-use crate::store::creation::NewRow;
-use crate::store::{Creation, StoreError};
+use crate::store::{Creation, NewRow, StoreError};
 
 /// The ids that new SKUs get. Spreadsheets show numbers of eleven digits unchanged.
 const PICKED_IDS: Range<u64> = 10_000_000_000..100_000_000_000;
 
 /// How long attempts are repeated while other creators are in the way.
-const PATIENCE: Duration = Duration::from_secs(15);
+const RETRY_FOR: Duration = Duration::from_secs(15);
 
 /// A record that was created, or existed already.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,7 +67,7 @@ impl Inventory {
         records: impl IntoIterator<Item = impl Into<NewRecord>>,
     ) -> Result<Vec<Created>, Error> {
         let lines = check(records)?;
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + RETRY_FOR;
         loop {
             match self.try_to_create(&lines).await {
                 Err(error) if error.code() == Code::StoreConflict && Instant::now() < until => {
@@ -109,8 +108,7 @@ impl Inventory {
         let keys = bindings.keys(lines, picked)?;
         let wanted = distinct_rows(lines, &keys)?;
         let distinct: Vec<_> = wanted.keys().copied().collect();
-        let existing = self.store().read_many(&distinct).await?;
-        let existing = by_key(existing.into_iter().map(|row| row.record));
+        let existing = self.stored_records(&distinct).await?;
         let repeats = lines.iter().zip(&keys).enumerate();
         let repeats: Vec<_> = repeats
             .filter_map(|(index, (line, key))| Some((index, line, *existing.get(key)?)))
@@ -127,7 +125,7 @@ impl Inventory {
             self.skus.forget(&binding.sku, binding.variant_id);
         }
         if let Some(cache) = self.instance.cache() {
-            for record in inserted.values().chain(existing.values()) {
+            for record in inserted.values() {
                 cache.exists(record);
             }
         }
@@ -164,7 +162,7 @@ impl Inventory {
             .iter()
             .filter(|(_, line, record)| differs(line, record));
         let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
-        let first_stocks = self.store().first_stocks(&changed).await?;
+        let first_stocks = self.first_stocks(&changed).await?;
         for &(index, line, record) in repeats {
             // If the log no longer has the creation, the line may be a repeat.
             let first_stock = first_stocks.get(&record.id);

@@ -7,9 +7,10 @@ use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::{InvalidRequest, RefusedLine};
+use crate::domain::request::InvalidRequest;
 use crate::domain::sku::{InvalidSku, Sku};
 use crate::domain::unit_of_work::Rejection;
+use crate::engine::Failure;
 use crate::repository::RepositoryError;
 use crate::store::StoreError;
 
@@ -107,25 +108,18 @@ impl Error {
         self
     }
 
-    /// Blames the line whose record has caused the error, if one has. `keys` has the record of each line.
-    pub(crate) fn at_record(self, keys: &[StockKey], refused: &RefusedLine) -> Self {
-        let Some(key) = self.key() else {
-            return self;
+    /// The error of a request, with the line that has caused it, if one has. `keys` has the record of each line.
+    pub(super) fn of_failure(failure: Failure, keys: &[StockKey]) -> Self {
+        let line = match &failure {
+            Failure::Refused { line, .. } => line.filter(|line| *line < keys.len()),
+            _ => None,
         };
-        // A line of an order may be refused in another warehouse than its first one.
-        let is_of_variant = |line: &StockKey| line.variant_id == key.variant_id;
-        let is_decided = matches!(
-            self.kind(),
-            ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused { .. }))
-        );
-        let noted = refused.index();
-        if is_decided && keys.get(noted).is_some_and(is_of_variant) {
-            return self.at(noted);
-        }
-        // Any other error concerns all lines of the record alike.
-        match keys.iter().position(|line| *line == key) {
-            Some(index) => self.at(index),
-            None => self,
+        let error = Self::from(failure.into_error());
+        // A failure without a line concerns all lines of its record alike.
+        let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
+        match line.or_else(first_of_record) {
+            Some(index) => error.at(index),
+            None => error,
         }
     }
 

@@ -1,15 +1,18 @@
 //! Pages of records, log entries and holds, each with its SKU.
 
+use std::time::Instant;
+
 use super::Inventory;
 use super::error::Error;
 use super::name::RecordName;
+use super::reads::Awaited;
 use crate::domain::hold::Hold;
 use crate::domain::log::NotedEntry;
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{Sku, WithSku};
-use crate::store::{Filter, Page, PageSize};
+use crate::store::{Filter, Page, PageSize, Search};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,8 +37,8 @@ impl Selection {
         Self::available_below(MAX_INTEGER + 1)
     }
 
-    /// The records with fewer available units than this. A page examines at most 20,000 records, so it can be short or
-    /// empty although more follow.
+    /// The records with fewer available units than this. The search for a page ends after half the request timeout,
+    /// which is 15 seconds by default. Then the page can be short or empty although more follow.
     pub fn available_below(units: u64) -> Self {
         Self::of(Records::AvailableBelow(units))
     }
@@ -102,14 +105,13 @@ impl Inventory {
                 Filter::Variant(variant_id)
             }
         };
-        let page = self
-            .store()
-            .list_with_skus(&filter, warehouse_id, cursor, size);
-        let page = page.await?;
-        let records = page.items.iter().map(|listed| listed.item);
-        self.instance
-            .saw(records.map(|record| (record.key, record.version)));
-        Ok(page)
+        let search = Search {
+            filter: &filter,
+            warehouse_id,
+            until: Some(Instant::now() + self.instance.request_timeout() / 2),
+        };
+        let page = self.store().search(&search, cursor, size);
+        self.read_stored(Awaited::Nothing, page).await
     }
 
     /// Returns a page of the changes of a record, newest first.
@@ -120,14 +122,12 @@ impl Inventory {
         size: PageSize,
     ) -> Result<Page<WithSku<NotedEntry>>, Error> {
         let key = self.key(name).await?;
-        self.repository().write_back(&[key]).await?;
-        let page = self.store().noted_logs(key, cursor, size).await?;
+        let page = self.store().history(key, cursor, size);
+        let page = self.read_stored(Awaited::Record(key), page).await?;
         if page.items.is_empty() {
             // The log is empty if it was pruned, or if there is no such record.
             self.repository().get(key).await?;
         }
-        self.instance
-            .saw(page.items.first().map(|newest| (key, newest.entry.version)));
         self.page_with_skus(page, |logged| logged.entry.key).await
     }
 
@@ -139,9 +139,9 @@ impl Inventory {
         size: PageSize,
     ) -> Result<Page<WithSku<Hold>>, Error> {
         let key = self.key(name).await?;
-        self.repository().write_back(&[key]).await?;
         let record = self.repository().get(key).await?;
-        let page = self.store().open_holds(record.id, cursor, size).await?;
+        let page = self.store().open_holds(record.id, cursor, size);
+        let page = self.read_stored(Awaited::Record(key), page).await?;
         self.page_with_skus(page, |hold| hold.key).await
     }
 
@@ -156,9 +156,9 @@ impl Inventory {
     ) -> Result<Page<WithSku<Hold>>, Error> {
         let order_id = OrderId::new(order_id)?;
         let warehouse_id = warehouse_id.map(Id::new).transpose()?;
-        self.repository().write_back(&[]).await?;
         let page = self.store().holds_in(&order_id, warehouse_id, cursor, size);
-        self.page_with_skus(page.await?, |hold| hold.key).await
+        let page = self.read_stored(Awaited::All, page).await?;
+        self.page_with_skus(page, |hold| hold.key).await
     }
 
     async fn page_with_skus<T>(

@@ -7,9 +7,9 @@ use super::call::{Call, Options};
 use super::error::Error;
 use super::line::Line;
 use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, OrderId, RefusedLine};
+use crate::domain::request::{ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, OrderId};
 use crate::domain::unit_of_work::Answer;
-use crate::repository::BoxFuture;
+use crate::repository::{BoxFuture, run_order};
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
 ///
@@ -73,12 +73,10 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// As [`apply`](Self::apply).
-    pub async fn apply_order(&self, mut request: OrderRequest) -> Result<Answer, Error> {
+    pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
         let keys = request.line_keys();
-        let refused = RefusedLine::among(keys.len());
-        request.refused_line = refused.clone();
-        let answer = self.repository().apply_order(request).await;
-        answer.map_err(|error| Error::from(error).at_record(&keys, &refused))
+        let verdict = run_order(self.repository(), request).await;
+        verdict.map_err(|failure| Error::of_failure(failure, &keys))
     }
 }
 

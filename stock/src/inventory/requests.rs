@@ -4,12 +4,14 @@ use std::collections::HashMap;
 
 use super::Inventory;
 use super::error::Error;
+use super::reads::Awaited;
 use crate::domain::hold::Hold;
 use crate::domain::log::LogEntry;
 use crate::domain::record::StockRecord;
-use crate::domain::request::{OrderId, RefusedLine, Request, RequestId};
+use crate::domain::request::{OrderId, Request, RequestId};
 use crate::domain::sku::WithSku;
 use crate::domain::unit_of_work::Answer;
+use crate::engine::Job;
 
 /// The answer to a request that was carried out earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +32,7 @@ impl Inventory {
     /// # Cancel safety
     ///
     /// The request may still be carried out. Repeat it with the same id to learn the outcome.
-    pub async fn apply(&self, mut request: Request) -> Result<Answer, Error> {
+    pub async fn apply(&self, request: Request) -> Result<Answer, Error> {
         let mut keys = Vec::with_capacity(request.changes.len());
         for (index, change) in request.changes.iter().enumerate() {
             change
@@ -38,49 +40,54 @@ impl Inventory {
                 .map_err(|error| Error::from(error).at(index))?;
             keys.push(change.key);
         }
-        let refused = RefusedLine::among(keys.len());
-        request.refused_line = refused.clone();
-        let answer = self.repository().apply(request).await;
-        answer.map_err(|error| Error::from(error).at_record(&keys, &refused))
+        let verdict = self.repository().run(Job::new(request)).await;
+        verdict.map_err(|failure| Error::of_failure(failure, &keys))
     }
 
     /// Returns the answer to the request with this id. `None` if it was not carried out yet: it may still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
-        let entries = self.instance.find_request(id).await?;
+        let entries = self.find_request(id).await?;
         if entries.is_empty() {
             return Ok(None);
         }
-        self.instance
-            .saw(entries.iter().map(|entry| (entry.key, entry.version)));
         let keys: Vec<_> = entries.iter().map(|entry| entry.key).collect();
-        let rows = self.store().read_many(&keys).await?;
+        let rows = self.stored_records(&keys).await?;
         let products: HashMap<_, _> = rows
-            .iter()
-            .map(|row| (row.record.id, row.record.product_id))
+            .values()
+            .map(|record| (record.id, record.product_id))
             .collect();
         let record = |entry: &LogEntry| Some(entry.record_after(*products.get(&entry.stock_id)?));
         let records = entries.iter().filter_map(record).collect();
-        let place = |entry: LogEntry| Some((entry.stock_id, entry.order_id?));
-        let places = entries.into_iter().filter_map(place).collect();
+        let key_of_hold = |entry: LogEntry| Some((entry.stock_id, entry.order_id?));
+        let holds = entries.into_iter().filter_map(key_of_hold).collect();
         Ok(Some(EarlierAnswer {
             records: self.with_skus(records, |record| record.key).await?,
-            holds: self.present_holds(places).await?,
+            holds: self.present_holds(holds).await?,
         }))
     }
 
-    /// Returns the holds at these places, also closed ones. A place is the number of a record, and an order.
+    /// The log entries of a request that was answered, also if it still waits in Redis.
+    pub(super) async fn find_request(&self, id: &RequestId) -> Result<Vec<LogEntry>, Error> {
+        let search = || self.store().find_requests(std::slice::from_ref(id));
+        let entries = self.read_stored(Awaited::Nothing, search()).await?;
+        if entries.is_empty() && self.instance.resident().is_some() {
+            return self.read_stored(Awaited::Request(id), search()).await;
+        }
+        Ok(entries)
+    }
+
+    /// Returns holds, also closed ones. Each is named by the number of its record, and its order.
     pub(crate) async fn present_holds(
         &self,
-        mut places: Vec<(u64, OrderId)>,
+        mut wanted: Vec<(u64, OrderId)>,
     ) -> Result<Vec<WithSku<Hold>>, Error> {
-        if places.is_empty() {
+        if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        places.sort_unstable();
-        places.dedup();
-        let mut transaction = self.store().begin().await?;
-        let holds = transaction.find_holds(&places).await?;
-        transaction.rollback().await;
+        wanted.sort_unstable();
+        wanted.dedup();
+        let holds = self.store().find_holds(&wanted);
+        let holds = self.read_stored(Awaited::Nothing, holds).await?;
         self.with_skus(holds, |hold| hold.key).await
     }
 }

@@ -85,7 +85,7 @@ impl Inventory {
         let is_unknown = |error: &Error| matches!(error.kind(), ErrorKind::UnknownSku { .. });
         let keys = self.keys(names).await;
         if !keys.as_ref().is_err_and(is_unknown)
-            || Box::pin(self.instance.find_request(id)).await?.is_empty()
+            || Box::pin(self.find_request(id)).await?.is_empty()
         {
             return keys;
         }
@@ -101,11 +101,12 @@ impl Inventory {
 
     /// Returns the variants of these SKUs. Unknown SKUs are left out.
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
-        let (cache, era) = (&self.skus.variants, self.era());
-        let (mut found, missing) = cache.split(skus, era);
+        let cache = &self.skus.variants;
+        let clearings = self.clearings();
+        let (mut found, missing) = cache.split(skus, clearings);
         for skus in missing.chunks(MAX_PAGE as usize) {
             for binding in Box::pin(self.store().bindings_of_skus(skus)).await? {
-                cache.keep(binding.sku.clone(), binding.variant_id, era);
+                cache.keep(binding.sku.clone(), binding.variant_id, clearings);
                 found.insert(binding.sku, binding.variant_id);
             }
         }
@@ -114,11 +115,12 @@ impl Inventory {
 
     /// Returns the SKUs of these variants. Variants without one are left out.
     pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
-        let (cache, era) = (&self.skus.skus, self.era());
-        let (mut found, missing) = cache.split(variant_ids, era);
+        let cache = &self.skus.skus;
+        let clearings = self.clearings();
+        let (mut found, missing) = cache.split(variant_ids, clearings);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
             for binding in self.store().bindings_of_variants(variant_ids).await? {
-                cache.keep(binding.variant_id, binding.sku.clone(), era);
+                cache.keep(binding.variant_id, binding.sku.clone(), clearings);
                 found.insert(binding.variant_id, binding.sku);
             }
         }
@@ -140,9 +142,9 @@ impl Inventory {
         Ok(items.into_iter().map(with_sku).collect())
     }
 
-    /// A number that rises when the cache is cleared.
-    fn era(&self) -> u64 {
-        self.instance.cache().map_or(0, Cached::era)
+    /// How often the cache was cleared.
+    fn clearings(&self) -> u64 {
+        self.instance.cache().map_or(0, Cached::clearings)
     }
 }
 
@@ -160,7 +162,7 @@ fn key_of(name: &RecordName, variants: &HashMap<Sku, Id>) -> Result<StockKey, Er
     })
 }
 
-/// Bindings in one direction, each with the era in which its read began.
+/// Bindings in one direction, each with the number of clearings of the cache before its read.
 struct Direction<K, V>(Cache<K, (V, u64)>);
 
 impl<K, V> Direction<K, V>
@@ -174,12 +176,12 @@ where
     }
 
     /// Returns the cached bindings of these keys, and the other keys without duplicates.
-    fn split(&self, keys: &[K], era: u64) -> (HashMap<K, V>, Vec<K>) {
+    fn split(&self, keys: &[K], clearings: u64) -> (HashMap<K, V>, Vec<K>) {
         let mut found = HashMap::new();
         let mut missing = Vec::new();
         for key in keys {
             match self.0.get(key) {
-                Some((value, read_in)) if read_in == era => {
+                Some((value, before_read)) if before_read == clearings => {
                     found.insert(key.clone(), value);
                 }
                 _ => missing.push(key.clone()),
@@ -190,7 +192,7 @@ where
         (found, missing)
     }
 
-    fn keep(&self, key: K, value: V, era: u64) {
-        self.0.insert(key, (value, era));
+    fn keep(&self, key: K, value: V, clearings: u64) {
+        self.0.insert(key, (value, clearings));
     }
 }

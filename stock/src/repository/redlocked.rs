@@ -3,47 +3,24 @@
 //! A change of one record needs the Redlock lease of the record, which keeps the changes of different processes in
 //! order. A request over several records, a *basket*, takes no lease. Each transaction locks its rows in the database,
 //! so the stock is correct even if leases fail.
-//!
-//! - `leases`: which record has a lease
-//! - `lease_request`: how a lease is taken
-//! - `commit_loop`: waiting requests, and the task that starts transactions
-//! - `repository::batch`: one transaction
-
-mod commit_loop;
-mod lease_request;
-mod leases;
-mod queued_request;
-mod stuck_rows;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use redlock::Redlock;
-use tokio::sync::{mpsc, oneshot};
 
-use self::commit_loop::{Command, CommitLoop};
-use self::queued_request::{AnswerOrError, QueuedRequest};
-use super::{BoxFuture, StockRepository};
-use crate::domain::request::{Request, RequestId};
+use super::{BoxFuture, RepositoryError, StockRepository, public_view};
+use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::failpoint;
-use crate::metrics::Meters;
-use crate::repository::error::RepositoryError;
-use crate::store::{Store, StoreError};
-
-/// How long a request waits unless [`Redlocked::wait`] says otherwise.
-const WAIT: Duration = Duration::from_secs(15);
+use crate::engine::{Engine, Job, Transactions, Verdict};
+use crate::store::Store;
 
 /// Group commit under leases.
 ///
 /// Clones share everything. A request that has begun continues if its caller is cancelled.
 #[derive(Debug, Clone)]
 pub struct Redlocked {
-    store: Arc<Store>,
-    wait: Duration,
-    takes_leases: bool,
-    /// The way to the commit loop. The loop ends with the last sender.
-    commands: mpsc::UnboundedSender<Command>,
+    engine: Engine,
 }
 
 impl Redlocked {
@@ -54,31 +31,15 @@ impl Redlocked {
     /// Outside of a tokio runtime.
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
-        let (commands, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(
-            CommitLoop::new(store.clone(), redlock, Meters::new("redlock"), receiver).run(),
-        );
-        Self {
-            store,
-            wait: WAIT,
-            takes_leases: true,
-            commands,
-        }
+        let engine = Engine::new(store, Transactions::Shared { locks: redlock });
+        Self { engine }
     }
 
     /// How long a request may wait for leases and rows before it begins. After that it is refused and never carried out.
     /// The default is 15 seconds.
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
-        self.wait = wait;
-        self
-    }
-
-    /// Treats single changes like baskets, which take no lease. Benchmarks measure what leases cost with it.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn without_leases(mut self) -> Self {
-        self.takes_leases = false;
+        self.engine = self.engine.wait(wait);
         self
     }
 
@@ -89,48 +50,24 @@ impl Redlocked {
     ///
     /// Cancel-safe: closing goes on.
     pub async fn close(&self) {
-        let _ = self.commands.send(Command::Close);
-        self.commands.closed().await;
+        self.engine.close().await;
     }
 }
 
 impl StockRepository for Redlocked {
     fn store(&self) -> &Arc<Store> {
-        &self.store
+        self.engine.store()
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(async {
-            request.check()?;
-            let request_id = request.request_id.clone();
-            let (mut request, answer) = QueuedRequest::new(request, self.wait);
-            request.batch.takes_lease &= self.takes_leases;
-            self.commands
-                .send(Command::Apply(Box::new(request)))
-                .map_err(|_| RepositoryError::Overloaded)?;
-            if failpoint::planted("redlocked-answered-early") {
-                return answer_early(request_id, answer).await;
-            }
-            answer.await.unwrap_or_else(|_| {
-                // The transaction has panicked.
-                let source = StoreError::from(sqlx::Error::WorkerCrashed);
-                Err(RepositoryError::OutcomeUnknown { request_id, source })
-            })
-        })
+        Box::pin(public_view(self.engine.run(Job::new(request))))
     }
-}
 
-/// A planted bug: answers before the commit if that takes more than a moment. The request goes on.
-async fn answer_early(
-    request_id: RequestId,
-    answer: oneshot::Receiver<AnswerOrError>,
-) -> AnswerOrError {
-    match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(answer)).await {
-        Ok(Ok(Ok(answer))) => answer,
-        _ => Ok(Answer {
-            request_id,
-            records: Vec::new(),
-            replayed: false,
-        }),
+    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+        Box::pin(self.engine.run(job))
+    }
+
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+        Box::pin(self.engine.run_together(jobs))
     }
 }

@@ -52,11 +52,12 @@ use self::redis::{NewOrder, ResidentRedis, Taken};
 use self::request_ids::IdUse;
 use self::residence::Residences;
 use self::sync::SyncTask;
-use super::{BoxFuture, Redlocked, StockRepository};
+use super::{BoxFuture, Redlocked, StockRepository, public_view};
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId};
 use crate::domain::unit_of_work::Answer;
+use crate::engine::{Job, Verdict};
 use crate::repository::error::RepositoryError;
 use crate::store::Store;
 
@@ -219,17 +220,16 @@ impl StockRepository for Resident {
     }
 
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
-        Box::pin(self.carry_out(request))
+        Box::pin(public_view(self.run(Job::new(request))))
     }
 
-    /// All requests wait for the same commit loop, so they share its transactions.
-    fn apply_each(
-        &self,
-        requests: Vec<Request>,
-    ) -> BoxFuture<'_, Vec<Result<Answer, RepositoryError>>> {
-        Box::pin(join_all(
-            requests.into_iter().map(|request| self.apply(request)),
-        ))
+    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+        Box::pin(async move { self.run_with_retries(&job.request).await })
+    }
+
+    /// All jobs wait for the same commit loop, so they share its transactions.
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+        Box::pin(join_all(jobs.into_iter().map(|job| self.run(job))))
     }
 
     /// The record with the units that Redis has promised. Its version is the one that was written last.

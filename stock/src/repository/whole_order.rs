@@ -3,22 +3,21 @@
 //! The holds are read without locks first. The transaction reads them again, and decides. If it needs other rows by
 //! then, the request starts over with those.
 
-use super::StockRepository;
-use super::error::RepositoryError;
+use super::{RepositoryError, StockRepository};
 use crate::domain::operation::StockKey;
 use crate::domain::order::OrderRequest;
 use crate::domain::request::Step;
-use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::engine::{Failure, Job, Verdict};
 use crate::store::Store;
 
 /// How often a request is tried while other requests change the records of its order.
 const ATTEMPTS: u32 = 8;
 
-/// Carries out a request for a whole order.
-pub(super) async fn apply<R: StockRepository + ?Sized>(
+/// Runs a request for a whole order.
+pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository: &R,
     order: OrderRequest,
-) -> Result<Answer, RepositoryError> {
+) -> Verdict {
     let mut request = order.request()?;
     if let Some(step) = request.step() {
         // Redis may have locks of the order, of any record.
@@ -26,15 +25,14 @@ pub(super) async fn apply<R: StockRepository + ?Sized>(
         let keys = records_to_move(repository.store(), &order, step).await?;
         request.lock_also(keys);
     }
+    let mut job = Job::new(request);
     for _ in 1..ATTEMPTS {
-        match repository.apply(request.clone()).await {
-            Err(RepositoryError::Rejected(Rejection::OrderChanged { keys, .. })) => {
-                request.lock_also(keys);
-            }
-            decided => return decided,
+        match repository.run(job.clone()).await {
+            Err(Failure::NeedsRows { keys, .. }) => job = job.lock_also(keys),
+            verdict => return verdict,
         }
     }
-    repository.apply(request).await
+    repository.run(job).await
 }
 
 /// The records whose holds the step would move now, or those of the first answer. Never empty.

@@ -24,7 +24,6 @@ use axum::extract::MatchedPath;
 use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
-pub(super) use self::changes::keep_head;
 use super::app::App;
 use super::{pages, problem};
 use crate::instance::Mode;

@@ -10,9 +10,11 @@ pub(super) mod pruned;
 mod stored;
 mod writers;
 
-use super::connection::{Pool, Session};
-use super::statement::{Sql, Statement};
-use super::{Store, StoreError, rows, statements};
+use super::db::pool::Pool;
+use super::db::session::Session;
+use super::db::statement::{Sql, Statement};
+use super::log::lists::{in_range, numbered};
+use super::{Store, StoreError};
 use crate::domain::log::NotedEntry;
 
 pub(crate) use self::cursor::ChangeCursor;
@@ -112,10 +114,8 @@ async fn page(
 ) -> Result<Vec<NotedEntry>, StoreError> {
     let mut entries = Vec::new();
     for range in numbers.ranges() {
-        let values = [range.start, range.end, (PAGE - entries.len()) as u64];
-        let statement = Statement::new(&statements::CHANGES, values.map(Into::into));
-        for row in session.all(statement).await? {
-            entries.push(rows::logged(&row)?);
+        for row in session.all(in_range(range, PAGE - entries.len())).await? {
+            entries.push(numbered(&row)?);
         }
         if entries.len() == PAGE {
             break;

@@ -108,6 +108,18 @@ impl StoreError {
         answer.is_some_and(|answer| STATEMENT_TIMEOUTS.contains(&answer.number()))
     }
 
+    /// Whether the server or a proxy has closed the connection.
+    pub(super) fn is_disconnect(&self) -> bool {
+        let Self::Unavailable(error) = self else {
+            return false;
+        };
+        match &**error {
+            Driver::Io(error) => error.kind() != std::io::ErrorKind::TimedOut,
+            // A server that ends a session may say why.
+            error => error.as_database_error().is_some(),
+        }
+    }
+
     /// Whether there is a row with this key already.
     pub(super) fn is_unique_violation(&self) -> bool {
         let Self::Other(error) = self else {
@@ -177,6 +189,8 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
         1020 | 1205 | 1206 | 1213 | 1689 | 3058 | 3572 => conflict,
         // Temporary error, table definition changed, statement to be prepared again, rolled back by the cluster.
         1297 | 1412 | 1615 | 3101 => conflict,
+        // The savepoint is gone, so the server has rolled the transaction back.
+        1305 if says(&["SAVEPOINT"]) => conflict,
         number if STATEMENT_TIMEOUTS.contains(&number) => conflict,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         1792 | 1836 | 1874 => StoreError::ReadOnly,

@@ -5,6 +5,24 @@ use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
+use super::conflict::Cause;
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
+use super::{Store, StoreError};
+
+/// The lock nodes that the instances have agreed on.
+const LOCK_NODES: Sql = Sql::same("SELECT nodes, max_ttl_ms FROM stock_lock_nodes WHERE id = 1");
+
+/// Adds lock nodes if there are none.
+const AGREE: Sql = Sql {
+    mysql: "INSERT IGNORE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)",
+    sqlite: "INSERT OR IGNORE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)",
+};
+
+/// Replaces the lock nodes.
+const ADOPT: Sql =
+    Sql::same("REPLACE INTO stock_lock_nodes (id, nodes, max_ttl_ms) VALUES (1, ?, ?)");
+
 /// A list of lock nodes and its longest lease, short enough to compare and store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockNodes {
@@ -36,6 +54,37 @@ impl LockNodes {
             max_ttl_ms: u64::try_from(max_ttl.as_millis()).unwrap_or(u64::MAX),
         }
     }
+}
+
+impl Store {
+    /// The lock nodes that the instances on this database have agreed on: `mine`, if there were none.
+    pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
+        self.execute(of_nodes(&AGREE, mine)).await?;
+        let agreed = self.agreed_lock_nodes().await?;
+        agreed.ok_or_else(|| Cause::RowMissing.into())
+    }
+
+    /// Replaces the lock nodes that the instances on this database have agreed on.
+    pub async fn adopt_lock_nodes(&self, mine: &LockNodes) -> Result<(), StoreError> {
+        self.execute(of_nodes(&ADOPT, mine)).await.map(drop)
+    }
+
+    /// The lock nodes that the instances on this database have agreed on, if any have.
+    pub(crate) async fn agreed_lock_nodes(&self) -> Result<Option<LockNodes>, StoreError> {
+        let found = self.find(Statement::new(&LOCK_NODES, []), lock_nodes);
+        Ok(found.await?.pop())
+    }
+}
+
+fn of_nodes<'a>(sql: &'static Sql, nodes: &'a LockNodes) -> Statement<'a> {
+    Statement::new(sql, [nodes.nodes.as_str().into(), nodes.max_ttl_ms.into()])
+}
+
+fn lock_nodes(row: &Row) -> Result<LockNodes, StoreError> {
+    Ok(LockNodes {
+        nodes: row.string("nodes")?,
+        max_ttl_ms: row.unsigned("max_ttl_ms")?,
+    })
 }
 
 #[cfg(test)]

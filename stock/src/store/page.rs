@@ -48,13 +48,20 @@ impl<T> Page<T> {
         let next = found.last().map(cursor).filter(|_| !is_last);
         Self { items: found, next }
     }
+
+    /// The same page with other items.
+    pub(super) fn map<U>(self, item: impl FnMut(T) -> U) -> Page<U> {
+        Page {
+            items: self.items.into_iter().map(item).collect(),
+            next: self.next,
+        }
+    }
 }
 
 /// The records of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Filter {
-    /// Those with fewer available units than this. A page examines at most 20,000 records, so it can be short or empty
-    /// although more follow.
+    /// Those with fewer available units than this.
     AvailableBelow(u64),
     /// Those of a variant, in all warehouses.
     Variant(Id),

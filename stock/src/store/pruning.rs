@@ -1,15 +1,24 @@
 //! Removes old log entries and closed holds, page by page.
 
-use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::SystemTime;
 
 use super::changes::pruned::Account;
 use super::changes::{ChangeCursor, Head};
-use super::connection::Session;
-use super::rows::Row;
-use super::statement::Statement;
-use super::{MAX_PAGE, PageSize, Store, StoreError, rows, statements};
+use super::db::session::Session;
+use super::db::statement::{Sql, Statement, micros};
+use super::records::writes::note_pruned;
+use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;
+
+/// The oldest log entries, each with the last one of its request.
+const OLDEST_LOGS: Sql = Sql {
+    mysql: concat!("SELECT id, stock_id, variant_id, warehouse_id, version, ", micros!(mysql, "created_at"), " AS created_at,
+            (SELECT MAX(o.id) FROM product_stock_logs AS o WHERE o.request_id = l.request_id) AS last_id
+        FROM product_stock_logs AS l ORDER BY id LIMIT ?"),
+    sqlite: concat!("SELECT id, stock_id, variant_id, warehouse_id, version, ", micros!(sqlite, "created_at"), " AS created_at,
+            (SELECT MAX(o.id) FROM product_stock_logs AS o WHERE o.request_id = l.request_id) AS last_id
+        FROM product_stock_logs AS l ORDER BY id LIMIT ?"),
+};
 
 impl Store {
     /// Removes all log entries from before this time, and all holds that were closed before it. The requests of these
@@ -17,7 +26,8 @@ impl Store {
     ///
     /// Returns how many log entries and how many holds there were.
     pub async fn prune(&self, before: SystemTime) -> Result<(u64, u64), StoreError> {
-        let (size, mut logs) = (PageSize::clamped(MAX_PAGE), 0);
+        let size = PageSize::clamped(MAX_PAGE);
+        let mut logs = 0;
         loop {
             match self.prune_logs(before, size).await? {
                 0 => return Ok((logs, self.prune_holds(before, size).await?)),
@@ -44,72 +54,17 @@ impl Store {
             session.rollback().await?;
             return Ok(0);
         }
-        // Sorted by key, like all writers lock them.
-        let versions: BTreeMap<_, _> = oldest
+        let versions = oldest
             .iter()
-            .map(|old| (old.key, (old.stock_id, old.version)))
-            .collect();
-        session
-            .execute(Statement::new(&statements::NOTE_PRUNED, []).rows(versions.into_values()))
-            .await?;
+            .map(|old| (old.key, [old.stock_id, old.version]));
+        session.execute(note_pruned(versions.collect())).await?;
         let ids: Vec<_> = oldest.iter().map(|old| old.id).collect();
-        let delete = Statement::new(&statements::DELETE_LOGS, []).rows(ids.iter().map(|id| [id]));
-        let deleted = session.execute(delete).await?;
+        let deleted = session.execute(log::delete(&ids)).await?;
         if let Some(account) = account {
             account.note(&mut session, &head, &ids, deleted).await?;
         }
         session.commit().await?;
         Ok(oldest.len() as u64)
-    }
-
-    /// Removes the holds that have been closed since before this time, page by page. Returns how many.
-    ///
-    /// Reads the holds in the order in which they were made, up to the first page without an old one.
-    pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
-        let before = before
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default()
-            .as_micros();
-        let before = u64::try_from(before).unwrap_or(u64::MAX);
-        let (mut removed, mut last) = (0, 0);
-        loop {
-            let values = [before, before, last, size.get().into()].map(Into::into);
-            let ages = Statement::new(&statements::AGES_OF_HOLDS, values);
-            let ages = self.find(ages, HoldAge::of).await?;
-            let over: Vec<_> = ages.iter().filter(|age| age.is_over).collect();
-            if !over.is_empty() {
-                // The conditions are repeated, because an order may have opened its hold again.
-                let delete = Statement::new(&statements::DELETE_CLOSED_HOLDS, [])
-                    .rows(over.iter().map(|age| [age.id]))
-                    .bind(before);
-                removed += self.execute(delete).await?;
-            }
-            match ages.last() {
-                Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {
-                    last = newest.id;
-                }
-                _ => return Ok(removed),
-            }
-        }
-    }
-}
-
-/// How a hold stands to the time of the pruning.
-struct HoldAge {
-    id: u64,
-    /// It was made before that time.
-    is_old: bool,
-    /// It has been closed since before that time.
-    is_over: bool,
-}
-
-impl HoldAge {
-    fn of(row: &Row) -> Result<Self, StoreError> {
-        Ok(Self {
-            id: rows::id(row)?,
-            is_old: row.unsigned("is_old")? != 0,
-            is_over: row.unsigned("is_over")? != 0,
-        })
     }
 }
 
@@ -136,14 +91,14 @@ async fn oldest_requests(
     let mut limit = page;
     loop {
         let found = session
-            .all(Statement::new(&statements::OLDEST_LOGS, [limit.into()]))
+            .all(Statement::new(&OLDEST_LOGS, [limit.into()]))
             .await?;
         let mut entries = Vec::new();
         for row in &found {
             entries.push(OldEntry {
-                id: rows::id(row)?,
+                id: row.serial()?,
                 last: row.unsigned("last_id")?,
-                key: rows::key(row)?,
+                key: row.key()?,
                 stock_id: row.unsigned("stock_id")?,
                 version: row.unsigned("version")?,
                 created_at: row.time("created_at")?,
@@ -165,7 +120,8 @@ async fn oldest_requests(
 
 /// How many of these entries are a page of whole requests: the fewest that fill one, otherwise as many as possible.
 fn whole_requests(entries: &[OldEntry], page: u64) -> usize {
-    let (mut last, mut whole) = (0, 0);
+    let mut last = 0;
+    let mut whole = 0;
     for (count, entry) in (1..).zip(entries) {
         last = last.max(entry.last);
         if last <= entry.id {

@@ -1,10 +1,18 @@
-//! The table of SKUs.
+//! The table `stock_skus`: the variant of each SKU.
 
-use super::rows::Row;
-use super::statement::{Sql, Statement};
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
+
+const INSERT: Sql = Sql {
+    mysql: "INSERT INTO stock_skus (sku, variant_id)
+        SELECT sku, variant_id FROM JSON_TABLE(?, '$[*]' COLUMNS (
+            sku VARCHAR(128) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PATH '$[0]',
+            variant_id BIGINT PATH '$[1]')) AS listed",
+    sqlite: "INSERT INTO stock_skus (sku, variant_id) SELECT value ->> 0, value ->> 1 FROM json_each(?)",
+};
 
 const OF_SKUS: Sql = Sql {
     mysql: "SELECT sku, variant_id
@@ -51,6 +59,14 @@ impl Store {
         let statement = Statement::new(&OF_VARIANTS, []).rows(variant_ids);
         self.find(statement, binding).await
     }
+}
+
+/// A statement that inserts these bindings, if there are any.
+pub(super) fn insert(bindings: &[Binding]) -> Option<Statement<'static>> {
+    let rows = bindings
+        .iter()
+        .map(|binding| (binding.sku.as_str(), binding.variant_id.get()));
+    (!bindings.is_empty()).then(|| Statement::new(&INSERT, []).rows(rows))
 }
 
 /// The column `sku` of a row. `None` for NULL.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use stock::RecordName;
-use stock::cache::Settings;
+use stock::cache::{Cached, Settings};
 use stock::operation::{Operation, StockKey};
 use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Level, Read, StockRepository};
@@ -60,21 +60,22 @@ async fn a_created_record_is_found_while_an_older_read_is_under_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusals_through_keep_or_warehouses_cause_a_read_only_if_the_cache_offers_more() {
-    let (backend, blind) = (Backend::sqlite().await, Duration::from_secs(3_600));
+async fn a_refusal_leaves_the_records_that_it_has_seen_in_the_cache() {
+    let backend = Backend::sqlite().await;
     let settings = Settings {
-        blind,
+        blind: Duration::from_secs(3_600),
         ..Settings::default()
     };
-    let (instance, silent) = (Instance::new(&backend, &settings), backend.row_lock());
+    let cached = Cached::new(backend.row_lock(), &settings);
+    let silent = backend.row_lock();
     for warehouses in [1, 2] {
-        let keys = make_in_warehouses(&instance.cached, [3, 3]).await;
+        let keys = make_in_warehouses(&cached, [3, 3]).await;
         let key = keys[warehouses - 1];
         let mut line = OrderLine::new(keys[0], quantity(1));
         line.keep = Some(quantity(2));
         if warehouses > 1 {
             line = line.warehouses(keys.map(|key| key.warehouse_id));
-            instance.lock(keys[0]).await;
+            cached.change(lock(keys[0], 1)).await.unwrap();
         }
         let version_after_refusal = async || {
             let verb = Verb::Lock {
@@ -82,14 +83,16 @@ async fn refusals_through_keep_or_warehouses_cause_a_read_only_if_the_cache_offe
                 expires_in: None,
             };
             let order = OrderRequest::new(fresh_order(), verb);
-            let error = instance.cached.apply_order(order).await.unwrap_err();
+            let error = cached.apply_order(order).await.unwrap_err();
             assert_eq!(error.code(), "insufficient_stock");
-            instance.read(key).await.record.version
+            let read = cached.read(key).await.unwrap();
+            assert_eq!(read.level, Level::Local);
+            read.record.version
         };
         silent.change(lock(key, 1)).await.unwrap();
-        assert_eq!(version_after_refusal().await, 1, "the cache offered a unit");
+        assert_eq!(version_after_refusal().await, 1);
         let pay = Change::new(key, Operation::Reserve, quantity(1));
         silent.change(pay).await.unwrap();
-        assert_eq!(version_after_refusal().await, 1, "the row was read");
+        assert_eq!(version_after_refusal().await, 2);
     }
 }

@@ -6,8 +6,10 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use stock::expiry::HoldExpiry;
-use stock::instance::Mode;
+use stock::instance::{Instance, Mode};
+use stock::settings::Settings;
 use stock::store::PageSize;
+use stock::{Inventory, Selection};
 
 use self::tables::Tables;
 use crate::support::own_process::own_process;
@@ -56,7 +58,7 @@ async fn check(tables: Tables) {
     let client = Client::new(service.url());
     feed(&mut jobs, &client).await;
     reads(&mut jobs, &client).await;
-    running_out(&mut jobs, &client).await;
+    running_out(&mut jobs, &client, &settings).await;
     changes(&mut jobs, &client).await;
 
     let in_2021 = SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400);
@@ -134,25 +136,39 @@ async fn reads(jobs: &mut Jobs, client: &Client) {
     }
 }
 
-/// Each page examines a part of the records, and all pages together find the only match.
-async fn running_out(jobs: &mut Jobs, client: &Client) {
+/// The search for a page goes on to the only match, which is the last record. Without time, it ends after one statement,
+/// which examines a part of the records.
+async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
     let last = jobs.tables.rows;
-    for (filter, expected) in [
-        ("", vec![last]),
-        ("&warehouse_id=0", vec![]),
-        ("&warehouse_id=9", vec![last]),
-    ] {
-        let (mut cursor, mut found) = (json!(0), Vec::new());
-        while !cursor.is_null() {
-            let after = cursor.to_string().replace('"', "");
-            let path = format!("/v1/stocks?available_below=5{filter}&cursor={after}");
-            let page = jobs.get(client, &path, 6).await;
-            let items = page["items"].as_array().unwrap().iter();
-            found.extend(items.map(|it| it["variant_id"].as_u64().unwrap()));
-            cursor = page["next_cursor"].clone();
+    let hurried = Settings {
+        request_timeout: Duration::ZERO,
+        ..settings.clone()
+    };
+    let hurried = Inventory::from(Instance::open(&hurried, Mode::Service).await.unwrap());
+    for (warehouse, expected) in [(None, vec![last]), (Some(0), vec![]), (Some(9), vec![last])] {
+        let mut path = "/v1/stocks?available_below=5".to_owned();
+        let mut selection = Selection::available_below(5);
+        if let Some(warehouse) = warehouse {
+            path = format!("{path}&warehouse_id={warehouse}");
+            selection = selection.warehouse(warehouse);
         }
-        assert_eq!(found, expected, "{filter}");
+        let page = client.get(&path).await.ok();
+        let items = page["items"].as_array().unwrap().iter();
+        let found: Vec<_> = items.map(|it| it["variant_id"].as_u64().unwrap()).collect();
+        assert_eq!(found, expected, "{path}");
+        assert!(page["next_cursor"].is_null(), "{path}");
+
+        let mut found = Vec::new();
+        let mut cursor = Some(0);
+        while cursor.is_some() {
+            let page = hurried.list(&selection, cursor, PageSize::default());
+            let page = jobs.run(&path, 6, page).await.unwrap();
+            found.extend(page.items.iter().map(|it| it.item.key.variant_id.get()));
+            cursor = page.next;
+        }
+        assert_eq!(found, expected, "{path}, page by page");
     }
+    hurried.close().await;
 }
 
 async fn changes(jobs: &mut Jobs, client: &Client) {

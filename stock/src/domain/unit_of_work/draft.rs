@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::changed::Changed;
 use super::rejection::Rejection;
 use crate::domain::hold::{Hold, HoldState, Refusal};
-use crate::domain::log::LogEntry;
+use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, OrderId, Request, WholeOrder};
@@ -50,7 +50,7 @@ impl State {
 pub(super) struct Draft {
     rows: BTreeMap<StockKey, StockRow>,
     holds: BTreeMap<HoldKey, Hold>,
-    entries: Vec<LogEntry>,
+    entries: Vec<Entry>,
     records: Vec<StockRecord>,
 }
 
@@ -67,7 +67,10 @@ impl Draft {
             _ => self.change(state, request, change)?,
         };
         self.records.push(row.record);
-        self.entries.push(entry);
+        self.entries.push(Entry {
+            change: entry,
+            note: change.note().unwrap_or_default(),
+        });
         self.rows.insert(row.record.key, row);
         self.holds
             .extend(hold.map(|hold| ((hold.order_id.clone(), hold.stock_id), hold)));
@@ -90,10 +93,10 @@ impl Draft {
             return Err(Rejection::Resident { key });
         }
         let hold = change.hold_of().and_then(|order_id| {
-            let place = (order_id.clone(), row.record.id);
+            let key = (order_id.clone(), row.record.id);
             self.holds
-                .get(&place)
-                .or_else(|| Some(&state.holds.get(&place)?.hold))
+                .get(&key)
+                .or_else(|| Some(&state.holds.get(&key)?.hold))
         });
         let position = u32::try_from(self.entries.len()).unwrap_or(u32::MAX);
         row.change(change, hold, slot.fence, (&request.request_id, position))
@@ -147,10 +150,10 @@ impl Draft {
         request: &Request,
         order: &WholeOrder,
     ) -> Result<(), Rejection> {
-        let place = |hold: &Hold| (hold.order_id.clone(), hold.stock_id);
+        let key_of = |hold: &Hold| (hold.order_id.clone(), hold.stock_id);
         let others: Vec<_> = state
             .holds_of(&order.order_id)
-            .filter(|hold| !self.holds.contains_key(&place(hold)))
+            .filter(|hold| !self.holds.contains_key(&key_of(hold)))
             .collect();
         let open = others.iter().filter(|hold| hold.state == HoldState::Open);
         order.check_size(open.count() + self.holds.len())?;
@@ -164,13 +167,13 @@ impl Draft {
                 lapsed: false,
                 ..hold.clone()
             };
-            self.holds.insert(place(hold), renewed);
+            self.holds.insert(key_of(hold), renewed);
         }
         Ok(())
     }
 
     /// Makes the changes part of the state. Returns their log entries, and the record after each.
-    pub(super) fn merge_into(self, state: &mut State) -> (Vec<LogEntry>, Vec<StockRecord>) {
+    pub(super) fn merge_into(self, state: &mut State) -> (Vec<Entry>, Vec<StockRecord>) {
         for (key, row) in self.rows {
             state.rows.entry(key).and_modify(|slot| slot.now = row);
         }

@@ -43,7 +43,7 @@ pub enum Rejection {
         count: usize,
         most: usize,
     },
-    /// The request needs the rows of `keys`, which it has not locked. `apply_order` starts over with them.
+    /// The request needs the rows of `keys`, which it has not locked. `apply_order` tries again with them.
     #[error("the records of order {order_id} keep changing: repeat the request")]
     OrderChanged {
         order_id: OrderId,
@@ -72,5 +72,30 @@ impl Rejection {
             Self::OrderTooLarge { .. } => Code::InvalidRequest,
             Self::OrderChanged { .. } => Code::StoreConflict,
         }
+    }
+}
+
+/// A rejection, and the change that has caused it.
+#[derive(Debug, Clone)]
+pub(crate) struct Rejected {
+    pub(crate) rejection: Rejection,
+    /// The index of the change in its request. `None` if the rejection concerns the whole request.
+    pub(crate) line: Option<usize>,
+}
+
+impl Rejection {
+    /// Blames the change at this index.
+    pub(crate) fn at(self, line: usize) -> Rejected {
+        Rejected {
+            rejection: self,
+            line: Some(line),
+        }
+    }
+}
+
+impl From<Rejection> for Rejected {
+    fn from(rejection: Rejection) -> Self {
+        let line = None;
+        Self { rejection, line }
     }
 }

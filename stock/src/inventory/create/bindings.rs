@@ -7,8 +7,7 @@ use super::new_record::Line;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
 use crate::inventory::error::{Error, ErrorKind};
-use crate::store::Store;
-use crate::store::skus::Binding;
+use crate::store::{Binding, Store};
 
 /// The bindings that concern some lines: those of the database, and new ones.
 #[derive(Default)]

@@ -12,6 +12,7 @@ use crate::domain::code::Code;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::engine::{Failure, Job, Verdict};
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::conflict::Cause;
@@ -28,20 +29,20 @@ const SEARCH: Duration = Duration::from_secs(2);
 
 impl Resident {
     /// Carries out a request, and tries again after temporary errors.
-    pub(super) async fn carry_out(&self, request: Request) -> Result<Answer, RepositoryError> {
+    pub(super) async fn run_with_retries(&self, request: &Request) -> Verdict {
         request.check()?;
         let until = Instant::now() + self.patience;
         let mut lost = None;
         loop {
-            let error = match self.attempt(&request).await {
+            let error = match self.attempt(request).await {
                 Ok(answer) => {
                     return Ok(Answer {
                         replayed: answer.replayed && lost.is_none(),
                         ..answer
                     });
                 }
-                Err(error) if is_decision(&error) => return Err(error),
-                Err(error) => error,
+                Err(failure) if is_decision(&failure.clone().into_error()) => return Err(failure),
+                Err(failure) => failure.into_error(),
             };
             let passes = match &error {
                 RepositoryError::ResidentUnavailable { .. } | RepositoryError::Rejected(_) => true,
@@ -51,20 +52,20 @@ impl Resident {
             match error {
                 error @ RepositoryError::ResidentUnknown { .. } => lost = Some(error),
                 error if lost.is_none() && (!passes || Instant::now() >= until) => {
-                    return Err(error);
+                    return Err(error.into());
                 }
                 _ => {}
             }
             if Instant::now() >= until
                 && let Some(error) = lost
             {
-                return Err(error);
+                return Err(error.into());
             }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    async fn attempt(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn attempt(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
         // No order can have the id of an expiry.
         let is_expiry = request
@@ -81,11 +82,7 @@ impl Resident {
     }
 
     /// Carries out a request in the database, while no order can take its id.
-    async fn with_claim(
-        &self,
-        id: &RequestId,
-        work: impl Future<Output = Result<Answer, RepositoryError>>,
-    ) -> Result<Answer, RepositoryError> {
+    async fn with_claim(&self, id: &RequestId, work: impl Future<Output = Verdict>) -> Verdict {
         let claim = loop {
             match self.redis.claim(id).await? {
                 Some(claim) => break claim,
@@ -95,8 +92,8 @@ impl Resident {
         };
         let outcome = work.await;
         let may_be_logged = [Code::OutcomeUnknown, Code::RequestConflict];
-        if let Err(error) = &outcome
-            && !may_be_logged.contains(&error.code())
+        if let Err(failure) = &outcome
+            && !may_be_logged.contains(&failure.clone().into_error().code())
         {
             // If Redis does not answer, the claim ends by itself.
             let _ = self.redis.unclaim(id, claim).await;
@@ -105,7 +102,7 @@ impl Resident {
     }
 
     /// Places an order in Redis.
-    async fn order(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn order(&self, request: &Request) -> Verdict {
         // A refusal needs the log only afterwards. So the buyers of a sold-out record first ask whether it still is.
         if request
             .changes
@@ -146,9 +143,9 @@ impl Resident {
                 shares
                     .iter()
                     .for_each(|share| self.residences.epochs.invalidate(&share.key));
-                Err(again())
+                Err(again().into())
             }
-            Taken::Full => Err(RepositoryError::Overloaded),
+            Taken::Full => Err(RepositoryError::Overloaded.into()),
         }
     }
 
@@ -174,15 +171,11 @@ impl Resident {
     }
 
     /// Refuses an order for which these rows have too few units, unless this very order has them.
-    async fn refuse(
-        &self,
-        request: &Request,
-        rows: &[CachedRow],
-    ) -> Result<Answer, RepositoryError> {
+    async fn refuse(&self, request: &Request, rows: &[CachedRow]) -> Verdict {
         if self.is_logged(request).await? {
             return self.answer_from_log(request).await;
         }
-        records_after(request, rows).and(Err(again()))
+        records_after(request, rows).and(Err(again().into()))
     }
 
     /// Makes sure that Redis knows all units of records that have too few. False if Redis has the newest rows already.
@@ -209,7 +202,7 @@ impl Resident {
     }
 
     /// The answer to an order whose id Redis knows. Frees the id if its request was refused.
-    async fn first_answer(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn first_answer(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
         // NOTE: Redis must be asked before the log, or a request that commits in between is missed.
         let id_use = self.redis.id_use(id).await?;
@@ -230,23 +223,23 @@ impl Resident {
     }
 
     /// The first answer to a request that the log has, or a conflict. Changes no resident record.
-    async fn answer_from_log(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn answer_from_log(&self, request: &Request) -> Verdict {
         let request = Request {
             resident_access: ResidentAccess::InEpochs(Vec::new()),
             ..request.clone()
         };
-        self.writer.apply(request).await
+        self.writer.run(Job::new(request)).await
     }
 
     /// Changes records in the database, and tells Redis.
-    async fn change(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn change(&self, request: &Request) -> Verdict {
         self.sync.written(&request.keys(), self.patience).await?;
         let answer = self
             .writer
-            .apply(Request {
+            .run(Job::new(Request {
                 resident_access: ResidentAccess::AnyEpoch,
                 ..request.clone()
-            })
+            }))
             .await?;
         if let Err(error) = self.redis.sync(&answer.records, &[]).await {
             // Redis reads the row again when it has too few units.
@@ -259,7 +252,7 @@ impl Resident {
     }
 
     /// Ends the residence of records and changes them in the database.
-    async fn change_released(&self, request: &Request) -> Result<Answer, RepositoryError> {
+    async fn change_released(&self, request: &Request) -> Verdict {
         let mut released = Vec::new();
         let outcome = async {
             for key in request.keys() {
@@ -267,10 +260,10 @@ impl Resident {
                     Ok(true) => released.push(key),
                     // The database decides about a missing record: a line may have other warehouses.
                     Ok(false) | Err(RepositoryError::Rejected(Rejection::NotFound { .. })) => {}
-                    Err(error) => return Err(error),
+                    Err(error) => return Err(error.into()),
                 }
             }
-            self.writer.apply(request.clone()).await
+            self.writer.run(Job::new(request.clone())).await
         };
         let outcome = outcome.await;
         for key in released {
@@ -296,17 +289,16 @@ pub(super) async fn are_logged(
 }
 
 /// The records after each change of an order, from the records before it, which are sorted by key.
-fn records_after(
-    request: &Request,
-    rows: &[CachedRow],
-) -> Result<Vec<StockRecord>, RepositoryError> {
+fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecord>, Failure> {
     let mut records: Vec<_> = rows.iter().filter_map(CachedRow::promised).collect();
     let changes = request.changes.iter().enumerate().map(|(index, change)| {
         let found = records.binary_search_by_key(&change.key, |record| record.key);
         let record = &mut records[found.map_err(|_| again())?];
         let levels = record.levels.apply(change.operation, change.quantity);
-        let levels = levels.inspect_err(|_| request.refused_line.note(index));
-        record.levels = levels.map_err(|reason| Rejection::refused(change.key, reason))?;
+        record.levels = levels.map_err(|reason| {
+            let rejection = Rejection::refused(change.key, reason);
+            Failure::rejected(rejection.at(index), Vec::new())
+        })?;
         Ok(*record)
     });
     changes.collect()

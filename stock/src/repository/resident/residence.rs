@@ -22,7 +22,7 @@ use crate::store::conflict::Cause;
 use crate::store::{PageSize, StoreError, Transaction};
 
 /// How long the database may take to get the orders of a record.
-const PATIENCE: Duration = Duration::from_secs(5);
+const WRITE_BACK: Duration = Duration::from_secs(5);
 
 /// How often the row of a record is read because units are missing.
 const REFRESH: Duration = Duration::from_millis(100);
@@ -42,7 +42,7 @@ impl Residences {
     pub(super) fn new() -> Self {
         Self {
             epochs: Cache::new(u64::MAX),
-            loads: Cache::builder().time_to_idle(2 * PATIENCE).build(),
+            loads: Cache::builder().time_to_idle(2 * WRITE_BACK).build(),
             refreshed: Cache::builder().time_to_live(REFRESH).build(),
         }
     }
@@ -97,7 +97,7 @@ impl Resident {
             return Ok(epoch);
         }
         let load = self.residences.loads.get_with(key, Arc::default);
-        let _turn = load.lock().await;
+        let _loading = load.lock().await;
         loop {
             if let Some(epoch) = self.residences.epochs.get(&key) {
                 return Ok(epoch);
@@ -131,10 +131,10 @@ impl Resident {
         if row.resident_epoch.is_some() {
             tracing::info!(%key, "a resident record is loaded from the database again");
             // Of all records, because Redis may have lost the count of this one.
-            self.sync.written(&[], PATIENCE).await?;
+            self.sync.written(&[], WRITE_BACK).await?;
         } else {
             // A Redis that was restored from a backup may have unwritten orders of this record.
-            self.sync.written(&[key], PATIENCE).await?;
+            self.sync.written(&[key], WRITE_BACK).await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
         self.change_row(row, Some(epoch)).await?;
@@ -202,10 +202,10 @@ impl Resident {
         let seen = self.redis.read(key).await?;
         self.redis.close(key).await?;
         self.residences.epochs.invalidate(&key);
-        self.sync.written(&[key], PATIENCE).await?;
+        self.sync.written(&[key], WRITE_BACK).await?;
         // `written` trusts the count of pending units, which is right only in the epoch of the row.
         if self.redis.read(key).await?.epoch != row.resident_epoch {
-            self.sync.written(&[], PATIENCE).await?;
+            self.sync.written(&[], WRITE_BACK).await?;
         }
         self.change_row(&row, None).await?;
         warn_if_lost(&row, &seen);

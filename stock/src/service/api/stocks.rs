@@ -115,8 +115,8 @@ impl ListQuery {
 /// List records
 ///
 /// Lists all records, or those of a SKU, of a variant, of a product, of several variants, or with few available units.
-/// `warehouse_id` narrows each of these lists. A page of `available_below` examines at most 20,000 records, so it can
-/// be short or empty although `next_cursor` is not null.
+/// `warehouse_id` narrows each of these lists. The search for a page of `available_below` ends after half the request
+/// timeout. Then the page can be short or empty although `next_cursor` is not null.
 #[utoipa::path(
     get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
     responses((status = 200, description = "A page of records", body = List<Record>))

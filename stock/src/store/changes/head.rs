@@ -5,9 +5,10 @@
 use super::stored::{MAX_GAPS, numbers_in};
 use super::{ChangeCursor, Head, pruned, writers};
 use crate::failpoint::planted;
-use crate::store::connection::Session;
-use crate::store::statement::{Sql, Statement};
-use crate::store::{StoreError, rows};
+use crate::store::StoreError;
+use crate::store::db::row::Row;
+use crate::store::db::session::Session;
+use crate::store::db::statement::{Sql, Statement};
 
 /// How many numbers are read at once.
 const PAGE: usize = 2_000;
@@ -111,7 +112,7 @@ async fn committed(session: &mut Session, among: &ChangeCursor) -> Result<Vec<u6
         return Ok(Vec::new());
     }
     let text = format!("{} LIMIT {PAGE}", select(among));
-    session.text(text).await?.iter().map(rows::id).collect()
+    session.text(text).await?.iter().map(Row::serial).collect()
 }
 
 /// Returns the gaps in which the log has no row, not even one of an open transaction.
@@ -128,7 +129,7 @@ async fn without_rows(
         select(gaps)
     );
     let found = session.text(text).await?;
-    let found: Vec<_> = found.iter().map(rows::id).collect::<Result<_, _>>()?;
+    let found: Vec<_> = found.iter().map(Row::serial).collect::<Result<_, _>>()?;
     let below = |end: u64| found.partition_point(|number| *number < end);
     let gaps = gaps.ranges().iter().cloned();
     Ok(ChangeCursor::of_ranges(

@@ -8,8 +8,8 @@ use super::ChangeCursor;
 use super::stored::{MAX_GAPS, numbers_in};
 use crate::domain::operation::MAX_INTEGER;
 use crate::store::StoreError;
-use crate::store::connection::Session;
-use crate::store::statement::{Sql, Statement};
+use crate::store::db::session::Session;
+use crate::store::db::statement::{Sql, Statement};
 
 /// A log that spans more numbers is not counted.
 const MAX_COUNTED: u64 = 100_000;

@@ -6,15 +6,16 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use crate::store::connection::Session;
-use crate::store::statement::{Sql, Statement};
-use crate::store::{StoreError, rows};
+use crate::store::StoreError;
+use crate::store::db::row::Row;
+use crate::store::db::session::Session;
+use crate::store::db::statement::{Sql, Statement};
 
 /// The time for statements of other database users, which the process list shows only with the privilege `PROCESS`.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// How often the process list is read before the gaps are left for the next call.
-const LOOKS: u32 = 10;
+const READS: u32 = 10;
 
 /// The pause between two reads of the process list.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -82,8 +83,8 @@ pub(super) async fn minute_old(
         let middle = first.midpoint(last);
         let found = session.all(Statement::new(&AGE, [middle.into()])).await?;
         match found.first() {
-            Some(row) if row.unsigned("is_old")? != 0 && rows::id(row)? <= last => {
-                old = rows::id(row)?;
+            Some(row) if row.unsigned("is_old")? != 0 && row.serial()? <= last => {
+                old = row.serial()?;
                 first = old + 1;
             }
             _ => last = middle - 1,
@@ -111,7 +112,7 @@ async fn role(session: &mut Session) -> Result<Role, StoreError> {
 async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
     tokio::time::sleep(GRACE).await;
     let mut running = inserting(session).await?;
-    for _ in 1..LOOKS {
+    for _ in 1..READS {
         if running.is_empty() {
             break;
         }
@@ -123,5 +124,5 @@ async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
 
 async fn inserting(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
     let sessions = session.text(INSERTING.to_owned()).await?;
-    sessions.iter().map(rows::id).collect()
+    sessions.iter().map(Row::serial).collect()
 }

@@ -1,6 +1,7 @@
 //! The rows that a transaction locks, and those that it leaves free.
 
 use stock::operation::{Id, Operation};
+use stock::record::RowWrite;
 use stock::request::{Change, RequestId};
 use stock::store::StoreError;
 
@@ -21,6 +22,39 @@ async fn a_row_that_is_held_for_long_is_a_conflict() {
     other.rollback().await;
     holder.rollback().await;
     assert_eq!(backend.store.read(key).await.unwrap(), Some(held));
+}
+
+/// The server rolls back the victim of a deadlock. What it writes afterwards belongs to no transaction that may commit.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rest_of_a_transaction_that_the_server_has_rolled_back_never_commits() {
+    let backend = Backend::mariadb().await;
+    let keys = records::make_many(backend.row_lock().as_ref(), 3, 10).await;
+    let untouched = backend.store.read(keys[2]).await.unwrap().unwrap();
+    let mut first = backend.store.begin().await.unwrap();
+    let mut second = backend.store.begin().await.unwrap();
+    first.lock_rows(&keys[..1]).await.unwrap();
+    second.lock_rows(&keys[1..2]).await.unwrap();
+    let crossed = tokio::join!(first.lock_rows(&keys[1..2]), second.lock_rows(&keys[..1]));
+    let (mut victim, survivor) = match crossed {
+        (Err(_), Ok(_)) => (first, second),
+        (Ok(_), Err(_)) => (second, first),
+        crossed => panic!("no deadlock: {crossed:?}"),
+    };
+    survivor.rollback().await;
+
+    let id = RequestId::make();
+    let changed = untouched.change(&records::lock(keys[2], 1), None, None, (&id, 0));
+    let write = RowWrite::new(&untouched, changed.unwrap().row);
+    victim.write(&[write]).await.unwrap();
+    let stored = async || backend.store.read(keys[2]).await.unwrap();
+    assert_eq!(
+        stored().await,
+        Some(untouched),
+        "a write has committed alone"
+    );
+    let error = victim.commit().await.unwrap_err();
+    assert!(matches!(error, StoreError::Conflict(_)), "{error:?}");
+    assert_eq!(stored().await, Some(untouched));
 }
 
 /// With MySQL's default isolation, reading a missing record would lock the gap around its key, and block all new

@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::eventually;
 
+use crate::support::backends::migrated;
 use crate::support::service::{Answer, Client, Running, config, open};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -391,4 +392,19 @@ async fn holds_are_listed_and_expire() {
         .change(1, "reserve", json!({"quantity": 2, "order_id": "o/1"}))
         .await
         .is_problem(409, "hold_expired");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_earlier_response_is_read_while_another_process_writes_to_the_file() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 10).await;
+    let order = json!({"request_id": "a", "quantity": 2, "order_id": "7"});
+    client.change(1, "lock", order).await.ok();
+
+    let other_process = migrated(&running.database()).await;
+    let writing = other_process.begin().await.unwrap();
+    let earlier = client.get("/v1/requests/a").await.ok();
+    assert_eq!(earlier["holds"][0]["locked"], 2);
+    writing.rollback().await;
 }

@@ -4,20 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{Mutex, OnceCell};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::service::api::answer::{ChangeList, LogItem};
 use crate::service::app::Shared;
 use crate::service::problem::{Code, Problem};
-use crate::store::Store;
 use crate::store::changes::{ChangeCursor, Head};
 
 /// The pause between two reads of the head while consumers wait for changes.
 const PAUSE: Duration = Duration::from_millis(100);
-
-/// The same without any consumer.
-const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The latest read of the head.
 #[derive(Debug, Default)]
@@ -150,22 +145,5 @@ impl Reading {
             });
         }
         page.clone()
-    }
-}
-
-/// Keeps the stored head up to date until the service ends. So the first consumer does not have to read a long log.
-pub(in crate::service) async fn keep_head(store: Arc<Store>, closing: CancellationToken) {
-    let mut head = Head::default();
-    while store.has_log_gaps()
-        && closing
-            .run_until_cancelled(sleep(IDLE_PAUSE))
-            .await
-            .is_some()
-    {
-        match closing.run_until_cancelled(store.feed_head(&head)).await {
-            Some(Ok(newer)) => head = newer,
-            Some(Err(error)) => tracing::debug!(%error, "cannot move the head of the change feed"),
-            None => {}
-        }
     }
 }

@@ -1,0 +1,123 @@
+//! Runs the transactions that change stock. A [`Job`] goes down, and a [`Verdict`] comes up.
+//!
+//! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
+//! - `leases`: which record has a lease
+//! - `stuck_rows`: rows that stopped writers keep locked
+//! - `transaction`: one transaction, and its retries
+//! - `lost_commit`: the outcome of a COMMIT without a response
+
+mod commit_loop;
+pub mod error;
+mod job;
+mod leases;
+mod lost_commit;
+mod stuck_rows;
+mod transaction;
+mod verdict;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use redlock::Redlock;
+
+use self::commit_loop::Queue;
+pub(crate) use self::job::Job;
+use self::transaction::{Outcome, Runner};
+pub(crate) use self::verdict::{Failure, Verdict};
+use crate::metrics::Meters;
+use crate::store::conflict::Cause;
+use crate::store::{LockWait, Store};
+
+/// How long a job waits in the commit loop unless [`Engine::wait`] says otherwise.
+const WAIT: Duration = Duration::from_secs(15);
+
+/// How jobs become transactions.
+#[derive(Debug)]
+pub(crate) enum Transactions {
+    /// Each job has its own, and waits for its rows.
+    OnePerJob,
+    /// Waiting jobs share one. A change of a single record needs the lease of the record.
+    Shared { locks: Redlock },
+}
+
+/// Changes records on a store. Clones share everything.
+#[derive(Debug, Clone)]
+pub(crate) struct Engine {
+    runner: Arc<Runner>,
+    /// The way to the commit loop, if transactions are shared.
+    queue: Option<Queue>,
+    wait: Duration,
+}
+
+impl Engine {
+    /// Shared transactions need a Tokio runtime.
+    pub(crate) fn new(store: Arc<Store>, transactions: Transactions) -> Self {
+        let label = match transactions {
+            Transactions::OnePerJob => "row-lock",
+            Transactions::Shared { .. } => "redlock",
+        };
+        let meters = Meters::new(label);
+        let runner = Arc::new(Runner { store, meters });
+        let queue = match transactions {
+            Transactions::OnePerJob => None,
+            Transactions::Shared { locks } => Some(Queue::start(runner.clone(), locks)),
+        };
+        Self {
+            runner,
+            queue,
+            wait: WAIT,
+        }
+    }
+
+    /// Sets how long a job may wait for a shared transaction. After that it is refused, and never applied.
+    pub(crate) fn wait(mut self, wait: Duration) -> Self {
+        self.wait = wait;
+        self
+    }
+
+    pub(crate) fn store(&self) -> &Arc<Store> {
+        &self.runner.store
+    }
+
+    /// Applies a job completely or not at all, and returns when that is durable.
+    pub(crate) async fn run(&self, job: Job) -> Verdict {
+        job.request.check()?;
+        match &self.queue {
+            Some(queue) => queue.submit(job, self.wait).await,
+            None => {
+                let mut verdicts = Box::pin(self.run_now(&[job], LockWait::Long)).await;
+                verdicts.swap_remove(0)
+            }
+        }
+    }
+
+    /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another writer keeps a row
+    /// locked, because clients need the connection.
+    pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<Verdict> {
+        if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {
+            return vec![Err(invalid.into()); jobs.len()];
+        }
+        let lock_wait = if self.store().has_several_write_connections() {
+            LockWait::Medium
+        } else {
+            LockWait::Short
+        };
+        self.run_now(&jobs, lock_wait).await
+    }
+
+    async fn run_now(&self, jobs: &[Job], lock_wait: LockWait) -> Vec<Verdict> {
+        let outcomes = self.runner.run(jobs, lock_wait, &Default::default()).await;
+        let verdicts = outcomes.into_iter().map(|outcome| match outcome {
+            Outcome::Decided(verdict) => verdict,
+            Outcome::RowsLocked(_) | Outcome::NeedsLease { .. } => Err(Cause::RowsLocked.into()),
+        });
+        verdicts.collect()
+    }
+
+    /// Finishes the waiting jobs, and releases all leases. The commit loop refuses later jobs.
+    pub(crate) async fn close(&self) {
+        if let Some(queue) = &self.queue {
+            queue.close().await;
+        }
+    }
+}

@@ -1,0 +1,336 @@
+//! The task that starts transactions, one at a time.
+//!
+//! Each transaction takes all waiting jobs that can begin, oldest first. A job that needs a lease waits for it. Others
+//! can always begin: the transaction locks their rows.
+//!
+//! If another writer keeps the rows of a job locked, that writer has probably stopped. Such jobs wait separately. Every
+//! few milliseconds another transaction tries them again, without waiting for any row.
+
+mod queue;
+mod queued;
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use redlock::Redlock;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::queue::Queue;
+use self::queued::Queued;
+use super::error::RepositoryError;
+use super::leases::{LeaseKeeper, LeaseResponse};
+use super::stuck_rows::{RowWaiter, StuckRows, Versions};
+use super::transaction::{Leases, Outcome, Runner};
+use crate::failpoint;
+use crate::store::LockWait;
+use crate::store::conflict::Cause;
+
+/// How many changes go into one transaction. More make it longer, but not faster.
+const CHANGES_PER_TRANSACTION: usize = 2_000;
+
+/// How many jobs may wait.
+const MAX_WAITING: usize = 32_768;
+
+/// How long the loop waits for the clients that were answered together, so that they come together again.
+const GATHER: Duration = Duration::from_micros(200);
+
+/// How many leases a job may lose.
+const LEASES: u32 = 3;
+
+/// How often unused leases and late jobs are checked while nothing else happens.
+const TICK: Duration = Duration::from_millis(5);
+
+/// The jobs of one transaction.
+struct Selection {
+    jobs: Vec<Queued>,
+    leases: Leases,
+    /// [`LockWait::None`] for a retry of stuck rows.
+    lock_wait: LockWait,
+}
+
+/// Which waiting jobs a transaction takes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rows {
+    Stuck,
+    Others,
+}
+
+/// The state of the task.
+struct CommitLoop {
+    runner: Arc<Runner>,
+    arrivals: mpsc::UnboundedReceiver<Queued>,
+    waiting: Vec<Queued>,
+    leases: LeaseKeeper,
+    /// The transaction under way.
+    transaction: JoinSet<(Selection, Vec<Outcome>)>,
+    /// How many jobs the last transaction had.
+    last_size: usize,
+    stuck_rows: StuckRows,
+    row_waiter: RowWaiter,
+    /// Whether jobs are no longer accepted.
+    is_closing: bool,
+}
+
+impl CommitLoop {
+    fn new(runner: Arc<Runner>, locks: Redlock, arrivals: mpsc::UnboundedReceiver<Queued>) -> Self {
+        Self {
+            leases: LeaseKeeper::new(runner.store.clone(), locks, runner.meters.clone()),
+            row_waiter: RowWaiter::new(runner.store.clone()),
+            runner,
+            arrivals,
+            waiting: Vec::new(),
+            transaction: JoinSet::new(),
+            last_size: 0,
+            stuck_rows: StuckRows::default(),
+            is_closing: false,
+        }
+    }
+
+    /// Runs until it is closed or its queue is dropped, and every job has its verdict.
+    async fn run(mut self, closing: CancellationToken) {
+        let mut tick = tokio::time::interval(TICK);
+        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        while !self.is_closing || !self.waiting.is_empty() || !self.transaction.is_empty() {
+            tokio::select! {
+                biased;
+                // The callers of a transaction that has panicked notice that its jobs were dropped.
+                Some(finished) = self.transaction.join_next() => if let Ok((selection, outcomes)) = finished {
+                    self.finish(selection, outcomes);
+                },
+                Some(response) = self.leases.next_response() => self.take_lease(response),
+                () = closing.cancelled(), if !self.is_closing => {
+                    self.receive_all();
+                    self.is_closing = true;
+                }
+                queued = self.arrivals.recv(), if !self.is_closing => match queued {
+                    Some(queued) => self.receive(queued),
+                    None => self.is_closing = true,
+                },
+                _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.refuse_late(),
+            }
+            if self.transaction.is_empty() {
+                self.gather().await;
+                self.start_transaction();
+            }
+            self.leases.send_requests();
+        }
+        self.close().await;
+    }
+
+    fn receive(&mut self, queued: Queued) {
+        if self.waiting.len() >= MAX_WAITING {
+            self.runner.meters.overloaded.increment(1);
+            return queued.finish(Err(RepositoryError::Overloaded.into()));
+        }
+        if let Some(key) = queued.job.lease {
+            self.leases.table.want(key, queued.until);
+        }
+        self.waiting.push(queued);
+    }
+
+    fn receive_all(&mut self) {
+        while !self.is_closing
+            && let Ok(queued) = self.arrivals.try_recv()
+        {
+            self.receive(queued);
+        }
+    }
+
+    /// Refuses jobs whose rows or leases were not free in time.
+    fn refuse_late(&mut self) {
+        let now = Instant::now();
+        for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
+            late.finish(Err(Cause::NotBegunInTime.into()));
+        }
+    }
+
+    /// Receives new jobs. Gives clients that were answered together a moment to ask again.
+    async fn gather(&mut self) {
+        let began = Instant::now();
+        loop {
+            while let Some(response) = self.leases.ready_response() {
+                self.take_lease(response);
+            }
+            self.receive_all();
+            if self.waiting.len() >= self.last_size || began.elapsed() >= GATHER {
+                return;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Starts the next transaction, if there is anything to do.
+    fn start_transaction(&mut self) {
+        let mut selection = self.select(Instant::now());
+        if selection.jobs.is_empty() {
+            return;
+        }
+        let runner = self.runner.clone();
+        self.transaction.spawn(async move {
+            failpoint::reached("redlocked-before-claim");
+            let leases = std::mem::take(&mut selection.leases);
+            let jobs: Vec<_> = selection.jobs.iter().map(|queued| &queued.job).collect();
+            let outcomes = runner.run(jobs, selection.lock_wait, &leases).await;
+            (selection, outcomes)
+        });
+    }
+
+    /// Chooses the jobs for stuck rows if their retry is due, and otherwise all others.
+    fn select(&mut self, now: Instant) -> Selection {
+        if self.stuck_rows.take_retry(now) {
+            let retry = self.take_jobs(Rows::Stuck, now);
+            if !retry.jobs.is_empty() {
+                return retry;
+            }
+        }
+        let selection = self.take_jobs(Rows::Others, now);
+        self.last_size = selection.jobs.len();
+        let is_needed = |key| {
+            let mut waiting = self.waiting.iter();
+            self.stuck_rows.contains(key) && waiting.any(|queued| queued.job.lease == Some(key))
+        };
+        drop(self.leases.table.take_unused(now, is_needed));
+        selection
+    }
+
+    /// Takes the jobs for these rows that can begin out of the queue.
+    fn take_jobs(&mut self, rows: Rows, now: Instant) -> Selection {
+        let mut jobs = Vec::new();
+        let mut leases = Leases::new();
+        let mut changes = 0;
+        for queued in std::mem::take(&mut self.waiting) {
+            if !queued.is_awaited() {
+                continue;
+            }
+            let more = queued.job.size();
+            let is_full = changes > 0 && changes + more > CHANGES_PER_TRANSACTION;
+            let mut keys = queued.job.keys.iter();
+            let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
+            if is_full
+                || is_stuck != (rows == Rows::Stuck)
+                || !self.has_lease(&queued, &mut leases, now)
+            {
+                self.waiting.push(queued);
+            } else {
+                changes += more;
+                jobs.push(queued);
+            }
+        }
+        Selection {
+            lock_wait: lock_wait(rows, &jobs, now),
+            jobs,
+            leases,
+        }
+    }
+
+    /// Whether the job has the lease that it needs.
+    fn has_lease(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> bool {
+        let Some(key) = queued.job.lease else {
+            return true;
+        };
+        if !leases.contains_key(&key) {
+            let lease = self.leases.table.use_lease(key, queued.until, now);
+            leases.extend(lease.map(|lease| (key, lease)));
+        }
+        leases.contains_key(&key)
+    }
+
+    /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of the queue.
+    fn finish(&mut self, finished: Selection, outcomes: Vec<Outcome>) {
+        let is_retry = finished.lock_wait == LockWait::None;
+        let mut tried = HashSet::new();
+        let mut locked = Versions::new();
+        let mut again = Vec::new();
+        for (mut queued, outcome) in finished.jobs.into_iter().zip(outcomes) {
+            if is_retry {
+                tried.extend(&queued.job.keys);
+            }
+            match outcome {
+                Outcome::Decided(verdict) => queued.finish(verdict),
+                Outcome::NeedsLease { fence_floor, error } => {
+                    if self.replace_lease(&mut queued, fence_floor) {
+                        again.push(queued);
+                    } else {
+                        queued.finish(Err(error.into()));
+                    }
+                }
+                Outcome::RowsLocked(rows) => {
+                    locked.extend(rows);
+                    queued.met_locked_rows = true;
+                    again.push(queued);
+                }
+            }
+        }
+        self.waiting.splice(..0, again);
+        self.refuse_late();
+        if let Some(key) = self.row_waiter.freed_row() {
+            self.stuck_rows.remove(key);
+        }
+        if is_retry {
+            let stuck = self.stuck_rows.retried(&tried, &locked, Instant::now());
+            self.row_waiter.wait_for_one_of(&stuck);
+        } else {
+            self.runner.meters.alone.increment(locked.len() as u64);
+            self.stuck_rows.add(locked);
+        }
+    }
+
+    /// Requests another lease, whose token is larger. Returns false if the job has lost too many.
+    fn replace_lease(&mut self, queued: &mut Queued, fence_floor: u64) -> bool {
+        queued.lost_leases += 1;
+        if queued.lost_leases >= LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
+            return false;
+        }
+        if let Some(key) = queued.job.lease {
+            self.leases.table.replace(key, fence_floor, queued.until);
+        }
+        true
+    }
+
+    /// A lease was granted or refused. The jobs for a refused one fail, unless they can wait for its holder.
+    fn take_lease(&mut self, LeaseResponse { key, lease }: LeaseResponse) {
+        let now = Instant::now();
+        let error = match lease {
+            Ok(guard) => {
+                let is_contended = guard.was_contended();
+                return self.leases.table.grant(key, guard, is_contended, now);
+            }
+            Err(error) => error,
+        };
+        self.leases.table.refuse(key);
+        let is_contended = matches!(error, RepositoryError::LockContended { .. });
+        let fails = |queued: &mut Queued| {
+            let waits_longer = is_contended && now < queued.until;
+            queued.job.lease == Some(key) && !waits_longer
+        };
+        for queued in self.waiting.extract_if(.., fails) {
+            queued.finish(Err(error.clone().into()));
+        }
+    }
+
+    /// Releases all leases and refuses what has arrived in the meantime. Callers of `close` wait for the end of the channel.
+    async fn close(mut self) {
+        self.leases.release_all().await;
+        self.arrivals.close();
+        while let Ok(queued) = self.arrivals.try_recv() {
+            queued.finish(Err(RepositoryError::Overloaded.into()));
+        }
+    }
+}
+
+/// How long a transaction with these jobs waits for locked rows.
+fn lock_wait(rows: Rows, jobs: &[Queued], now: Instant) -> LockWait {
+    let has_waited = jobs.iter().any(|queued| queued.met_locked_rows);
+    let has_time = jobs.iter().all(|queued| now < queued.until);
+    match rows {
+        Rows::Stuck => LockWait::None,
+        Rows::Others if has_waited && has_time => LockWait::Medium,
+        Rows::Others => LockWait::Short,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,72 @@
+//! The handle through which callers reach the commit loop.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use redlock::Redlock;
+use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
+
+use super::CommitLoop;
+use super::queued::Queued;
+use crate::domain::request::RequestId;
+use crate::domain::unit_of_work::Answer;
+use crate::engine::error::RepositoryError;
+use crate::engine::job::Job;
+use crate::engine::transaction::Runner;
+use crate::engine::verdict::Verdict;
+use crate::failpoint;
+use crate::store::StoreError;
+
+/// The way to a commit loop. The loop ends with the last clone.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Queue {
+    jobs: mpsc::UnboundedSender<Queued>,
+    closing: CancellationToken,
+}
+
+impl Queue {
+    /// Starts a commit loop.
+    pub(in crate::engine) fn start(runner: Arc<Runner>, locks: Redlock) -> Self {
+        let (jobs, arrivals) = mpsc::unbounded_channel();
+        let closing = CancellationToken::new();
+        tokio::spawn(CommitLoop::new(runner, locks, arrivals).run(closing.clone()));
+        Self { jobs, closing }
+    }
+
+    /// Waits for the verdict of a job, which must begin within `wait` of its arrival. A job that has begun continues if
+    /// this future is dropped.
+    pub(in crate::engine) async fn submit(&self, job: Job, wait: Duration) -> Verdict {
+        let request_id = job.request.request_id.clone();
+        let (queued, verdict) = Queued::new(job, wait);
+        self.jobs
+            .send(queued)
+            .map_err(|_| RepositoryError::Overloaded)?;
+        if failpoint::planted("redlocked-answered-early") {
+            return answer_early(request_id, verdict).await;
+        }
+        verdict.await.unwrap_or_else(|_| {
+            // The transaction has panicked.
+            let source = StoreError::from(sqlx::Error::WorkerCrashed);
+            Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
+        })
+    }
+
+    /// Waits until the loop has finished all jobs and has ended.
+    pub(in crate::engine) async fn close(&self) {
+        self.closing.cancel();
+        self.jobs.closed().await;
+    }
+}
+
+/// A planted bug: answers before the commit if that takes more than a moment. The job goes on.
+async fn answer_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>) -> Verdict {
+    match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(verdict)).await {
+        Ok(Ok(Ok(verdict))) => verdict,
+        _ => Ok(Answer {
+            request_id,
+            records: Vec::new(),
+            replayed: false,
+        }),
+    }
+}

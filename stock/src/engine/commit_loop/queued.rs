@@ -1,0 +1,59 @@
+//! A job in the queue of the commit loop, with its caller and its deadline.
+
+use std::time::{Duration, Instant};
+
+use tokio::sync::oneshot;
+
+use crate::engine::job::Job;
+use crate::engine::verdict::Verdict;
+
+/// How long a late job is kept before it is refused. A refused lease, which may come meanwhile, gives a better reason.
+/// Jobs that have met locked rows get no margin, because their next wait is longer.
+const MARGIN: Duration = Duration::from_millis(300);
+
+/// A job that waits, or is in a transaction.
+#[derive(Debug)]
+pub(super) struct Queued {
+    pub(super) job: Job,
+    /// When the job is refused if it has not begun.
+    pub(super) until: Instant,
+    /// How many leases it has lost.
+    pub(super) lost_leases: u32,
+    /// Whether the job has left a transaction because other writers had its rows locked.
+    pub(super) met_locked_rows: bool,
+    /// Closed if the caller was cancelled.
+    caller: oneshot::Sender<Verdict>,
+}
+
+impl Queued {
+    pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<Verdict>) {
+        let (caller, verdict) = oneshot::channel();
+        let queued = Self {
+            until: job.arrived + wait,
+            job,
+            lost_leases: 0,
+            met_locked_rows: false,
+            caller,
+        };
+        (queued, verdict)
+    }
+
+    pub(super) fn finish(self, verdict: Verdict) {
+        let _ = self.caller.send(verdict);
+    }
+
+    /// Whether the caller still waits for the verdict.
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.caller.is_closed()
+    }
+
+    /// Whether the job is to be refused.
+    pub(super) fn is_late(&self, now: Instant) -> bool {
+        let margin = if self.met_locked_rows {
+            Duration::ZERO
+        } else {
+            MARGIN
+        };
+        now >= self.until + margin
+    }
+}

@@ -1,0 +1,90 @@
+//! The deadlines of requests that have met locked rows, and the result of a wait for a stuck row.
+
+use redlock::SimNode;
+use tempfile::TempDir;
+use tokio::sync::oneshot;
+
+use super::*;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::request::{Change, Request};
+use crate::engine::{Job, Verdict};
+use crate::metrics::Meters;
+use crate::store;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Returns a loop that does not run, and the folder of its database.
+async fn commit_loop() -> (CommitLoop, TempDir) {
+    let folder = TempDir::new().unwrap();
+    let url = format!("sqlite:{}", folder.path().join("stock.db").display());
+    let store = store::open(&url.parse().unwrap()).await.unwrap();
+    let redlock = Redlock::builder()
+        .node(SimNode::new("node"))
+        .build()
+        .unwrap();
+    let meters = Meters::new("test");
+    let runner = Arc::new(Runner { store, meters });
+    let (_, arrivals) = mpsc::unbounded_channel();
+    (CommitLoop::new(runner, redlock, arrivals), folder)
+}
+
+fn key(variant: u64) -> StockKey {
+    StockKey::new(variant, 0).unwrap()
+}
+
+/// Returns a request for records 1 and 2, and the receiver of its answer.
+fn basket(wait: Duration) -> (Queued, oneshot::Receiver<Verdict>) {
+    let changes =
+        [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
+    Queued::new(Job::new(Request::batch(changes.into())), wait)
+}
+
+fn selection(jobs: Vec<Queued>, lock_wait: LockWait) -> Selection {
+    Selection {
+        jobs,
+        leases: Leases::new(),
+        lock_wait,
+    }
+}
+
+#[tokio::test]
+async fn a_late_request_that_met_locked_rows_is_refused_before_the_next_transaction() {
+    let (mut commit_loop, _folder) = commit_loop().await;
+    let (late, mut answer) = basket(Duration::ZERO);
+    let outcome = Outcome::RowsLocked(vec![(key(1), 0)]);
+    commit_loop.finish(selection(vec![late], LockWait::Short), vec![outcome]);
+    assert_eq!(
+        answer.try_recv().unwrap().unwrap_err().into_error().code(),
+        "store_conflict"
+    );
+    assert!(commit_loop.waiting.is_empty());
+}
+
+#[tokio::test]
+async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late() {
+    for (wait, expected) in [
+        (MINUTE, LockWait::Medium),
+        (Duration::ZERO, LockWait::Short),
+    ] {
+        let (mut commit_loop, _folder) = commit_loop().await;
+        let ((mut retry, _first_answer), (other, _second_answer)) = (basket(MINUTE), basket(wait));
+        retry.met_locked_rows = true;
+        commit_loop.waiting.extend([retry, other]);
+        let selection = commit_loop.select(Instant::now());
+        assert_eq!((selection.jobs.len(), selection.lock_wait), (2, expected));
+    }
+}
+
+#[tokio::test]
+async fn a_successful_wait_clears_the_locked_row_after_any_transaction() {
+    for lock_wait in [LockWait::None, LockWait::Short, LockWait::Medium] {
+        let (mut commit_loop, _folder) = commit_loop().await;
+        commit_loop.stuck_rows.add([(key(1), 0)].into());
+        let waiter = commit_loop.row_waiter.task.spawn(async { Some(key(1)) });
+        while !waiter.is_finished() {
+            tokio::task::yield_now().await;
+        }
+        commit_loop.finish(selection(Vec::new(), lock_wait), Vec::new());
+        assert!(!commit_loop.stuck_rows.contains(key(1)), "{lock_wait:?}");
+    }
+}

@@ -1,0 +1,62 @@
+//! The outcome of a COMMIT whose answer was lost.
+
+use std::time::Duration;
+
+use crate::domain::log::{Entry, LogEntry};
+use crate::domain::operation::StockKey;
+use crate::domain::record::RowWrite;
+use crate::store::{Store, StoreError};
+
+/// Time limit for finding the outcome. After that it is unknown.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+
+/// The pause before the second search of the log. It grows with each search.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// Returns whether the transaction that wrote these entries was committed. `None` if the database does not answer in
+/// time.
+///
+/// `entries` must be sorted by record and version. One row is locked, and the next one is tried if another writer has it.
+pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool> {
+    let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();
+    tracing::warn!(
+        entries = entries.len(),
+        "the answer to a commit was lost; checking the change log"
+    );
+    let found = async {
+        for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
+            match are_logged(store, &entries, entry.key).await {
+                Ok(are_logged) => return Some(are_logged),
+                Err(error) => tracing::debug!(%error, attempt, "the outcome is not known yet"),
+            }
+            tokio::time::sleep(PAUSE * attempt.min(10)).await;
+        }
+        None
+    };
+    tokio::time::timeout(TIME_LIMIT, found).await.ok().flatten()
+}
+
+/// Returns whether all entries are in the log. One is not enough: after a rollback, another instance may have carried out
+/// its request, and written the same entry.
+///
+/// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep these rows locked until
+/// the transaction has ended, and release them only after others can see what was committed. A killed server locks them
+/// again until it has decided. So a transaction that has locked one of the rows sees the outcome. SQLite has a single
+/// lock for the whole file.
+async fn are_logged(
+    store: &Store,
+    entries: &[LogEntry],
+    key: StockKey,
+) -> Result<bool, StoreError> {
+    let mut transaction = store.begin().await?;
+    let rows = transaction.lock_rows(&[key]).await?;
+    let firsts = entries.iter().filter(|entry| entry.position == 0);
+    let ids: Vec<_> = firsts.map(|entry| entry.request_id.clone()).collect();
+    let mut found = transaction.find_requests(&ids).await?;
+    found.sort_unstable_by_key(|entry| (entry.key, entry.version));
+    // The lost commit may be visible a moment before it is on disk. A commit of our own reaches the disk later.
+    let touched: Vec<_> = rows.iter().map(|row| RowWrite::new(row, *row)).collect();
+    transaction.write(&touched).await?;
+    transaction.commit().await?;
+    Ok(found == entries)
+}

@@ -1,0 +1,133 @@
+//! The rows that other writers keep locked, and when to try them again.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rand::seq::IndexedRandom as _;
+use tokio::task::JoinSet;
+
+use crate::domain::operation::StockKey;
+use crate::store::{LockWait, Store};
+
+/// The pause between two attempts to lock stuck rows.
+const PAUSE: Duration = Duration::from_millis(10);
+
+/// Rows with the versions that they had when they were found locked.
+pub(super) type Versions = HashMap<StockKey, u64>;
+
+/// Rows whose writers have probably stopped.
+#[derive(Debug, Default)]
+pub(super) struct StuckRows {
+    versions: Versions,
+    retry_at: Option<Instant>,
+}
+
+impl StuckRows {
+    pub(super) fn contains(&self, key: StockKey) -> bool {
+        self.versions.contains_key(&key)
+    }
+
+    /// Adds rows for which a transaction has waited in vain.
+    pub(super) fn add(&mut self, rows: Versions) {
+        self.versions.extend(rows);
+    }
+
+    /// Forgets a row that a [`RowWaiter`] has got.
+    pub(super) fn remove(&mut self, key: StockKey) {
+        self.versions.remove(&key);
+    }
+
+    /// Whether the rows are to be tried again. If so, the next pause begins.
+    pub(super) fn take_retry(&mut self, now: Instant) -> bool {
+        let is_due = !self.versions.is_empty() && self.retry_at.is_none_or(|at| at <= now);
+        if is_due {
+            self.retry_at = Some(now + PAUSE);
+        }
+        is_due
+    }
+
+    /// Notes the result of a retry, and returns those of its rows that are still stuck. A row that
+    /// is locked but has another version is not stuck: its writers are only busy.
+    pub(super) fn retried(
+        &mut self,
+        tried: &HashSet<StockKey>,
+        locked: &Versions,
+        now: Instant,
+    ) -> Vec<StockKey> {
+        // The pause begins again, so that slow attempts leave time for other requests.
+        self.retry_at = Some(now + PAUSE);
+        self.versions
+            .retain(|key, version| !tried.contains(key) || locked.get(key) == Some(version));
+        let keys = locked.keys().copied();
+        keys.filter(|key| self.contains(*key)).collect()
+    }
+}
+
+/// Waits for one stuck row at a time in the database's queue. If it gets the row, no writer has stopped. Versions cannot
+/// show this for a sold-out article, whose buyers keep the row locked and change nothing.
+pub(super) struct RowWaiter {
+    store: Arc<Store>,
+    /// Returns the key if it has got the row.
+    pub(super) task: JoinSet<Option<StockKey>>,
+}
+
+impl RowWaiter {
+    pub(super) fn new(store: Arc<Store>) -> Self {
+        let task = JoinSet::new();
+        Self { store, task }
+    }
+
+    /// Begins to wait, unless it waits already. With only one write connection, it would block other requests.
+    pub(super) fn wait_for_one_of(&mut self, stuck: &[StockKey]) {
+        let may_wait = self.task.is_empty() && self.store.has_several_write_connections();
+        if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
+            let store = self.store.clone();
+            self.task.spawn(async move {
+                let mut transaction = store.begin().await.ok()?;
+                let rows = transaction.lock_rows_within(&[key], LockWait::Medium).await;
+                transaction.rollback().await;
+                rows.ok()?.map(|_| key)
+            });
+        }
+    }
+
+    /// The row that it has got since the last call.
+    pub(super) fn freed_row(&mut self) -> Option<StockKey> {
+        self.task.try_join_next()?.ok()?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(variant: u64) -> StockKey {
+        StockKey::new(variant, 0).unwrap()
+    }
+
+    #[test]
+    fn a_row_stays_stuck_until_it_is_free_or_has_changed() {
+        let mut rows = StuckRows::default();
+        let [free, busy, stopped, untried] = [1, 2, 3, 4].map(key);
+        rows.add([free, busy, stopped, untried].map(|key| (key, 7)).into());
+        let locked = [(busy, 8), (stopped, 7)].into();
+        let still = rows.retried(&[free, busy, stopped].into(), &locked, Instant::now());
+        assert_eq!(still, [stopped]);
+        let are_stuck = [free, busy, stopped, untried].map(|key| rows.contains(key));
+        assert_eq!(are_stuck, [false, false, true, true]);
+    }
+
+    #[test]
+    fn the_pause_counts_from_the_end_of_a_retry() {
+        let mut rows = StuckRows::default();
+        let start = Instant::now();
+        assert!(!rows.take_retry(start));
+        rows.add([(key(1), 0)].into());
+        assert!(rows.take_retry(start));
+        assert!(!rows.take_retry(start + PAUSE / 2));
+        rows.retried(&HashSet::new(), &Versions::new(), start + 3 * PAUSE);
+        assert!(!rows.take_retry(start + 3 * PAUSE + PAUSE / 2));
+        assert!(rows.take_retry(start + 4 * PAUSE));
+    }
+}

@@ -1,0 +1,216 @@
+//! Many jobs in one transaction: lock and read, write, commit.
+//!
+//! The transaction locks the rows of its jobs in the order of their keys, so two transactions cannot deadlock. It applies
+//! the requests in memory, one after another, writes each row once, and adds each change to the log. If a request is
+//! refused, the others still succeed.
+
+#[cfg(feature = "failpoints")]
+mod planted;
+mod retry;
+mod steps;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use redlock::Lease;
+
+// Tests plant their bugs in steps of the same names.
+#[cfg(feature = "failpoints")]
+use self::planted as steps_in_use;
+#[cfg(not(feature = "failpoints"))]
+use self::steps as steps_in_use;
+use super::error::RepositoryError;
+use super::job::Job;
+use super::lost_commit::find_commit;
+use super::verdict::{Failure, Verdict};
+use crate::domain::log::Entry;
+use crate::domain::operation::StockKey;
+use crate::domain::record::RowWrite;
+use crate::domain::unit_of_work::{Changeset, UnitOfWork};
+use crate::metrics::Meters;
+use crate::store::conflict::Cause;
+use crate::store::{LockWait, Locked, Store, StoreError, Transaction};
+
+/// The leases that a transaction writes under.
+pub(super) type Leases = HashMap<StockKey, Lease>;
+
+/// What a transaction has made of a job.
+#[derive(Debug)]
+pub(super) enum Outcome {
+    Decided(Verdict),
+    /// Other writers keep these rows locked. Each has the version from the last read.
+    RowsLocked(Vec<(StockKey, u64)>),
+    /// Its lease ended before the commit, or is older than one that has written the row. The next one needs a larger
+    /// token. The error is for jobs that get no other lease.
+    NeedsLease {
+        fence_floor: u64,
+        error: RepositoryError,
+    },
+}
+
+/// Runs transactions on a store.
+#[derive(Debug)]
+pub(super) struct Runner {
+    pub(super) store: Arc<Store>,
+    pub(super) meters: Meters,
+}
+
+impl Runner {
+    /// Applies the jobs, each completely or not at all. Returns their outcomes in the same order.
+    pub(super) async fn run(
+        &self,
+        jobs: impl IntoIterator<Item = &Job>,
+        lock_wait: LockWait,
+        leases: &Leases,
+    ) -> Vec<Outcome> {
+        let mut members: Vec<_> = jobs
+            .into_iter()
+            .map(|job| Member { job, outcome: None })
+            .collect();
+        let mut batches = vec![Batch {
+            store: &self.store,
+            meters: &self.meters,
+            lock_wait,
+            leases,
+            members: members.iter_mut().collect(),
+            conflicts: 0,
+        }];
+        while let Some(mut batch) = batches.pop() {
+            match batch.attempt().await {
+                Ok(verdicts) => {
+                    for (member, verdict) in batch.members.into_iter().zip(verdicts) {
+                        member.outcome = Some(Outcome::Decided(verdict));
+                    }
+                }
+                Err(_) if batch.members.is_empty() => {}
+                Err(error) => batches.extend(batch.retry_after(&error).await),
+            }
+        }
+        let outcomes = members.into_iter().map(|member| member.outcome);
+        outcomes
+            .map(|outcome| outcome.expect("a job leaves its batch only with an outcome"))
+            .collect()
+    }
+}
+
+/// A job of a batch.
+struct Member<'j> {
+    job: &'j Job,
+    outcome: Option<Outcome>,
+}
+
+/// Jobs that share a transaction.
+struct Batch<'a, 'j> {
+    store: &'a Store,
+    meters: &'a Meters,
+    lock_wait: LockWait,
+    leases: &'a Leases,
+    members: Vec<&'a mut Member<'j>>,
+    /// How many transactions of this batch have ended in a conflict.
+    conflicts: u32,
+}
+
+impl Batch<'_, '_> {
+    /// One transaction. Returns the verdicts of the jobs that are still members.
+    async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
+        let mut transaction = steps_in_use::begin(self).await?;
+        let (verdicts, entries) = match self.write(&mut transaction).await {
+            Ok((verdicts, Some(entries))) => (verdicts, entries),
+            refused_or_failed => {
+                transaction.rollback().await;
+                return refused_or_failed.map(|(verdicts, _)| verdicts);
+            }
+        };
+        match steps_in_use::commit(self, transaction).await {
+            Ok(()) => {}
+            // The transaction has changed no stock.
+            Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
+            Err(StoreError::Unknown(error)) => {
+                let Some(was_committed) = find_commit(self.store, &entries).await else {
+                    return Ok(self.jobs().map(|job| unknown(job, &error)).collect());
+                };
+                self.meters.settled.increment(1);
+                if !was_committed {
+                    return Err(Cause::CommitLost.into());
+                }
+            }
+            Err(error) => return Err(error),
+        }
+        if !entries.is_empty() {
+            self.meters.batches.record(self.members.len() as f64);
+        }
+        Ok(verdicts)
+    }
+
+    /// Everything between BEGIN and COMMIT. Returns the verdicts, and the new log entries if a commit is needed.
+    async fn write(
+        &mut self,
+        transaction: &mut Transaction,
+    ) -> Result<(Vec<Verdict>, Option<Vec<Entry>>), StoreError> {
+        let locked = steps_in_use::lock(self, transaction).await?;
+        let any_row = locked.rows.first().copied();
+        let (verdicts, mut changeset) = self.decide(locked);
+        if changeset.rows.is_empty() {
+            if verdicts.iter().all(Result::is_err) {
+                return Ok((verdicts, None));
+            }
+            // Other sessions can see a commit a moment before it is on disk. A commit of this transaction reaches the
+            // disk after that one, so the response to a retry is durable too.
+            changeset
+                .rows
+                .extend(any_row.map(|row| RowWrite::new(&row, row)));
+        }
+        let entries = steps_in_use::save(self, transaction, changeset).await?;
+        steps_in_use::check_leases(self)?;
+        Ok((verdicts, Some(entries)))
+    }
+
+    /// Applies the requests to the rows, in memory.
+    fn decide(&self, locked: Locked) -> (Vec<Verdict>, Changeset) {
+        let mut work = UnitOfWork::default();
+        for row in locked.rows {
+            let lease = self.leases.get(&row.record.key);
+            let token = lease.map(|lease| lease.fence().get());
+            // A smaller token than the stored one is that of a stale lease.
+            work.put_row(row, token.filter(|token| *token >= row.fence));
+        }
+        for hold in locked.holds {
+            work.put_hold(hold);
+        }
+        work.put_logged(locked.logged);
+        let verdicts = self.jobs().map(|job| {
+            work.decide(&job.request)
+                .map_err(|rejected| Failure::rejected(rejected, work.records(&job.keys)))
+        });
+        (verdicts.collect(), work.finish())
+    }
+
+    fn jobs(&self) -> impl Iterator<Item = &Job> {
+        self.members.iter().map(|member| member.job)
+    }
+
+    /// The records of all jobs: sorted, without duplicates.
+    fn keys(&self) -> Vec<StockKey> {
+        let mut keys: Vec<_> = self.jobs().flat_map(|job| &job.keys).copied().collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    /// Removes the jobs that have an outcome. Returns whether there were any.
+    fn remove(&mut self, outcome: impl Fn(&Job) -> Option<Outcome>) -> bool {
+        let before = self.members.len();
+        self.members.retain_mut(|member| {
+            member.outcome = outcome(member.job);
+            member.outcome.is_none()
+        });
+        self.members.len() < before
+    }
+}
+
+fn unknown(job: &Job, source: &StoreError) -> Verdict {
+    Err(Failure::Error(RepositoryError::OutcomeUnknown {
+        request_id: job.request.request_id.clone(),
+        source: source.clone(),
+    }))
+}

@@ -1,0 +1,123 @@
+//! The [`steps`] of a batch, with bugs that test suites must find and points at which tests can stop the process.
+//!
+//! This module exists only with the feature `failpoints`.
+
+use std::time::Duration;
+
+use super::{Batch, steps};
+use crate::domain::log::Entry;
+use crate::domain::unit_of_work::Changeset;
+use crate::failpoint::{self, planted};
+use crate::store::conflict::Cause;
+use crate::store::{LockWait, Locked, StoreError, Transaction};
+
+pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
+    if failpoint::is_stalled() {
+        return Err(Cause::RowsLocked.into());
+    }
+    steps::begin(batch).await
+}
+
+pub(super) async fn lock(
+    batch: &mut Batch<'_, '_>,
+    transaction: &mut Transaction,
+) -> Result<Locked, StoreError> {
+    let locked = if compares_at_write_time_only() {
+        read_without_locks(batch, transaction).await?
+    } else {
+        steps::lock(batch, transaction).await?
+    };
+    reached(batch, "claimed");
+    Ok(locked)
+}
+
+pub(super) async fn save(
+    batch: &Batch<'_, '_>,
+    transaction: &mut Transaction,
+    mut changeset: Changeset,
+) -> Result<Vec<Entry>, StoreError> {
+    if changeset.entries.len() > 1 && planted("redlocked-log-shortened") {
+        changeset.entries.pop();
+    }
+    if compares_at_write_time_only() {
+        overwrite_newer_versions(transaction, &mut changeset).await?;
+    }
+    let entries = steps::save(batch, transaction, changeset).await?;
+    reached(batch, "written");
+    // This bug shows only if a consumer reads between the commit of a newer log entry and this one.
+    if planted("changes-gaps-forgotten") && rand::random_ratio(1, 4) {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    Ok(entries)
+}
+
+pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
+    if compares_at_write_time_only() {
+        return Ok(());
+    }
+    steps::check_leases(batch)
+}
+
+pub(super) async fn commit(
+    batch: &Batch<'_, '_>,
+    transaction: Transaction,
+) -> Result<(), StoreError> {
+    reached(batch, "before-commit");
+    match steps::commit(batch, transaction).await {
+        Err(StoreError::Unknown(_)) if planted("redlocked-lost-commit-answered") => Ok(()),
+        committed => committed,
+    }
+}
+
+/// Marks a point at which tests can stop the process. Its name begins with that of the repository.
+fn reached(batch: &Batch<'_, '_>, moment: &str) {
+    let repository = match batch.lock_wait {
+        LockWait::Long => "row-lock",
+        _ => "redlocked",
+    };
+    failpoint::reached(&format!("{repository}-{moment}"));
+}
+
+/// Whether to plant this bug: the process locks no row and compares no version, and compares fencing tokens only when
+/// it writes.
+fn compares_at_write_time_only() -> bool {
+    planted("redlocked-fence-at-write-only") || planted("redlocked-fence-ignored")
+}
+
+async fn read_without_locks(
+    batch: &Batch<'_, '_>,
+    transaction: &mut Transaction,
+) -> Result<Locked, StoreError> {
+    let rows = batch.store.read_many(&batch.keys()).await?;
+    let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
+    let read = transaction.lock_and_read(&[], LockWait::Long, &requests);
+    let read = read.await?.ok_or(Cause::RowsLocked)?;
+    Ok(Locked { rows, ..read })
+}
+
+/// Makes the writes replace any version whose token is not larger, like `UPDATE … WHERE fence <= ?`.
+async fn overwrite_newer_versions(
+    transaction: &mut Transaction,
+    writes: &mut Changeset,
+) -> Result<(), StoreError> {
+    let keys: Vec<_> = writes
+        .rows
+        .iter()
+        .map(|write| write.row.record.key)
+        .collect();
+    let stored = transaction.lock_rows(&keys).await?;
+    for (stored, write) in stored.into_iter().zip(&mut writes.rows) {
+        if stored.fence > write.row.fence && !planted("redlocked-fence-ignored") {
+            return Err(Cause::RowChanged.into());
+        }
+        let missed = stored.record.version - write.version;
+        (write.version, write.fence) = (stored.record.version, stored.fence);
+        write.row.record.version += missed;
+        for entry in &mut writes.entries {
+            if entry.change.stock_id == stored.record.id {
+                entry.change.version += missed;
+            }
+        }
+    }
+    Ok(())
+}

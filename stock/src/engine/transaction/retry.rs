@@ -1,0 +1,61 @@
+//! What happens to the jobs of a transaction that was rolled back.
+
+use std::time::Duration;
+
+use super::{Batch, Outcome};
+use crate::store::{LockWait, StoreError};
+
+/// How often a single job is tried after conflicts with other writers.
+const ATTEMPTS: u32 = 5;
+
+/// How often several jobs are tried together. After that the halves run alone.
+const ATTEMPTS_TOGETHER: u32 = 2;
+
+/// The longest pause before the second attempt. It grows with each attempt.
+const PAUSE_MS: u64 = 10;
+
+impl Batch<'_, '_> {
+    /// Returns what to try after the database has refused this batch: the same again, the halves alone, or nothing.
+    pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
+        tracing::debug!(%error, requests = self.members.len(), "a transaction was rolled back");
+        let is_conflict = matches!(
+            error,
+            StoreError::Conflict(_) | StoreError::DuplicateRequest(_)
+        );
+        if is_conflict {
+            self.meters.conflicts.increment(1);
+        }
+        let is_single = self.members.len() == 1;
+        let attempts = if is_single {
+            ATTEMPTS
+        } else {
+            ATTEMPTS_TOGETHER
+        };
+        self.conflicts += 1;
+        if is_conflict && self.conflicts < attempts {
+            self.pause().await;
+            return vec![self];
+        }
+        let may_concern_one =
+            is_conflict || matches!(error, StoreError::Other(_) | StoreError::Damaged { .. });
+        if is_single || !may_concern_one {
+            self.remove(|_| Some(Outcome::Decided(Err(error.clone().into()))));
+            return Vec::new();
+        }
+        self.conflicts = 0;
+        let second_half = Self {
+            members: self.members.split_off(self.members.len() / 2),
+            ..self
+        };
+        vec![second_half, self]
+    }
+
+    /// Lets writers that have collided try again at different times. The commit loop never pauses, because all other
+    /// jobs of the instance wait behind it.
+    async fn pause(&self) {
+        if self.lock_wait == LockWait::Long {
+            let pause = rand::random_range(0..=PAUSE_MS * u64::from(self.conflicts));
+            tokio::time::sleep(Duration::from_millis(pause)).await;
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! The steps of a batch's transaction, in their order.
+
+use std::collections::HashMap;
+use std::time::Instant;
+
+use super::{Batch, Outcome};
+use crate::domain::log::Entry;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRow;
+use crate::domain::unit_of_work::Changeset;
+use crate::engine::error::RepositoryError;
+use crate::store::conflict::Cause;
+use crate::store::{LockWait, Locked, StoreError, Transaction};
+
+pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
+    batch.store.begin().await
+}
+
+/// Locks the rows of all jobs, and reads what they need. Jobs whose rows stay locked by other writers leave the batch,
+/// and so do those whose lease is older than one that has written the row.
+pub(super) async fn lock(
+    batch: &mut Batch<'_, '_>,
+    transaction: &mut Transaction,
+) -> Result<Locked, StoreError> {
+    let keys = batch.keys();
+    let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
+    let mut wait = batch.lock_wait;
+    let locked = loop {
+        match transaction.lock_and_read(&keys, wait, &requests).await? {
+            Some(locked) => break locked,
+            None => wait = LockWait::None,
+        }
+    };
+    if wait == LockWait::None {
+        remove_blocked(batch, transaction, keys, &locked.rows).await?;
+    }
+    remove_stale(batch, &locked.rows);
+    for job in batch.jobs() {
+        batch.meters.waits.record(job.arrived.elapsed());
+    }
+    Ok(locked)
+}
+
+/// Removes the jobs that need other rows than the free ones.
+async fn remove_blocked(
+    batch: &mut Batch<'_, '_>,
+    transaction: &mut Transaction,
+    mut keys: Vec<StockKey>,
+    free: &[StockRow],
+) -> Result<(), StoreError> {
+    let free = by_key(free);
+    keys.retain(|key| !free.contains_key(key));
+    if keys.is_empty() {
+        return Ok(());
+    }
+    // Some of the others may not exist.
+    let blocked = transaction.read_rows(&keys).await?;
+    if !blocked.is_empty() {
+        batch.meters.conflicts.increment(1);
+    }
+    let blocked = by_key(&blocked);
+    batch.remove(|job| {
+        let with_version = |key: &StockKey| Some((*key, blocked.get(key)?.record.version));
+        let versions: Vec<_> = job.keys.iter().filter_map(with_version).collect();
+        (!versions.is_empty()).then_some(Outcome::RowsLocked(versions))
+    });
+    Ok(())
+}
+
+/// Removes the jobs whose lease has a smaller token than their row.
+fn remove_stale(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
+    let leases = batch.leases;
+    let rows = by_key(rows);
+    batch.remove(|job| {
+        let key = job.lease?;
+        let fence = leases.get(&key)?.fence().get();
+        let stored = rows.get(&key)?.fence;
+        (stored > fence).then_some(Outcome::NeedsLease {
+            fence_floor: stored,
+            error: RepositoryError::StaleFence { key, fence, stored },
+        })
+    });
+}
+
+/// Writes rows, log entries and holds. Returns the log entries.
+pub(super) async fn save(
+    _batch: &Batch<'_, '_>,
+    transaction: &mut Transaction,
+    changeset: Changeset,
+) -> Result<Vec<Entry>, StoreError> {
+    transaction.save(&changeset).await?;
+    Ok(changeset.entries)
+}
+
+/// Fails if a lease has ended. Its jobs leave the batch, and the others need a new transaction.
+pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
+    let leases = batch.leases;
+    let has_lost_leases = batch.remove(|job| {
+        let key = job.lease?;
+        let is_lost = !leases.get(&key)?.is_valid();
+        is_lost.then_some(Outcome::NeedsLease {
+            fence_floor: 0,
+            error: RepositoryError::LeaseLost { key },
+        })
+    });
+    if has_lost_leases {
+        return Err(Cause::LeaseLost.into());
+    }
+    Ok(())
+}
+
+pub(super) async fn commit(
+    batch: &Batch<'_, '_>,
+    transaction: Transaction,
+) -> Result<(), StoreError> {
+    let sent = Instant::now();
+    let committed = transaction.commit().await;
+    batch.meters.commits.record(sent.elapsed());
+    committed
+}
+
+fn by_key(rows: &[StockRow]) -> HashMap<StockKey, &StockRow> {
+    rows.iter().map(|row| (row.record.key, row)).collect()
+}

@@ -1,0 +1,65 @@
+//! What has become of a job.
+
+use super::error::RepositoryError;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
+use crate::domain::request::OrderId;
+use crate::domain::unit_of_work::{Answer, Rejected, Rejection};
+
+/// The records after a job, or why it was not done.
+pub(crate) type Verdict = Result<Answer, Failure>;
+
+/// Why a job was not done. Other crates cannot name this type, so it may grow. They see a [`RepositoryError`].
+#[derive(Debug, Clone)]
+pub enum Failure {
+    /// The stock does not allow the request.
+    Refused {
+        /// The cause.
+        rejection: Rejection,
+        /// The index of the change that has caused it, if one has.
+        line: Option<usize>,
+        /// The committed records of the job, at least as new as the refusal. Empty if they are not known.
+        records: Vec<StockRecord>,
+    },
+    /// A request for a whole order must be sent again, and lock these records too.
+    NeedsRows {
+        /// The order.
+        order_id: OrderId,
+        /// The records of its holds.
+        keys: Vec<StockKey>,
+    },
+    /// The request is invalid, or a server has failed.
+    Error(RepositoryError),
+}
+
+impl Failure {
+    /// The failure of a request that was rejected while its records were as given.
+    pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
+        match rejected.rejection {
+            Rejection::OrderChanged { order_id, keys } => Self::NeedsRows { order_id, keys },
+            rejection => Self::Refused {
+                rejection,
+                line: rejected.line,
+                records,
+            },
+        }
+    }
+
+    /// The public view.
+    pub(crate) fn into_error(self) -> RepositoryError {
+        match self {
+            Self::Refused { rejection, .. } => rejection.into(),
+            Self::NeedsRows { order_id, keys } => Rejection::OrderChanged { order_id, keys }.into(),
+            Self::Error(error) => error,
+        }
+    }
+}
+
+impl<E: Into<RepositoryError>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        match error.into() {
+            RepositoryError::Rejected(rejection) => Self::rejected(rejection.into(), Vec::new()),
+            error => Self::Error(error),
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The configuration of an instance. [`Settings`] and the builder of the library both become one.
+
+use std::time::Duration;
+
+use redlock::{Redlock, RestartGuard};
+
+use super::mode::Mode;
+use crate::domain::operation::StockKey;
+use crate::redis_address::RedisAddress;
+use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
+use crate::store::DatabaseUrl;
+use crate::store::url::SqliteUrl;
+
+/// Everything that an instance needs in order to open. The defaults are those of the settings.
+#[derive(Debug, Clone)]
+pub(crate) struct Config {
+    pub(crate) mode: Mode,
+    pub(crate) database: DatabaseUrl,
+    pub(crate) connections: u32,
+    /// Whether the tables are created or updated. Otherwise they are only checked.
+    pub(crate) migrates: bool,
+    pub(crate) repository: RepositoryKind,
+    pub(crate) locks: LockSource,
+    pub(crate) restart_guard: RestartGuard,
+    pub(crate) redis: Option<RedisAddress>,
+    pub(crate) resident_lag: Duration,
+    pub(crate) cache_capacity: u64,
+    pub(crate) cache_warm: Vec<StockKey>,
+    pub(crate) retention: Option<Duration>,
+    pub(crate) request_timeout: Duration,
+    /// False for a command that leaves the background jobs to the instances of the service.
+    pub(crate) has_background_jobs: bool,
+}
+
+/// Where leases come from.
+#[derive(Debug, Clone)]
+pub(crate) enum LockSource {
+    /// Lock nodes in this process.
+    InProcess,
+    /// The Redis servers with these URLs, which may contain passwords.
+    Servers(Vec<Secret>),
+    /// The lock manager of a program that uses this library.
+    Caller(Redlock),
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            mode: Mode::Service,
+            database: DatabaseUrl::Sqlite(SqliteUrl::new("stock.db")),
+            connections: 32,
+            migrates: true,
+            repository: RepositoryKind::default(),
+            locks: LockSource::InProcess,
+            restart_guard: RestartGuard::MaxTtl,
+            redis: None,
+            resident_lag: Duration::ZERO,
+            cache_capacity: 100_000,
+            cache_warm: Vec::new(),
+            retention: None,
+            request_timeout: Duration::from_secs(30),
+            has_background_jobs: true,
+        }
+    }
+}
+
+impl Config {
+    /// Parses the settings, and checks those that depend on each other.
+    pub(crate) fn of(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
+        let database = settings.database()?;
+        let nodes = settings.nodes()?;
+        let config = Self {
+            mode,
+            database,
+            connections: settings.database_connections,
+            migrates: settings.migrates(),
+            repository: settings.repository,
+            locks: if nodes.is_empty() {
+                LockSource::InProcess
+            } else {
+                LockSource::Servers(nodes.into_iter().map(Secret::from).collect())
+            },
+            restart_guard: settings.redlock_restart_guard,
+            redis: settings.redis()?,
+            resident_lag: settings.resident_lag,
+            cache_capacity: settings.cache_capacity,
+            cache_warm: settings.cache_warm.clone(),
+            retention: settings.retention,
+            request_timeout: settings.request_timeout,
+            has_background_jobs: true,
+        };
+        if config.lacks_redis() {
+            return Err(no_redis());
+        }
+        if config.lacks_lock_nodes() {
+            let reason = "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
+            return Err(SettingsError::NotSet {
+                variable: "REDLOCK_NODES",
+                reason: reason.into(),
+            });
+        }
+        Ok(config)
+    }
+
+    /// Whether resident records have no Redis.
+    pub(crate) fn lacks_redis(&self) -> bool {
+        self.repository == RepositoryKind::Resident && self.redis.is_none()
+    }
+
+    /// Whether lock nodes in this process are not enough. A database server may have instances on other machines.
+    pub(crate) fn lacks_lock_nodes(&self) -> bool {
+        self.mode == Mode::Service
+            && self.repository != RepositoryKind::RowLock
+            && matches!(self.database, DatabaseUrl::MySql(_))
+            && matches!(self.locks, LockSource::InProcess)
+    }
+
+    /// The URLs of the lock nodes. Empty for nodes in this process, and for those of a caller.
+    pub(super) fn node_urls(&self) -> Vec<String> {
+        match &self.locks {
+            LockSource::Servers(urls) => urls.iter().map(|url| url.reveal().to_owned()).collect(),
+            LockSource::InProcess | LockSource::Caller(_) => Vec::new(),
+        }
+    }
+}
+
+pub(super) fn no_redis() -> SettingsError {
+    let reason = "resident records (STOCK_REPOSITORY=resident) are kept in Redis".into();
+    SettingsError::NotSet {
+        variable: "REDIS_HOST",
+        reason,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_library_has_the_defaults_of_the_settings() {
+        let settings = Settings::from_variables(&[]).unwrap();
+        let parsed = Config::of(&settings, Mode::Service).unwrap();
+        assert_eq!(format!("{parsed:?}"), format!("{:?}", Config::default()));
+    }
+}

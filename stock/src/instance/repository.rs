@@ -1,0 +1,83 @@
+//! The repository of an instance, of the kind that its settings name.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+
+use super::config::{Config, no_redis};
+use super::lock_nodes::Locks;
+use crate::repository::resident::ResidentConfig;
+use crate::repository::{Redlocked, Resident, RowLock, StockRepository};
+use crate::settings::RepositoryKind;
+use crate::store::Store;
+
+/// The repository behind the cache. Each kind closes differently.
+#[derive(Debug)]
+pub(super) enum Uncached {
+    RowLock(Arc<RowLock>),
+    Redlocked(Arc<Redlocked>),
+    Resident(Arc<Resident>),
+}
+
+impl Uncached {
+    pub(super) async fn open(
+        config: &Config,
+        store: &Arc<Store>,
+        locks: &Locks,
+    ) -> anyhow::Result<Self> {
+        Ok(match (config.repository, &config.redis) {
+            (RepositoryKind::RowLock, _) => Self::RowLock(Arc::new(RowLock::new(store.clone()))),
+            (RepositoryKind::Redlock, _) => {
+                // A request that has begun by then has another second. A later one never begins.
+                let timeout = config.request_timeout;
+                let wait = timeout
+                    .saturating_sub(Duration::from_secs(1))
+                    .max(timeout / 2);
+                Self::Redlocked(Arc::new(
+                    Redlocked::new(store.clone(), locks.redlock.clone()).wait(wait),
+                ))
+            }
+            (RepositoryKind::Resident, Some(address)) => {
+                let config = ResidentConfig {
+                    database: Some(config.database.to_string()),
+                    lag: config.resident_lag,
+                    ..ResidentConfig::new(address.clone())
+                };
+                let resident = Resident::open(store.clone(), locks.redlock.clone(), config).await;
+                Self::Resident(Arc::new(
+                    resident.with_context(|| format!("{address} cannot keep resident records"))?,
+                ))
+            }
+            (RepositoryKind::Resident, None) => return Err(no_redis().into()),
+        })
+    }
+
+    pub(super) fn repository(&self) -> Arc<dyn StockRepository> {
+        match self {
+            Self::RowLock(repository) => repository.clone(),
+            Self::Redlocked(repository) => repository.clone(),
+            Self::Resident(repository) => repository.clone(),
+        }
+    }
+
+    /// Finishes all requests. False if that takes longer than `within`.
+    pub(super) async fn close(&self, within: Duration) -> bool {
+        match self {
+            Self::RowLock(_) => true,
+            Self::Redlocked(repository) => tokio::time::timeout(within, repository.close())
+                .await
+                .is_ok(),
+            Self::Resident(repository) => match repository.close(within).await {
+                Ok(()) => true,
+                Err(error) => {
+                    tracing::warn!(
+                        error = &error as &dyn std::error::Error,
+                        "some orders are still only in Redis"
+                    );
+                    false
+                }
+            },
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! The one way to read from the database, past the caches.
+//!
+//! A read comes after the changes that it must show. It also tells the cache which versions it has shown, so that reads
+//! from one instance never go back in time.
+
+use std::collections::HashMap;
+
+use super::Inventory;
+use super::error::Error;
+use crate::cache::Cached;
+use crate::domain::hold::Hold;
+use crate::domain::log::{LogEntry, NotedEntry};
+use crate::domain::operation::StockKey;
+use crate::domain::record::{StockRecord, StockRow};
+use crate::domain::request::RequestId;
+use crate::domain::sku::WithSku;
+use crate::store::changes::Changes;
+use crate::store::{Page, StoreError};
+
+/// The orders that a read waits for, if Redis has accepted them for resident records and the database lacks them.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Awaited<'a> {
+    Nothing,
+    Record(StockKey),
+    Request(&'a RequestId),
+    All,
+}
+
+/// The result of a read.
+pub(super) trait Shown {
+    /// Tells the cache the version of each record that it shows.
+    fn note_versions(&self, cache: &Cached);
+}
+
+impl Inventory {
+    /// Runs a read of the store.
+    pub(super) async fn read_stored<T: Shown>(
+        &self,
+        awaited: Awaited<'_>,
+        read: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, Error> {
+        if let Some(resident) = self.instance.resident() {
+            match awaited {
+                Awaited::Nothing => {}
+                Awaited::Record(key) => self.repository().write_back(&[key]).await?,
+                Awaited::Request(id) => resident.write_back_request(id).await?,
+                Awaited::All => self.write_back().await?,
+            }
+        }
+        let found = read.await?;
+        if let Some(cache) = self.instance.cache() {
+            found.note_versions(cache);
+        }
+        Ok(found)
+    }
+
+    /// Returns those of these records that exist, as the database has them.
+    pub(crate) async fn stored_records(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<HashMap<StockKey, StockRecord>, Error> {
+        if keys.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let rows = self.store().read_many(keys);
+        let rows = self.read_stored(Awaited::Nothing, rows).await?;
+        Ok(rows
+            .iter()
+            .map(|row| (row.record.key, row.record))
+            .collect())
+    }
+
+    /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.
+    pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, Error> {
+        Ok(self.store().first_stocks(ids).await?)
+    }
+
+    /// Waits until the database has all orders that Redis has accepted for resident records.
+    pub(crate) async fn write_back(&self) -> Result<(), Error> {
+        Ok(self.repository().write_back(&[]).await?)
+    }
+}
+
+impl Shown for StockRow {
+    fn note_versions(&self, cache: &Cached) {
+        cache.exists(&self.record);
+    }
+}
+
+impl Shown for WithSku<StockRecord> {
+    fn note_versions(&self, cache: &Cached) {
+        cache.exists(&self.item);
+    }
+}
+
+impl Shown for LogEntry {
+    fn note_versions(&self, cache: &Cached) {
+        cache.note_version(self.key, self.version);
+    }
+}
+
+impl Shown for NotedEntry {
+    fn note_versions(&self, cache: &Cached) {
+        self.entry.note_versions(cache);
+    }
+}
+
+/// A hold has no version.
+impl Shown for Hold {
+    fn note_versions(&self, _: &Cached) {}
+}
+
+impl<T: Shown> Shown for Vec<T> {
+    fn note_versions(&self, cache: &Cached) {
+        self.iter().for_each(|item| item.note_versions(cache));
+    }
+}
+
+impl<T: Shown> Shown for Page<T> {
+    fn note_versions(&self, cache: &Cached) {
+        self.items.note_versions(cache);
+    }
+}
+
+impl Shown for Option<Changes> {
+    fn note_versions(&self, cache: &Cached) {
+        if let Some(changes) = self {
+            changes.entries.note_versions(cache);
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! The databases themselves, apart from any table: servers, sessions, statements, URLs, migrations and backups.
+
+pub(crate) mod backup;
+mod literals;
+pub(super) mod migrations;
+pub(super) mod mysql;
+pub(super) mod pool;
+mod refusals;
+pub(super) mod row;
+pub(super) mod session;
+pub(super) mod sqlite;
+pub(super) mod statement;
+mod timeout;
+pub mod url;

@@ -1,0 +1,179 @@
+//! Backups of a SQLite file.
+//!
+//! Recent commits are in the write-ahead log, a second file beside the database. A plain copy lacks them, and SQLite
+//! applies a left-over log to any file with the database's name. So SQLite makes each copy, and a restore removes
+//! the log. A copy gets its name only when it is whole, checked and on the disk.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
+use sqlx::{ConnectOptions as _, Connection as _, Executor as _};
+use tempfile::{NamedTempFile, TempPath};
+
+use crate::store::StoreError;
+
+/// The endings of the files that SQLite keeps beside a database.
+const COMPANIONS: [&str; 3] = ["-wal", "-shm", "-journal"];
+
+/// The result of [`restore`].
+#[derive(Debug)]
+pub(crate) struct Restored {
+    pub(crate) records: i64,
+    /// The new name of the database that was there.
+    pub(crate) replaced: Option<PathBuf>,
+}
+
+/// Copies a database to a new file, without delaying its writers. Returns the number of records.
+pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
+    let file = std::path::absolute(file)?;
+    for taken in ["", "-wal", "-journal"].map(|ending| with_ending(&file, ending)) {
+        ensure!(
+            !taken.exists(),
+            "{} exists; choose another name",
+            taken.display()
+        );
+    }
+    let copy = copy_beside(database, &file).await?;
+    let records = check(&copy).await?;
+    copy.persist_noclobber(&file)?;
+    sync_folder(&file)?;
+    Ok(records)
+}
+
+/// Replaces a database, which may be damaged or missing. Fails if another process has it open.
+pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Restored> {
+    // A symbolic link stays one.
+    let database = fs::canonicalize(database).or_else(|_| std::path::absolute(database))?;
+    ensure!(!database.is_dir(), "the database is a folder");
+    let copy = copy_beside(file, &database).await?;
+    let records = check(&copy).await?;
+    if database.exists() {
+        inherit_access(&copy, &database)
+            .context("cannot give the file the owner and mode of the database")?;
+        close_log(&database).await?;
+    } else if let Some(folder) = database.parent() {
+        // Only root can give a file away, and only root's file would lock the service out.
+        let _ = inherit_owner(&copy, folder);
+    }
+    let replaced = set_aside(&database).context("cannot keep the replaced database")?;
+    copy.persist(&database)?;
+    sync_folder(&database)?;
+    Ok(Restored { records, replaced })
+}
+
+/// A copy of one moment of `source`, in the folder of `target`.
+async fn copy_beside(source: &Path, target: &Path) -> anyhow::Result<TempPath> {
+    ensure!(source.is_file(), "there is no file {}", source.display());
+    let folder = target.parent().context("the path names no file")?;
+    let copy = NamedTempFile::with_prefix_in(".stock-copy-", folder)
+        .with_context(|| format!("cannot write in {}", folder.display()))?;
+    let name = copy.path().to_str().context("the path is not UTF-8")?;
+    let mut connection = options(source).read_only(true).connect().await?;
+    let vacuum = sqlx::query("VACUUM INTO ?").bind(name);
+    let copied = vacuum.execute(&mut connection).await;
+    connection.close().await?;
+    copied?;
+    copy.as_file().sync_all()?;
+    Ok(copy.into_temp_path())
+}
+
+/// Returns the number of records, if the file is a sound database of this program.
+async fn check(copy: &Path) -> anyhow::Result<i64> {
+    let mut connection = options(copy).connect().await?;
+    let checked = count_records(&mut connection).await;
+    connection.close().await?;
+    checked
+}
+
+async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64> {
+    let verdict = sqlx::query_scalar("PRAGMA integrity_check(1)");
+    let verdict: String = verdict.fetch_one(&mut *connection).await?;
+    ensure!(verdict == "ok", "it is damaged: {verdict}");
+    let count = "SELECT COUNT(*) FROM product_stocks WHERE EXISTS (SELECT 1 FROM _sqlx_migrations)";
+    let count = sqlx::query_scalar(count).fetch_one(connection).await;
+    match count.map_err(StoreError::from) {
+        Err(StoreError::MissingTable(_)) => {
+            bail!("it has no tables of stock; a plain copy of a database in use can be empty")
+        }
+        count => Ok(count?),
+    }
+}
+
+/// Moves the commits of the log into the database. SQLite refuses that while another process has the database open.
+async fn close_log(database: &Path) -> anyhow::Result<()> {
+    let closed = async {
+        let mut connection = options(database).connect().await?;
+        let changed = connection.execute("PRAGMA journal_mode = DELETE").await;
+        connection.close().await?;
+        changed
+    };
+    match closed.await.map_err(StoreError::from) {
+        Err(StoreError::Conflict(_)) => bail!("the database is in use; stop all instances first"),
+        // The database is damaged, which is a reason to restore it.
+        Ok(_) | Err(StoreError::Other(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Gives the database a second name, and moves its companions there. Its own name is never missing, because a start would
+/// make an empty database then.
+fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
+    let name = |number: u32| with_ending(database, &format!(".replaced-{number}"));
+    let mut number = 1;
+    while name(number).exists() {
+        number += 1;
+    }
+    let kept = name(number);
+    let exists = database.exists();
+    // Some file systems have no hard links.
+    if exists && fs::hard_link(database, &kept).is_err() {
+        fs::copy(database, &kept)?;
+    }
+    for ending in COMPANIONS {
+        let companion = with_ending(database, ending);
+        if companion.exists() {
+            fs::rename(companion, with_ending(&kept, ending))?;
+        }
+    }
+    sync_folder(database)?;
+    Ok(exists.then_some(kept))
+}
+
+/// The service must be able to write the file, also if root restores it.
+fn inherit_access(copy: &Path, database: &Path) -> io::Result<()> {
+    inherit_owner(copy, database)?;
+    fs::set_permissions(copy, fs::metadata(database)?.permissions())
+}
+
+fn inherit_owner(copy: &Path, model: &Path) -> io::Result<()> {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt as _, chown};
+        let model = fs::metadata(model)?;
+        if model.uid() != fs::metadata(copy)?.uid() {
+            chown(copy, Some(model.uid()), Some(model.gid()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes the names in the folder of this file to the disk. Only Unix can open a folder.
+fn sync_folder(file: &Path) -> io::Result<()> {
+    match file.parent() {
+        Some(folder) if cfg!(unix) => File::open(folder)?.sync_all(),
+        _ => Ok(()),
+    }
+}
+
+fn options(file: &Path) -> SqliteConnectOptions {
+    SqliteConnectOptions::new().filename(file)
+}
+
+fn with_ending(path: &Path, ending: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(ending);
+    name.into()
+}

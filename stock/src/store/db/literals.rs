@@ -1,0 +1,78 @@
+//! Statements for MySQL and MariaDB with their values written into them.
+//!
+//! The server takes several such texts in one round trip. Numbers are written as digits and texts as hexadecimal, so no
+//! input can become SQL.
+
+use super::statement::{Statement, Value};
+
+/// A statement with its values in the places of the question marks.
+pub(super) fn filled(statement: &Statement<'_>) -> String {
+    let sql = statement.sql.mysql;
+    debug_assert_eq!(sql.matches('?').count(), statement.values.len(), "{sql}");
+    let mut text = String::with_capacity(2 * sql.len());
+    let mut pieces = sql.split('?');
+    text.push_str(pieces.next().unwrap_or_default());
+    for (value, piece) in statement.values.iter().zip(pieces) {
+        push(&mut text, value);
+        text.push_str(piece);
+    }
+    text
+}
+
+fn push(text: &mut String, value: &Value<'_>) {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+    match value {
+        Value::Number(Some(number)) => text.push_str(itoa::Buffer::new().format(*number)),
+        Value::Text(Some(value)) => {
+            // MySQL reads no JSON from a binary string.
+            text.push_str("_utf8mb4 X'");
+            for byte in value.bytes() {
+                text.push(char::from(DIGITS[usize::from(byte >> 4)]));
+                text.push(char::from(DIGITS[usize::from(byte & 15)]));
+            }
+            text.push('\'');
+        }
+        Value::Number(None) | Value::Text(None) => text.push_str("NULL"),
+        Value::Tuples(rows) => {
+            for (index, row) in rows.iter().enumerate() {
+                text.push_str(if index == 0 { "(" } else { ",(" });
+                push_list(text, row);
+                text.push(')');
+            }
+        }
+    }
+}
+
+fn push_list(text: &mut String, values: &[Value<'_>]) {
+    for (index, value) in values.iter().enumerate() {
+        if index > 0 {
+            text.push(',');
+        }
+        push(text, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::db::statement::Sql;
+
+    #[test]
+    fn tuples_have_no_text_that_could_be_taken_for_anything_else() {
+        const SQL: Sql = Sql::same("VALUES ?");
+        let row = vec![1.into(), "'\\a".into(), None::<&str>.into()];
+        let statement = Statement::new(&SQL, [Value::Tuples(vec![row.clone(), row])]);
+        let row = "(1,_utf8mb4 X'275c61',NULL)";
+        assert_eq!(filled(&statement), format!("VALUES {row},{row}"));
+    }
+
+    #[test]
+    fn values_stand_where_question_marks_stood() {
+        const SQL: Sql = Sql::same("a = ?, b = ? WHERE c = ? AND d IS NOT NULL");
+        let statement = Statement::new(&SQL, [7.into(), None::<u64>.into(), "'?".into()]);
+        assert_eq!(
+            filled(&statement),
+            "a = 7, b = NULL WHERE c = _utf8mb4 X'273f' AND d IS NOT NULL"
+        );
+    }
+}

@@ -1,0 +1,110 @@
+//! The migrations, as a part of the program.
+//!
+//! `sqlx::migrate!` would do the same. But to build that macro, cargo builds sqlx and SQLite a second time.
+
+use std::sync::LazyLock;
+
+use sqlx::SqlStr;
+use sqlx::migrate::{Migration, MigrationType, Migrator};
+
+use crate::failpoint;
+
+/// The files of this name in `migrations/mysql` and `migrations/sqlite`.
+macro_rules! files {
+    ($name:literal) => {
+        Files {
+            name: $name,
+            mysql: include_str!(concat!("../../../migrations/mysql/", $name, ".sql")),
+            sqlite: include_str!(concat!("../../../migrations/sqlite/", $name, ".sql")),
+        }
+    };
+}
+
+/// Every migration, in order.
+///
+/// NOTE: a file for MySQL must have one statement, because MySQL cannot roll back half of a file. The statement adds
+/// something with a name (a table, columns, an index), or writes rows. Add an index with `ALTER TABLE … ADD INDEX name`:
+/// `CREATE INDEX` needs a right that the service's user does not have.
+const ALL: &[Files] = &[
+    files!("0001_product_stocks"),
+    files!("0002_product_stock_logs"),
+    files!("0003_stock_holds"),
+    files!("0004_stock_lock_nodes"),
+    files!("0005_stock_holds_lapsed"),
+    files!("0006_product_stock_logs_notes"),
+    files!("0007_stock_skus"),
+    files!("0008_product_stocks_warehouse"),
+    files!("0009_stock_holds_open"),
+    files!("0010_stock_feed"),
+];
+
+pub(in crate::store) static MYSQL: LazyLock<Migrator> =
+    LazyLock::new(|| migrator(|files| files.mysql));
+pub(in crate::store) static SQLITE: LazyLock<Migrator> =
+    LazyLock::new(|| migrator(|files| files.sqlite));
+
+/// One migration in both dialects.
+struct Files {
+    name: &'static str,
+    mysql: &'static str,
+    sqlite: &'static str,
+}
+
+/// Migrations that also run on the tables of newer versions.
+fn migrator(dialect: fn(&Files) -> &'static str) -> Migrator {
+    let migrations = (1..).zip(ALL).map(|(version, files)| {
+        let words: Vec<_> = files.name.split('_').skip(1).collect();
+        let description = words.join(" ").into();
+        let sql = SqlStr::from_static(dialect(files));
+        Migration::new(version, description, MigrationType::Simple, sql, false)
+    });
+    let mut migrator = Migrator::with_migrations(migrations.collect());
+    migrator.set_ignore_missing(true);
+    migrator
+}
+
+/// Whether a test wants to end the process at this moment: `before`, `during` or `after` the statement.
+pub(in crate::store) fn is_cut_off(moment: &str, migration: &Migration) -> bool {
+    failpoint::planted(&format!("{moment}-migration-{}", migration.version))
+}
+
+/// Waits for the end of the process, if a test wants to end it at this moment.
+pub(in crate::store) async fn reached(moment: &str, migration: &Migration) {
+    if is_cut_off(moment, migration) {
+        tracing::warn!("paused {moment} migration {}", migration.version);
+        std::future::pending::<()>().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// A file that is missing here would never run. Another checksum would stop every instance on an existing database.
+    #[tokio::test]
+    async fn every_file_is_a_part_of_the_program() {
+        for (folder, built_in) in [("mysql", &*MYSQL), ("sqlite", &*SQLITE)] {
+            let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join("migrations")
+                .join(folder);
+            let files = Migrator::new(&*folder).await.unwrap();
+            let parts = |migration: &Migration| {
+                let Migration {
+                    version,
+                    description,
+                    checksum,
+                    no_tx,
+                    ..
+                } = migration.clone();
+                (version, description, checksum, no_tx)
+            };
+            assert!(
+                built_in.iter().map(parts).eq(files.iter().map(parts)),
+                "{}",
+                folder.display()
+            );
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! Migrates a MySQL or MariaDB database, and finishes a migration that was cut off.
+//!
+//! These servers commit a change of a table at once, so the change and its row in `_sqlx_migrations` cannot be one
+//! transaction. The row is written first, as unfinished. A start that finds such a row runs the statement again. A
+//! statement is atomic, so the answer "exists already" means that all of it was done.
+
+use std::time::Instant;
+
+use sqlx::migrate::{Migrate as _, MigrateError, Migration};
+use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
+use sqlx::{AssertSqlSafe, Executor as _};
+
+use super::topology::refuses_named_locks;
+use crate::store::StoreError;
+use crate::store::db::migrations;
+use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+
+/// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.
+const LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), ?)";
+
+/// How many seconds one attempt waits for the lock. It must be less than [`ANSWER_TIMEOUT`].
+const LOCK_WAIT: u32 = 2;
+
+/// MariaDB's limit for statements would also end the change of a large table.
+const NO_TIME_LIMIT: &str = "SET autocommit = 1 /*M! , max_statement_time = 0 */";
+
+const FIND: &str = "SELECT success, checksum FROM _sqlx_migrations WHERE version = ?";
+
+/// The checksum travels as text. MySQL cannot list its sessions while one has other bytes in its statement.
+const BEGIN: &str =
+    "INSERT INTO _sqlx_migrations (version, description, success, checksum, execution_time)
+    VALUES (?, ?, FALSE, UNHEX(?), -1)";
+
+const FINISH: &str =
+    "UPDATE _sqlx_migrations SET success = TRUE, execution_time = ? WHERE version = ?";
+
+const FORGET: &str = "DELETE FROM _sqlx_migrations WHERE version = ? AND NOT success";
+
+/// The errors for a table, a column, an index and a constraint (in MariaDB, in MySQL) whose name is taken.
+const EXISTS_ALREADY: [u16; 5] = [1050, 1060, 1061, 1826, 3822];
+
+/// Brings the tables up to date. Other instances wait until the caller has closed the connection.
+pub(super) async fn run(connection: &mut MySqlConnection) -> Result<(), StoreError> {
+    lock(connection).await?;
+    Ok(apply_all(connection).await?)
+}
+
+/// Waits as long as another session migrates. The session of a dead client keeps the lock until its statement has ended.
+async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
+    if !try_lock(connection).await? {
+        tracing::warn!("another session migrates the database; waiting for it");
+        while !try_lock(connection).await? {}
+    }
+    Ok(())
+}
+
+async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
+    let query = sqlx::query_scalar::<_, Option<i64>>(LOCK).bind(LOCK_WAIT);
+    match within(ANSWER_TIMEOUT, query.fetch_one(connection)).await {
+        Err(error) if refuses_named_locks(&error) => {
+            tracing::warn!(
+                "the server has no named locks: let only one instance migrate at a time"
+            );
+            Ok(true)
+        }
+        granted => Ok(granted? == Some(1)),
+    }
+}
+
+async fn apply_all(connection: &mut MySqlConnection) -> Result<(), MigrateError> {
+    connection.execute(NO_TIME_LIMIT).await?;
+    connection
+        .ensure_migrations_table("_sqlx_migrations")
+        .await?;
+    for migration in migrations::MYSQL.migrations.as_ref() {
+        let find = sqlx::query_as::<_, (bool, Vec<u8>)>(FIND).bind(migration.version);
+        match find.fetch_optional(&mut *connection).await? {
+            Some((_, checksum)) if checksum != *migration.checksum => {
+                return Err(MigrateError::VersionMismatch(migration.version));
+            }
+            Some((true, _)) => {}
+            Some((false, _)) => resume(connection, migration).await?,
+            None => begin(connection, migration).await?,
+        }
+    }
+    Ok(())
+}
+
+/// Runs a migration for the first time. If a name is taken now, it belongs to another program, and that is an error.
+async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Result<(), sqlx::Error> {
+    let (version, name) = (migration.version, &*migration.description);
+    tracing::info!(version, name, "migrating the database");
+    let row = sqlx::query(BEGIN).bind(version).bind(name);
+    let digits = migration.checksum.iter().map(|byte| format!("{byte:02x}"));
+    let row = row.bind(digits.collect::<String>());
+    row.execute(&mut *connection).await?;
+    let started = Instant::now();
+    match execute(connection, migration).await {
+        Ok(()) => finish(connection, migration, started).await,
+        // A proxy also answers with an error if it has lost the server, which may still run the statement.
+        Err(error) if is_refusal(&error) => {
+            connection.execute("ROLLBACK").await?;
+            let forget = sqlx::query(FORGET).bind(version);
+            forget.execute(connection).await?;
+            Err(error)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Finishes a migration that was cut off. After an error its row stays, because the first attempt may have succeeded.
+async fn resume(
+    connection: &mut MySqlConnection,
+    migration: &Migration,
+) -> Result<(), sqlx::Error> {
+    let (version, name) = (migration.version, &*migration.description);
+    tracing::info!(version, name, "finishing a migration that was cut off");
+    let started = Instant::now();
+    match execute(connection, migration).await {
+        Err(error) if !number(&error).is_some_and(|it| EXISTS_ALREADY.contains(&it)) => Err(error),
+        _ => finish(connection, migration, started).await,
+    }
+}
+
+/// Runs the statement in a transaction. So rows that it writes are committed together with [`FINISH`].
+async fn execute(
+    connection: &mut MySqlConnection,
+    migration: &Migration,
+) -> Result<(), sqlx::Error> {
+    migrations::reached("before", migration).await;
+    let mut text = format!("BEGIN; {}", migration.sql.as_str());
+    if migrations::is_cut_off("during", migration) {
+        // The test has this lock, and ends the process while the server has the statement.
+        let gate = format!("CONCAT(DATABASE(), ':{}')", migration.version);
+        text = format!("DO GET_LOCK({gate}, 600); {text}");
+    }
+    connection.execute(AssertSqlSafe(text)).await?;
+    migrations::reached("after", migration).await;
+    Ok(())
+}
+
+async fn finish(
+    connection: &mut MySqlConnection,
+    migration: &Migration,
+    started: Instant,
+) -> Result<(), sqlx::Error> {
+    let nanoseconds = i64::try_from(started.elapsed().as_nanos()).unwrap_or(i64::MAX);
+    let done = sqlx::query(FINISH)
+        .bind(nanoseconds)
+        .bind(migration.version);
+    done.execute(&mut *connection).await?;
+    connection.execute("COMMIT").await.map(drop)
+}
+
+/// Whether the server itself has refused a statement. Clients and proxies use the numbers from 2000 and from 9000.
+fn is_refusal(error: &sqlx::Error) -> bool {
+    number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
+}
+
+fn number(error: &sqlx::Error) -> Option<u16> {
+    let answer = error.as_database_error()?;
+    Some(answer.try_downcast_ref::<MySqlDatabaseError>()?.number())
+}

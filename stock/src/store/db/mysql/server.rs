@@ -1,0 +1,135 @@
+//! The requirements for a server, and warnings about its settings.
+
+use sqlx::mysql::MySqlPool;
+use sqlx::{Connection as _, Row as _};
+
+use crate::store::StoreError;
+use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+
+/// Servers that can skip locked rows and unpack JSON.
+const NEEDED: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
+const MYSQL: (u32, u32, u32) = (8, 0, 13);
+const MARIADB: (u32, u32, u32) = (10, 6, 0);
+
+/// When InnoDB's log, and the binary log if there is one, are written to the disk.
+const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
+     CAST(@@sync_binlog AS SIGNED)";
+
+/// Refuses a server that is too old, by what `VERSION()` says.
+pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
+    let needed = if found.contains("MariaDB") {
+        MARIADB
+    } else {
+        MYSQL
+    };
+    if numbers(found) >= needed {
+        return Ok(());
+    }
+    Err(StoreError::TooOld {
+        found: found.chars().take(60).collect(),
+        needed: NEEDED,
+    })
+}
+
+/// The major, minor and patch number of a version.
+pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
+    // Some MariaDB servers put 5.5.5 in front, for old replicas.
+    let numbers = version.strip_prefix("5.5.5-").unwrap_or(version);
+    let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
+    let mut next = || {
+        numbers
+            .next()
+            .and_then(|number| number.parse().ok())
+            .unwrap_or(0)
+    };
+    (next(), next(), next())
+}
+
+/// Explains an error with which the server would refuse every write.
+pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
+    let reason = format!(
+        "binlog_format is STATEMENT, with which InnoDB refuses these transactions; set it to ROW or MIXED on the server, or \
+         let this user change it for its sessions ({error})"
+    );
+    sqlx::Error::Configuration(reason.into())
+}
+
+/// The settings under which the server may lose commits in a crash.
+pub(in crate::store) async fn durability_warnings(
+    pool: &MySqlPool,
+) -> Result<Vec<String>, StoreError> {
+    // Detached, because the pool would test it without a time limit when it returns.
+    let mut connection = pool.acquire().await?.detach();
+    let row = within(
+        ANSWER_TIMEOUT,
+        sqlx::query(DURABILITY).fetch_one(&mut connection),
+    )
+    .await?;
+    connection.close().await?;
+    Ok(judge(
+        row.try_get(0)?,
+        row.try_get::<i64, _>(1)? != 0,
+        row.try_get(2)?,
+    ))
+}
+
+fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
+    let mut warnings = Vec::new();
+    // MariaDB's 3 syncs once more than 1 does.
+    if !matches!(flush_log, 1 | 3) {
+        warnings.push(format!(
+            "innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"
+        ));
+    }
+    // After a crash, transactions that are missing in the binary log are rolled back.
+    if log_bin && sync_binlog != 1 {
+        warnings.push(format!(
+            "sync_binlog is {sync_binlog}, but durable commits need 1"
+        ));
+    }
+    warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_are_told_apart_and_old_ones_refused() {
+        for good in [
+            "8.0.13",
+            "8.4.0-commercial",
+            "9.7.4-2",
+            "10.6.0-MariaDB",
+            "5.5.5-10.11.6-MariaDB-log",
+            "11.8.2-MariaDB",
+        ] {
+            assert!(check_version(good).is_ok(), "{good}");
+        }
+        for old in [
+            "5.7.44",
+            "8.0.12",
+            "10.5.28-MariaDB",
+            "5.5.5-10.3.39-MariaDB-1",
+            "",
+        ] {
+            let error = check_version(old).unwrap_err();
+            assert_eq!(error.code(), "store_too_old");
+            assert!(error.to_string().contains("MariaDB 10.6"), "{error}");
+        }
+    }
+
+    #[test]
+    fn what_is_flushed_later_can_be_lost() {
+        assert!(judge(1, true, 1).is_empty());
+        assert!(
+            judge(3, false, 0).is_empty(),
+            "without a binary log its setting does not matter"
+        );
+        assert_eq!(
+            judge(2, false, 0),
+            ["innodb_flush_log_at_trx_commit is 2, but durable commits need 1"]
+        );
+        assert_eq!(judge(0, true, 100).len(), 2);
+    }
+}

@@ -1,0 +1,124 @@
+//! The settings of sessions.
+
+use std::collections::HashMap;
+use std::time::Instant;
+
+use sqlx::Row as _;
+use testkit::{Proxy, SqlDatabase, eventually};
+use tokio::time::{sleep, sleep_until};
+
+use super::*;
+use crate::store::DatabaseUrl;
+
+/// Other instances rely on these settings too: how long a stopped process keeps its rows, and how long writers wait.
+#[tokio::test(flavor = "multi_thread")]
+async fn every_session_is_set_up() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let DatabaseUrl::MySql(url) = database.url().parse().unwrap() else {
+        panic!("it is MySQL")
+    };
+    let lease = Duration::from_secs(2);
+    for (access, silence, lock_wait) in [
+        (Access::default(), "11", "5"),
+        (
+            Access {
+                writers: Writers::HoldLeases,
+                ..Access::default()
+            },
+            "11",
+            "1",
+        ),
+        (
+            Access {
+                lease,
+                ..Access::default()
+            },
+            "3",
+            "5",
+        ),
+    ] {
+        let pool = pool(
+            &url.options,
+            access,
+            Purpose::Transactions,
+            Refusals::default(),
+        );
+        let mut session = pool.acquire().await.unwrap();
+        let rows = session.fetch_all("SHOW SESSION VARIABLES").await.unwrap();
+        let variables: HashMap<String, String> =
+            rows.iter().map(|row| (row.get(0), row.get(1))).collect();
+        let is =
+            |name: &str, value: &str| assert_eq!(variables[name], value, "{name} of {access:?}");
+        is("wait_timeout", silence);
+        is("innodb_lock_wait_timeout", lock_wait);
+        is("sql_mode", "STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION");
+        is("autocommit", "OFF");
+        let isolation = variables
+            .get("transaction_isolation")
+            .or(variables.get("tx_isolation"));
+        assert_eq!(isolation.unwrap(), "READ-COMMITTED");
+    }
+}
+
+/// Acquires a connection just after sqlx has checked idle timeouts, when all connections look as if they were just used.
+#[tokio::test]
+async fn connections_that_all_broke_while_idle_are_replaced() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let proxy = Proxy::start(database.server().addr()).await;
+    let DatabaseUrl::MySql(url) = database.url_through(&proxy).parse().unwrap() else {
+        panic!("it is MySQL")
+    };
+    for is_in_use in [false, true] {
+        let access = Access {
+            lease: Duration::from_secs(4),
+            ..Access::default()
+        };
+        let pool = pool(
+            &url.options,
+            access,
+            Purpose::Transactions,
+            Refusals::default(),
+        );
+        let idle_check = Instant::now() + pool.options().get_idle_timeout().unwrap();
+        drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
+        eventually(Duration::from_secs(10), async || {
+            pool.num_idle() == pool.size() as usize
+        })
+        .await;
+        proxy.reset_connections();
+        sleep(TRUSTED).await;
+        let replacement = if is_in_use {
+            Some(pool.acquire().await.unwrap())
+        } else {
+            None
+        };
+        sleep_until((idle_check + TRUSTED / 5).into()).await;
+        drop(replacement);
+        sleep(TRUSTED / 5).await;
+        pool.execute("SELECT 1")
+            .await
+            .unwrap_or_else(|error| panic!("pool in use: {is_in_use}: {error}"));
+    }
+}
+
+/// The server raises the errors with which clusters answer `GET_LOCK`.
+#[tokio::test]
+async fn a_cluster_without_named_locks_is_told_from_other_errors() {
+    let database = SqlDatabase::shared().await.unwrap();
+    let mut connection = MySqlConnection::connect(&database.url()).await.unwrap();
+    for (number, text, is_refusal) in [
+        (
+            1105,
+            "Percona-XtraDB-Cluster prohibits use of GET_LOCK",
+            true,
+        ),
+        (1235, "not yet supported: GET_LOCK in cluster", true),
+        (1105, "Unknown error", false),
+        (1064, "syntax error near GET_LOCK", false),
+    ] {
+        let raise =
+            format!("SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
+        let error = connection.execute(AssertSqlSafe(raise)).await.unwrap_err();
+        assert_eq!(topology::refuses_named_locks(&error), is_refusal, "{text}");
+    }
+}

@@ -1,0 +1,53 @@
+//! The connections of one purpose, to a database of either kind.
+
+use sqlx::sqlite::SqlitePool;
+
+use super::session::Session;
+use super::url::DatabaseUrl;
+use super::{mysql, sqlite};
+use crate::store::{Access, StoreError};
+
+/// Connections are made when they are needed.
+#[derive(Debug)]
+pub(in crate::store) enum Pool {
+    MySql(mysql::Connections),
+    Sqlite(SqlitePool),
+}
+
+impl Pool {
+    /// Returns the pool for transactions, and that for reads.
+    pub(in crate::store) async fn open(
+        url: &DatabaseUrl,
+        access: Access,
+    ) -> Result<[Self; 2], StoreError> {
+        Ok(match url {
+            DatabaseUrl::MySql(url) => mysql::open(url, access).await?.map(Self::MySql),
+            DatabaseUrl::Sqlite(url) => sqlite::open(url).await?.map(Self::Sqlite),
+        })
+    }
+
+    /// A free connection.
+    pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
+        // In boxes, because these futures are large, and every request would have room for them.
+        Ok(match self {
+            Self::MySql(server) => Session::mysql(Box::pin(server.pool.acquire()).await?, server),
+            Self::Sqlite(pool) => Session::sqlite(Box::pin(pool.acquire()).await?),
+        })
+    }
+
+    /// How many connections can be in use at once.
+    pub(in crate::store) fn size(&self) -> usize {
+        let size = match self {
+            Self::MySql(server) => server.pool.options().get_max_connections(),
+            Self::Sqlite(pool) => pool.options().get_max_connections(),
+        };
+        size as usize
+    }
+
+    pub(in crate::store) async fn close(&self) {
+        match self {
+            Self::MySql(server) => server.pool.close().await,
+            Self::Sqlite(pool) => pool.close().await,
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! A row that a database has returned. Each column is a signed 64-bit integer or a text.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use sqlx::Row as _;
+use sqlx::mysql::MySqlRow;
+use sqlx::sqlite::SqliteRow;
+
+use crate::domain::levels::StockLevels;
+use crate::domain::operation::{Id, StockKey};
+use crate::store::StoreError;
+
+/// A row that was read.
+pub(in crate::store) enum Row {
+    MySql(MySqlRow),
+    Sqlite(SqliteRow),
+}
+
+impl Row {
+    pub(in crate::store) fn number(&self, column: &str) -> Result<Option<i64>, sqlx::Error> {
+        match self {
+            Self::MySql(row) => row.try_get(column),
+            Self::Sqlite(row) => row.try_get(column),
+        }
+    }
+
+    pub(in crate::store) fn text(&self, column: &str) -> Result<Option<String>, sqlx::Error> {
+        match self {
+            Self::MySql(row) => row.try_get(column),
+            Self::Sqlite(row) => row.try_get(column),
+        }
+    }
+
+    /// A number that is not negative; `None` for NULL.
+    pub(in crate::store) fn optional(&self, column: &str) -> Result<Option<u64>, StoreError> {
+        let number = self.number(column)?;
+        number
+            .map(|number| u64::try_from(number).map_err(|_| damaged(column, &number)))
+            .transpose()
+    }
+
+    pub(in crate::store) fn unsigned(&self, column: &str) -> Result<u64, StoreError> {
+        self.optional(column)?
+            .ok_or_else(|| damaged(column, &"NULL"))
+    }
+
+    pub(in crate::store) fn string(&self, column: &str) -> Result<String, StoreError> {
+        self.text(column)?.ok_or_else(|| damaged(column, &"NULL"))
+    }
+
+    /// A time in microseconds since the beginning of 1970.
+    pub(in crate::store) fn time(&self, column: &str) -> Result<Option<SystemTime>, StoreError> {
+        Ok(self
+            .optional(column)?
+            .map(|micros| UNIX_EPOCH + Duration::from_micros(micros)))
+    }
+
+    /// The number of the row.
+    pub(in crate::store) fn serial(&self) -> Result<u64, StoreError> {
+        self.unsigned("id")
+    }
+
+    /// The record that the row belongs to.
+    pub(in crate::store) fn key(&self) -> Result<StockKey, StoreError> {
+        Ok(StockKey {
+            variant_id: self.id("variant_id")?,
+            warehouse_id: self.id("warehouse_id")?,
+        })
+    }
+
+    pub(in crate::store) fn id(&self, column: &str) -> Result<Id, StoreError> {
+        Id::new(self.unsigned(column)?).map_err(|error| damaged(column, &error))
+    }
+
+    /// The levels in the columns of the stock, and of the available, locked and reserved units.
+    pub(in crate::store) fn levels(&self, columns: [&str; 4]) -> Result<StockLevels, StoreError> {
+        let [stock, available, locked, reserved] = columns.map(|column| self.unsigned(column));
+        let (stock, available, locked, reserved) = (stock?, available?, locked?, reserved?);
+        let sum = || {
+            format!(
+                "{stock} is not {available} available + {locked} locked + {reserved} reserved, or too large"
+            )
+        };
+        StockLevels::from_figures(stock, available, locked, reserved)
+            .ok_or_else(|| damaged(columns[0], &sum()))
+    }
+}
+
+/// The error for a value that no version writes.
+pub(in crate::store) fn damaged(column: &str, found: &dyn std::fmt::Display) -> StoreError {
+    StoreError::Damaged {
+        reason: format!("{column}: {found}"),
+    }
+}

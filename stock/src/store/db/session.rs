@@ -1,0 +1,218 @@
+//! A connection to a database of either kind.
+//!
+//! Each response is awaited for a limited time. A connection that is dropped in the middle of a statement or a transaction is
+//! closed, and the database rolls back. A pool would wait until it can be used again, which may never happen.
+
+mod exchange;
+
+use std::time::Duration;
+
+use sqlx::Executor as _;
+use sqlx::mysql::MySql;
+use sqlx::pool::PoolConnection;
+use sqlx::sqlite::Sqlite;
+
+pub(in crate::store) use self::exchange::Response;
+use super::mysql::Connections;
+use super::row::Row;
+use super::sqlite;
+use super::statement::Statement;
+use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
+use crate::store::StoreError;
+
+/// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
+const BEGIN: &str = "BEGIN;SAVEPOINT begun";
+
+/// Commits only the transaction that [`BEGIN`] began. A server can roll one back without an error, as MariaDB does in a
+/// Galera cluster. The later statements then belong to a new transaction, which must not commit.
+const COMMIT: &str = "RELEASE SAVEPOINT begun;COMMIT";
+
+/// How long a rollback is awaited. Then the connection is closed, which has the same effect.
+const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+enum Driver {
+    MySql(PoolConnection<MySql>, Connections),
+    Sqlite(PoolConnection<Sqlite>),
+}
+
+/// A connection of a pool. It is closed when it is dropped, unless it was given [`back`](Self::back).
+#[derive(Debug)]
+pub(in crate::store) struct Session {
+    driver: Driver,
+    is_transaction: bool,
+    /// Whether the server has got a statement. On MySQL and MariaDB, BEGIN travels with the first one.
+    is_used: bool,
+    is_reusable: bool,
+}
+
+impl Session {
+    pub(super) fn mysql(connection: PoolConnection<MySql>, server: &Connections) -> Self {
+        Self::new(Driver::MySql(connection, server.clone()))
+    }
+
+    pub(super) fn sqlite(connection: PoolConnection<Sqlite>) -> Self {
+        Self::new(Driver::Sqlite(connection))
+    }
+
+    fn new(driver: Driver) -> Self {
+        Self {
+            driver,
+            is_transaction: false,
+            is_used: false,
+            is_reusable: false,
+        }
+    }
+
+    /// Begins a transaction that is going to write.
+    ///
+    /// SQLite may end a transaction by itself, for example when the disk is full. The driver counts transactions that it
+    /// begins, and would refuse all later ones. So they begin and end as plain statements.
+    pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
+        self.is_transaction = true;
+        if let Driver::Sqlite(connection) = &mut self.driver {
+            within(ANSWER_TIMEOUT, connection.execute(sqlite::BEGIN)).await?;
+        }
+        Ok(self)
+    }
+
+    /// Runs statements in their order, up to the first that fails. In a transaction they share a round trip.
+    ///
+    /// The first statement of a session must be safe to repeat: it is sent again if the server has closed the connection.
+    pub(in crate::store) async fn run(
+        &mut self,
+        statements: &[Statement<'_>],
+    ) -> Result<Vec<Response>, StoreError> {
+        if statements.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_first = !std::mem::replace(&mut self.is_used, true);
+        let mut responses = self.send(statements, is_first).await;
+        if let Driver::MySql(connection, server) = &mut self.driver
+            && is_first
+            && responses.as_ref().is_err_and(StoreError::is_disconnect)
+        {
+            **connection = Box::pin(server.replacement()).await?;
+            responses = self.send(statements, is_first).await;
+        }
+        responses.inspect_err(|error| self.note(error))
+    }
+
+    async fn send(
+        &mut self,
+        statements: &[Statement<'_>],
+        is_first: bool,
+    ) -> Result<Vec<Response>, StoreError> {
+        match &mut self.driver {
+            Driver::MySql(connection, _) if self.is_transaction => {
+                exchange::as_text(connection, is_first.then_some(BEGIN), statements).await
+            }
+            Driver::MySql(connection, _) => exchange::on_mysql(connection, statements).await,
+            Driver::Sqlite(connection) => exchange::on_sqlite(connection, statements).await,
+        }
+    }
+
+    /// All rows that a statement finds.
+    pub(in crate::store) async fn all(
+        &mut self,
+        statement: Statement<'_>,
+    ) -> Result<Vec<Row>, StoreError> {
+        Ok(self.run(&[statement]).await?.pop().unwrap_or_default().rows)
+    }
+
+    /// The row of a statement that always finds one.
+    pub(in crate::store) async fn one(
+        &mut self,
+        statement: Statement<'_>,
+    ) -> Result<Row, StoreError> {
+        let row = self.all(statement).await?.pop();
+        Ok(row.ok_or(sqlx::Error::RowNotFound)?)
+    }
+
+    /// Executes a statement. Returns how many rows it has found.
+    pub(in crate::store) async fn execute(
+        &mut self,
+        statement: Statement<'_>,
+    ) -> Result<u64, StoreError> {
+        Ok(self
+            .run(&[statement])
+            .await?
+            .pop()
+            .unwrap_or_default()
+            .written)
+    }
+
+    /// All rows that a text finds, outside of a transaction. It is not prepared, and must contain no input of a user.
+    pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
+        self.is_used = true;
+        let text = sqlx::AssertSqlSafe(text);
+        let found = match &mut self.driver {
+            Driver::MySql(connection, _) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
+                .await
+                .map(|rows| rows.into_iter().map(Row::MySql).collect()),
+            Driver::Sqlite(connection) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
+                .await
+                .map(|rows| rows.into_iter().map(Row::Sqlite).collect()),
+        };
+        found
+            .map_err(StoreError::from)
+            .inspect_err(|error| self.note(error))
+    }
+
+    /// Ends the transaction that [`begin`](Self::begin) began.
+    pub(in crate::store) async fn commit(self) -> Result<(), StoreError> {
+        let text = match self.driver {
+            Driver::MySql(..) => COMMIT,
+            Driver::Sqlite(_) => "COMMIT",
+        };
+        self.end(text, ANSWER_TIMEOUT).await
+    }
+
+    /// Undoes the transaction that [`begin`](Self::begin) began.
+    pub(in crate::store) async fn rollback(self) -> Result<(), StoreError> {
+        self.end("ROLLBACK", ROLLBACK_TIMEOUT).await
+    }
+
+    async fn end(mut self, text: &'static str, limit: Duration) -> Result<(), StoreError> {
+        let ended = match &mut self.driver {
+            // The server has not heard of it.
+            Driver::MySql(..) if !self.is_used => Ok(()),
+            Driver::MySql(connection, _) => within(limit, connection.execute(text)).await.map(drop),
+            Driver::Sqlite(connection) => within(limit, connection.execute(text)).await.map(drop),
+        };
+        ended
+            .map_err(StoreError::from)
+            .inspect_err(|error| self.note(error))?;
+        self.back();
+        Ok(())
+    }
+
+    /// Gives the connection back to its pool. No transaction is open, and no statement under way.
+    pub(in crate::store) fn back(mut self) {
+        self.is_reusable = true;
+        if let Driver::MySql(connection, _) = &mut self.driver {
+            // The driver pings the connection first. Without a limit, a silent one would keep its place for good.
+            tokio::spawn(tokio::time::timeout(
+                PING_TIMEOUT,
+                connection.return_to_pool(),
+            ));
+        }
+    }
+
+    fn note(&self, error: &StoreError) {
+        if let Driver::MySql(_, server) = &self.driver {
+            server.refusals.note(error);
+        }
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        if !self.is_reusable {
+            match &mut self.driver {
+                Driver::MySql(connection, _) => connection.close_on_drop(),
+                Driver::Sqlite(connection) => connection.close_on_drop(),
+            }
+        }
+    }
+}

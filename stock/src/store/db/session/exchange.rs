@@ -1,0 +1,145 @@
+//! Sends statements over a connection, and collects their responses.
+
+use futures_util::stream::{BoxStream, TryStreamExt as _};
+use sqlx::mysql::{MySqlConnection, MySqlQueryResult, MySqlRow};
+use sqlx::query::Query;
+use sqlx::sqlite::SqliteConnection;
+use sqlx::{AssertSqlSafe, Database, Either, Encode, Executor as _, Type};
+
+use crate::store::StoreError;
+use crate::store::conflict::Cause;
+use crate::store::db::literals::filled;
+use crate::store::db::row::Row;
+use crate::store::db::statement::{Statement, Value};
+use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+
+/// Statements share a round trip up to this many bytes, which every server accepts.
+const SHARED_BYTES: usize = 1 << 20;
+
+/// What the database has said to one statement.
+#[derive(Default)]
+pub(in crate::store) struct Response {
+    pub(in crate::store) rows: Vec<Row>,
+    /// How many rows a writing statement has found.
+    pub(in crate::store) written: u64,
+}
+
+/// The rows of statements, each followed by the number of rows that it has written.
+type Results<'a> = BoxStream<'a, Result<Either<u64, Row>, sqlx::Error>>;
+
+/// Sends statements with their values written into them, as many at once as fit. `prelude` goes first, and its responses
+/// are left out.
+///
+/// NOTE: a transaction must prepare no statement. MariaDB can lose the abort of a transaction while it prepares one.
+pub(super) async fn as_text(
+    connection: &mut MySqlConnection,
+    prelude: Option<&str>,
+    statements: &[Statement<'_>],
+) -> Result<Vec<Response>, StoreError> {
+    let mut texts = Vec::from_iter(prelude.map(str::to_owned));
+    for statement in statements.iter().map(filled) {
+        match texts.last_mut() {
+            Some(text) if text.len() + statement.len() <= SHARED_BYTES => {
+                text.push(';');
+                text.push_str(&statement);
+            }
+            _ => texts.push(statement),
+        }
+    }
+    let skipped = prelude.map_or(0, |prelude| prelude.split(';').count());
+    let mut responses = Vec::with_capacity(skipped + statements.len());
+    for text in texts {
+        let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
+        let received = receive(results, &mut responses).await;
+        // If a row was not as it was read, the error of a later statement says no more.
+        check_written(statements, responses.get(skipped..).unwrap_or_default())?;
+        received?;
+    }
+    Ok(responses.into_iter().skip(skipped).collect())
+}
+
+/// Sends one statement after another. The connection prepares each once.
+pub(super) async fn on_mysql(
+    connection: &mut MySqlConnection,
+    statements: &[Statement<'_>],
+) -> Result<Vec<Response>, StoreError> {
+    let mut responses = Vec::with_capacity(statements.len());
+    for Statement { sql, values, .. } in statements {
+        let results = of_mysql(connection.fetch_many(bound(sql.mysql, values)));
+        receive(results, &mut responses).await?;
+        check_written(statements, &responses)?;
+    }
+    Ok(responses)
+}
+
+/// Like [`on_mysql`].
+pub(super) async fn on_sqlite(
+    connection: &mut SqliteConnection,
+    statements: &[Statement<'_>],
+) -> Result<Vec<Response>, StoreError> {
+    let mut responses = Vec::with_capacity(statements.len());
+    for Statement { sql, values, .. } in statements {
+        let results = connection
+            .fetch_many(bound(sql.sqlite, values))
+            .map_ok(|result| result.map_either(|done| done.rows_affected(), Row::Sqlite));
+        receive(Box::pin(results), &mut responses).await?;
+        check_written(statements, &responses)?;
+    }
+    Ok(responses)
+}
+
+fn of_mysql(
+    results: BoxStream<'_, Result<Either<MySqlQueryResult, MySqlRow>, sqlx::Error>>,
+) -> Results<'_> {
+    Box::pin(results.map_ok(|result| result.map_either(|done| done.rows_affected(), Row::MySql)))
+}
+
+/// Adds the response of each statement that has succeeded.
+async fn receive(
+    mut results: Results<'_>,
+    responses: &mut Vec<Response>,
+) -> Result<(), sqlx::Error> {
+    within(ANSWER_TIMEOUT, async {
+        let mut rows = Vec::new();
+        while let Some(result) = results.try_next().await? {
+            match result {
+                Either::Right(row) => rows.push(row),
+                Either::Left(written) => {
+                    let rows = std::mem::take(&mut rows);
+                    responses.push(Response { rows, written });
+                }
+            }
+        }
+        Ok(())
+    })
+    .await
+}
+
+fn check_written(statements: &[Statement<'_>], responses: &[Response]) -> Result<(), StoreError> {
+    for (statement, response) in statements.iter().zip(responses) {
+        if statement
+            .must_write
+            .is_some_and(|rows| rows as u64 != response.written)
+        {
+            return Err(Cause::RowChanged.into());
+        }
+    }
+    Ok(())
+}
+
+fn bound<D: Database>(text: &'static str, values: &[Value<'_>]) -> Query<'static, D, D::Arguments>
+where
+    Option<i64>: for<'t> Encode<'t, D> + Type<D>,
+    for<'t> Option<&'t str>: Encode<'t, D> + Type<D>,
+{
+    values
+        .iter()
+        .fold(sqlx::query(text), |query, value| match value {
+            // All numbers are below 2^63.
+            Value::Number(number) => {
+                query.bind(number.map(|number| i64::try_from(number).unwrap_or(i64::MAX)))
+            }
+            Value::Text(text) => query.bind(text.as_deref()),
+            Value::Tuples(rows) => query.bind(serde_json::to_string(rows).ok().as_deref()),
+        })
+}

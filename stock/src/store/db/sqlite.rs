@@ -1,0 +1,104 @@
+//! A SQLite file: the embedded default, with the same guarantees on one machine.
+
+mod migrate;
+
+use std::time::{Duration, Instant};
+
+use sqlx::sqlite::{
+    SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqlitePoolOptions, SqliteSynchronous,
+};
+
+use super::url::SqliteUrl;
+use crate::store::StoreError;
+
+pub(in crate::store) use self::migrate::migrate;
+
+/// Takes SQLite's write lock at once. A transaction that reads first and writes later fails if another one wrote in between.
+pub(super) const BEGIN: &str = "BEGIN IMMEDIATE";
+
+/// How long a writer of another process is awaited.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a free connection is awaited.
+const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(10);
+
+const READERS: u32 = 4;
+
+/// Opens a file, or makes it. Returns the connection for writes and those for reads.
+///
+/// Writers of this process take turns with one connection: SQLite lets waiting writers poll, and some starve.
+pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], StoreError> {
+    let options = SqliteConnectOptions::new()
+        .filename(&url.path)
+        .create_if_missing(true)
+        .busy_timeout(BUSY_TIMEOUT)
+        .journal_mode(SqliteJournalMode::Wal)
+        // Without it, commits since the last checkpoint are lost with the power.
+        .synchronous(SqliteSynchronous::Full)
+        // On macOS, a plain fsync leaves the data in the cache of the disk.
+        .pragma("fullfsync", "ON");
+    let options = match url.max_pages {
+        Some(pages) => options.pragma("max_page_count", pages.to_string()),
+        None => options,
+    };
+    // The writer comes first, because it makes the file and turns WAL on.
+    let writer = writer(&options).await?;
+    let readers = SqlitePoolOptions::new()
+        .acquire_timeout(ACQUIRE_TIMEOUT)
+        .max_connections(READERS);
+    Ok([writer, readers.connect_lazy_with(options)])
+}
+
+/// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL on. So if several processes
+/// open a new file at once, all but one try again.
+async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {
+    let until = Instant::now() + BUSY_TIMEOUT;
+    loop {
+        let pool = SqlitePoolOptions::new()
+            .acquire_timeout(ACQUIRE_TIMEOUT)
+            .max_connections(1);
+        match pool
+            .connect_with(options.clone())
+            .await
+            .map_err(StoreError::from)
+        {
+            Err(StoreError::Conflict(_)) if Instant::now() < until => {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sqlx::Row as _;
+
+    use super::*;
+
+    /// Durability depends on these settings. They must hold for every connection that writes, also for later ones.
+    #[tokio::test]
+    async fn commits_are_on_the_disk_when_they_are_answered() {
+        let folder = tempfile::TempDir::new().unwrap();
+        let url = SqliteUrl::new(folder.path().join("stock.db"));
+        let [writer, _] = open(&url).await.unwrap();
+        for _ in 0..2 {
+            let mut connection = writer.acquire().await.unwrap();
+            let mut ask = async |pragma: &'static str| {
+                sqlx::query(pragma)
+                    .fetch_one(&mut *connection)
+                    .await
+                    .unwrap()
+            };
+            assert_eq!(ask("PRAGMA journal_mode").await.get::<String, _>(0), "wal");
+            assert_eq!(
+                ask("PRAGMA synchronous").await.get::<i64, _>(0),
+                2,
+                "2 is FULL"
+            );
+            assert_eq!(ask("PRAGMA fullfsync").await.get::<i64, _>(0), 1);
+            assert_eq!(ask("PRAGMA busy_timeout").await.get::<i64, _>(0), 5_000);
+            connection.close_on_drop();
+        }
+    }
+}

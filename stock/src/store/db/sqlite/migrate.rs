@@ -1,0 +1,61 @@
+//! Migrates a SQLite file. Each migration is one transaction with its row in `_sqlx_migrations`, so one that is cut off
+//! leaves nothing.
+
+use sqlx::Connection as _;
+use sqlx::migrate::Migration;
+use sqlx::sqlite::{SqliteConnection, SqlitePool};
+
+use super::BEGIN;
+use crate::store::StoreError;
+use crate::store::db::migrations;
+
+/// Runs the migrations from `first` on. Without `first`, only compares the checksums of those that were run.
+pub(in crate::store) async fn migrate(
+    writer: &SqlitePool,
+    first: Option<u64>,
+) -> Result<(), StoreError> {
+    let mut connection = writer.acquire().await?;
+    let migrated = apply_all(&mut connection, first).await;
+    if migrated.is_err() {
+        // A transaction may be open.
+        connection.close_on_drop();
+    }
+    migrated
+}
+
+async fn apply_all(
+    connection: &mut SqliteConnection,
+    first: Option<u64>,
+) -> Result<(), StoreError> {
+    let Some(first) = first else {
+        // The future of `run` is not `Send`: its trait is too general for the compiler.
+        let compared = migrations::SQLITE.run_direct(None, connection, false);
+        return Ok(compared.await?);
+    };
+    for migration in migrations::SQLITE.migrations.as_ref() {
+        if migration.version.cast_unsigned() < first {
+            continue;
+        }
+        // Each attempt waits some seconds. Another process may need longer to change a large table.
+        while let Err(error) = apply(connection, migration).await {
+            if !matches!(error, StoreError::Conflict(_)) {
+                return Err(error);
+            }
+            tracing::warn!("another process writes to the database; waiting to migrate it");
+        }
+    }
+    Ok(())
+}
+
+/// Does nothing if another process has run the migration meanwhile.
+async fn apply(connection: &mut SqliteConnection, migration: &Migration) -> Result<(), StoreError> {
+    let mut transaction = connection.begin_with(BEGIN).await?;
+    migrations::reached("before", migration).await;
+    migrations::SQLITE
+        .run_direct(Some(migration.version), &mut *transaction, false)
+        .await?;
+    migrations::reached("during", migration).await;
+    transaction.commit().await?;
+    migrations::reached("after", migration).await;
+    Ok(())
+}

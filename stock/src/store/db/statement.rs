@@ -1,0 +1,147 @@
+//! A statement, and the values that it takes.
+//!
+//! Sets of rows are JSON arrays, which the database unpacks. MySQL and MariaDB join a set in its own order
+//! (`STRAIGHT_JOIN`), by the index that is named. Otherwise they read small tables from end to end, and lock each row that
+//! they read. A `LIMIT` keeps the order of a sorted set: without it they may leave out the sorting.
+//!
+//! Times are read and given as microseconds since 1970. SQLite's own clock has milliseconds.
+
+use std::borrow::Cow;
+
+use serde::Serialize;
+
+/// The expression that reads a time from this column.
+macro_rules! micros {
+    (mysql, $column:literal) => {
+        concat!("TIMESTAMPDIFF(MICROSECOND, '1970-01-01', ", $column, ")")
+    };
+    (sqlite, $column:literal) => {
+        concat!(
+            "CAST(ROUND((julianday(",
+            $column,
+            ") - 2440587.5) * 86400000) AS INTEGER) * 1000"
+        )
+    };
+}
+
+pub(in crate::store) use micros;
+
+/// A statement in both dialects.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::store) struct Sql {
+    /// For MySQL and MariaDB.
+    pub(in crate::store) mysql: &'static str,
+    pub(in crate::store) sqlite: &'static str,
+}
+
+impl Sql {
+    /// A text that all databases understand.
+    pub(in crate::store) const fn same(text: &'static str) -> Self {
+        Self {
+            mysql: text,
+            sqlite: text,
+        }
+    }
+}
+
+/// What takes the place of a question mark. `None` is NULL.
+#[derive(Debug, Clone, Serialize)]
+#[serde(untagged)]
+pub(in crate::store) enum Value<'a> {
+    Number(Option<u64>),
+    Text(Option<Cow<'a, str>>),
+    /// The rows of an `INSERT`: literals after `VALUES` for MySQL and MariaDB, and JSON for SQLite.
+    Tuples(Vec<Vec<Value<'a>>>),
+}
+
+impl From<u64> for Value<'_> {
+    fn from(number: u64) -> Self {
+        Self::Number(Some(number))
+    }
+}
+
+impl From<Option<u64>> for Value<'_> {
+    fn from(number: Option<u64>) -> Self {
+        Self::Number(number)
+    }
+}
+
+impl<'a> From<&'a str> for Value<'a> {
+    fn from(text: &'a str) -> Self {
+        Self::Text(Some(text.into()))
+    }
+}
+
+impl<'a> From<Option<&'a str>> for Value<'a> {
+    fn from(text: Option<&'a str>) -> Self {
+        Self::Text(text.map(Into::into))
+    }
+}
+
+/// A statement with its values.
+#[derive(Debug, Clone)]
+pub(in crate::store) struct Statement<'a> {
+    pub(in crate::store) sql: &'static Sql,
+    pub(in crate::store) values: Vec<Value<'a>>,
+    /// How many rows it must write, if any other number is a conflict.
+    pub(in crate::store) must_write: Option<usize>,
+}
+
+impl<'a> Statement<'a> {
+    /// A statement with its first values. The others follow with [`bind`](Self::bind) and [`rows`](Self::rows).
+    pub(in crate::store) fn new(
+        sql: &'static Sql,
+        values: impl IntoIterator<Item = Value<'a>>,
+    ) -> Self {
+        Self {
+            sql,
+            values: values.into_iter().collect(),
+            must_write: None,
+        }
+    }
+
+    /// Makes it a conflict if the statement writes another number of rows: one of them was not as it was read.
+    pub(in crate::store) fn must_write(mut self, rows: usize) -> Self {
+        self.must_write = Some(rows);
+        self
+    }
+
+    /// Adds a value.
+    pub(in crate::store) fn bind(mut self, value: impl Into<Value<'a>>) -> Self {
+        self.values.push(value.into());
+        self
+    }
+
+    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks.
+    pub(in crate::store) fn rows<R: Serialize>(
+        mut self,
+        rows: impl IntoIterator<Item = R>,
+    ) -> Self {
+        let rows: Vec<_> = rows.into_iter().collect();
+        // Numbers and texts always become JSON.
+        let json = serde_json::to_string(&rows).unwrap_or_default();
+        self.values.push(Value::Text(Some(json.into())));
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_become_one_json_array() {
+        const SQL: Sql = Sql::same("?");
+        let row: [Value<'_>; 4] = [
+            7.into(),
+            r#"a"b\c"#.into(),
+            None::<u64>.into(),
+            None::<&str>.into(),
+        ];
+        let statement = Statement::new(&SQL, []).rows([&row, &row]);
+        let Value::Text(Some(json)) = &statement.values[0] else {
+            panic!("{statement:?}")
+        };
+        assert_eq!(json, r#"[[7,"a\"b\\c",null,null],[7,"a\"b\\c",null,null]]"#);
+    }
+}

@@ -1,0 +1,87 @@
+//! The holds whose time is over, in the order of their index. So a page reads a page, however many holds are due.
+
+use std::time::UNIX_EPOCH;
+
+use super::hold;
+use crate::domain::hold::Hold;
+use crate::store::db::statement::{Sql, Statement, micros};
+use crate::store::{Page, PageSize, Store, StoreError};
+
+/// Takes the time of the cursor twice, its number, and the size. SQLite would sort all that an OR finds.
+const DUE: Sql = select!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
+        WHERE h.expires_at <= UTC_TIMESTAMP(6)
+            AND (h.expires_at > TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND
+                OR h.expires_at = TIMESTAMP '1970-01-01 00:00:00' + INTERVAL ? MICROSECOND AND id > ?)
+        ORDER BY h.expires_at, id LIMIT ?",
+    "FROM stock_holds AS h
+        WHERE id IN (
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at > strftime('%Y-%m-%d %H:%M:%f', ?1 / 1000000.0, 'unixepoch')
+                    AND expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now')
+                ORDER BY expires_at, id LIMIT ?4)
+            UNION ALL
+            SELECT id FROM (SELECT id FROM stock_holds INDEXED BY stock_holds_expiry
+                WHERE expires_at = strftime('%Y-%m-%d %H:%M:%f', ?2 / 1000000.0, 'unixepoch') AND id > ?3
+                ORDER BY id LIMIT ?4))
+        ORDER BY h.expires_at, id LIMIT ?4"
+);
+
+/// Reads all that are due, to sort them.
+const DUE_BY_NUMBER: Sql = select!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_expiry)
+        WHERE h.expires_at <= UTC_TIMESTAMP(6) AND id > ? ORDER BY id LIMIT ?",
+    "FROM stock_holds AS h INDEXED BY stock_holds_expiry
+        WHERE h.expires_at <= strftime('%Y-%m-%d %H:%M:%f', 'now') AND id > ? ORDER BY id LIMIT ?"
+);
+
+/// The position of a hold in the order of expiry.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct DueCursor {
+    micros: u64,
+    id: u64,
+}
+
+/// A page of due holds.
+#[derive(Debug)]
+pub(crate) struct DueHolds {
+    pub(crate) items: Vec<Hold>,
+    /// The cursor of the next page. `None` on the last page.
+    pub(crate) next: Option<DueCursor>,
+}
+
+impl Store {
+    /// A page of the holds whose time is over by the database's clock, by number. The cursor is the number of the last hold.
+    pub async fn expired_holds(
+        &self,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        let statement = Statement::new(&DUE_BY_NUMBER, [after.unwrap_or(0).into()]);
+        self.page(statement, size, hold, |hold| hold.id.unwrap_or_default())
+            .await
+    }
+
+    /// A page of the holds whose time is over by the database's clock, the earliest first.
+    pub(crate) async fn due_holds(
+        &self,
+        after: Option<DueCursor>,
+        size: PageSize,
+    ) -> Result<DueHolds, StoreError> {
+        let DueCursor { micros, id } = after.unwrap_or_default();
+        let size = u64::from(size.get());
+        let statement = Statement::new(&DUE, [micros, micros, id, size].map(Into::into));
+        let items = self.find(statement, hold).await?;
+        let is_full = items.len() as u64 == size;
+        let next = items.last().filter(|_| is_full).and_then(cursor);
+        Ok(DueHolds { items, next })
+    }
+}
+
+fn cursor(hold: &Hold) -> Option<DueCursor> {
+    let time = hold.ends_at()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(DueCursor {
+        micros: u64::try_from(time.as_micros()).ok()?,
+        id: hold.id?,
+    })
+}

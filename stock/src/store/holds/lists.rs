@@ -1,0 +1,70 @@
+//! Pages of the holds of an order or a record, newest first. The cursor is the number of the last hold.
+
+use super::hold;
+use crate::domain::hold::Hold;
+use crate::domain::operation::{Id, MAX_INTEGER};
+use crate::domain::request::OrderId;
+use crate::store::db::statement::{Sql, Statement, micros};
+use crate::store::{Page, PageSize, Store, StoreError};
+
+/// A warehouse that is NULL means all warehouses. In SQLite, the plus sign rules out the primary key.
+const OF_ORDER: Sql = select!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_order)
+        WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id < ? ORDER BY id DESC LIMIT ?",
+    "FROM stock_holds AS h
+        WHERE order_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND +id < ? ORDER BY +id DESC LIMIT ?"
+);
+
+const OPEN_OF_RECORD: Sql = select!(
+    "FROM stock_holds AS h FORCE INDEX (stock_holds_open)
+        WHERE stock_id = ? AND state = 'open' AND id < ? ORDER BY id DESC LIMIT ?",
+    "FROM stock_holds AS h INDEXED BY stock_holds_open
+        WHERE stock_id = ? AND state = 'open' AND id < ? ORDER BY id DESC LIMIT ?"
+);
+
+impl Store {
+    /// A page of an order's holds, newest first, also of closed ones. The cursor is the number of the last hold.
+    pub async fn holds(
+        &self,
+        order_id: &OrderId,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        self.holds_in(order_id, None, before, size).await
+    }
+
+    /// Like [`holds`](Self::holds), in one warehouse if that is given.
+    pub(crate) async fn holds_in(
+        &self,
+        order_id: &OrderId,
+        warehouse_id: Option<Id>,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        let values = [order_id.as_str().into(), warehouse_id.map(Id::get).into()];
+        self.page_of_holds(Statement::new(&OF_ORDER, values), before, size)
+            .await
+    }
+
+    /// A page of the open holds of the record with this number.
+    pub(crate) async fn open_holds(
+        &self,
+        stock_id: u64,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        let statement = Statement::new(&OPEN_OF_RECORD, [stock_id.into()]);
+        self.page_of_holds(statement, before, size).await
+    }
+
+    async fn page_of_holds(
+        &self,
+        statement: Statement<'_>,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<Hold>, StoreError> {
+        let statement = statement.bind(before.unwrap_or(MAX_INTEGER));
+        self.page(statement, size, hold, |hold| hold.id.unwrap_or_default())
+            .await
+    }
+}

@@ -1,0 +1,182 @@
+//! The table `product_stock_logs`: an entry for each change.
+
+/// The columns that a writer fills, in the order of [`of_entry`].
+macro_rules! columns {
+    () => {
+        "stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
+            before_stock, before_available, before_locked, before_reserved,
+            after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked "
+    };
+}
+
+pub(super) mod lists;
+
+use super::db::row::{Row, damaged};
+use super::db::statement::{Sql, Statement, Value};
+use super::{Store, StoreError, Transaction};
+use crate::domain::log::{Entry, LogEntry};
+use crate::domain::note::{Note, Reason, Reference};
+use crate::domain::operation::Quantity;
+use crate::domain::request::{ExpiresIn, OrderId, RequestId};
+
+/// How many entries one statement adds. With the longest notes they have two megabytes, which every server accepts.
+const AT_ONCE: usize = 1_000;
+
+/// NOTE: on MySQL and MariaDB the rows must follow `VALUES`. An `INSERT … SELECT` skips numbers, which the change feed
+/// takes for gaps. The feed also finds running statements by the pattern `%INSERT%product_stock_logs%`.
+const APPEND: Sql = Sql {
+    mysql: concat!("INSERT INTO product_stock_logs (", columns!(), ") VALUES ?"),
+    sqlite: concat!("INSERT INTO product_stock_logs (", columns!(), ")
+        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
+            value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
+            value ->> 15, value ->> 16, value ->> 17, value ->> 18, value ->> 19, value ->> 20, value ->> 21
+        FROM json_each(?)"),
+};
+
+const OF_REQUEST: Sql = Sql::same(concat!(
+    "SELECT ",
+    columns!(),
+    "FROM product_stock_logs WHERE request_id = ?"
+));
+
+/// Not sorted: no row is locked, and MariaDB would need a temporary file.
+const OF_REQUESTS: Sql = Sql {
+    mysql: concat!("SELECT ", columns!(),
+        "FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]')) AS k
+        STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request) ON request_id = k.i"),
+    sqlite: concat!("SELECT ", columns!(),
+        "FROM (SELECT value ->> 0 AS i FROM json_each(?)) AS k CROSS JOIN product_stock_logs ON request_id = i"),
+};
+
+/// Removes log entries by number.
+const DELETE: Sql = Sql {
+    mysql: "DELETE product_stock_logs
+        FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed
+            ORDER BY i LIMIT 1000000) AS k
+        STRAIGHT_JOIN product_stock_logs FORCE INDEX (PRIMARY) ON product_stock_logs.id = k.i",
+    sqlite: "DELETE FROM product_stock_logs WHERE id IN (SELECT value ->> 0 FROM json_each(?))",
+};
+
+impl Store {
+    /// The log entries of these requests: those of one request together and in order. Locks nothing, so a request that is
+    /// being carried out may appear a moment later.
+    pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
+        Ok(without_notes(self.find(of_requests(ids), entry).await?))
+    }
+}
+
+impl Transaction {
+    /// The log entries of these requests: those of one request together and in order. If the rows are locked before, no other
+    /// transaction can carry one of them out.
+    pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
+        Ok(without_notes(self.find(of_requests(ids), entry).await?))
+    }
+
+    /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has carried out one of the requests.
+    pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
+        let entries: Vec<_> = entries.iter().cloned().map(Entry::from).collect();
+        self.execute_all(append(&entries)).await
+    }
+}
+
+/// The statements that add these entries.
+pub(super) fn append(entries: &[Entry]) -> Vec<Statement<'_>> {
+    let statements = entries.chunks(AT_ONCE).map(|entries| {
+        let rows = Value::Tuples(entries.iter().map(of_entry).collect());
+        Statement::new(&APPEND, [rows]).must_write(entries.len())
+    });
+    statements.collect()
+}
+
+/// A statement that removes the entries with these numbers.
+pub(super) fn delete(numbers: &[u64]) -> Statement<'static> {
+    Statement::new(&DELETE, []).rows(numbers.iter().map(|number| [number]))
+}
+
+/// A statement that finds the entries of requests.
+pub(super) fn of_requests(ids: &[RequestId]) -> Statement<'_> {
+    match ids {
+        [id] => Statement::new(&OF_REQUEST, [id.as_str().into()]),
+        ids => Statement::new(&OF_REQUESTS, []).rows(ids.iter().map(|id| [id.as_str()])),
+    }
+}
+
+/// Sorts entries by request, and those of a request in the order of its changes.
+pub(super) fn by_request(mut entries: Vec<Entry>) -> Vec<Entry> {
+    entries.sort_unstable_by_key(|entry| (entry.change.request_id.clone(), entry.change.position));
+    entries
+}
+
+fn without_notes(entries: Vec<Entry>) -> Vec<LogEntry> {
+    let entries = by_request(entries).into_iter();
+    entries.map(|entry| entry.change).collect()
+}
+
+pub(super) fn entry(row: &Row) -> Result<Entry, StoreError> {
+    let note = Note {
+        reason: row.text("reason")?.map(Reason::stored),
+        reference: row.text("reference")?.map(Reference::stored),
+        asked: row.text("asked")?,
+    };
+    let change = change(row)?;
+    Ok(Entry { change, note })
+}
+
+fn change(row: &Row) -> Result<LogEntry, StoreError> {
+    let expires_in = row.optional("expires_in")?;
+    let expires_in = expires_in.map(ExpiresIn::seconds).transpose();
+    let action = row.string("action")?;
+    Ok(LogEntry {
+        stock_id: row.unsigned("stock_id")?,
+        key: row.key()?,
+        request_id: RequestId::stored(row.string("request_id")?),
+        position: u32::try_from(row.unsigned("position")?)
+            .map_err(|error| damaged("position", &error))?,
+        order_id: row.text("order_id")?.map(OrderId::stored),
+        expires_in: expires_in.map_err(|error| damaged("expires_in", &error))?,
+        action: action.parse().map_err(|_| damaged("action", &action))?,
+        quantity: Quantity::new(row.unsigned("quantity")?)
+            .map_err(|error| damaged("quantity", &error))?,
+        before: row.levels([
+            "before_stock",
+            "before_available",
+            "before_locked",
+            "before_reserved",
+        ])?,
+        after: row.levels([
+            "after_stock",
+            "after_available",
+            "after_locked",
+            "after_reserved",
+        ])?,
+        fence: row.optional("fence")?,
+        version: row.unsigned("version")?,
+    })
+}
+
+fn of_entry(Entry { change, note }: &Entry) -> Vec<Value<'_>> {
+    vec![
+        change.stock_id.into(),
+        change.key.variant_id.get().into(),
+        change.key.warehouse_id.get().into(),
+        change.request_id.as_str().into(),
+        u64::from(change.position).into(),
+        change.order_id.as_ref().map(OrderId::as_str).into(),
+        change.expires_in.map(ExpiresIn::get).into(),
+        change.action.name().into(),
+        change.quantity.get().into(),
+        change.before.stock().into(),
+        change.before.available().into(),
+        change.before.locked().into(),
+        change.before.reserved().into(),
+        change.after.stock().into(),
+        change.after.available().into(),
+        change.after.locked().into(),
+        change.after.reserved().into(),
+        change.fence.into(),
+        change.version.into(),
+        note.reason.as_ref().map(Reason::as_str).into(),
+        note.reference.as_ref().map(Reference::as_str).into(),
+        note.asked.as_deref().into(),
+    ]
+}

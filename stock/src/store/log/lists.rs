@@ -1,0 +1,141 @@
+//! Reads the log by record and by number.
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use super::{change, entry};
+use crate::domain::log::{Entry, LogSummary, LoggedEntry, NotedEntry};
+use crate::domain::operation::{MAX_INTEGER, StockKey};
+use crate::store::db::row::{Row, damaged};
+use crate::store::db::statement::{Sql, Statement, micros};
+use crate::store::{Page, PageSize, Store, StoreError, Transaction};
+
+/// Makes a statement that reads entries with their numbers and times, from what follows the columns.
+macro_rules! numbered {
+    ($mysql:literal, $sqlite:literal) => {
+        Sql {
+            mysql: concat!(
+                "SELECT id, ",
+                micros!(mysql, "created_at"),
+                " AS created_at, ",
+                columns!(),
+                $mysql
+            ),
+            sqlite: concat!(
+                "SELECT id, ",
+                micros!(sqlite, "created_at"),
+                " AS created_at, ",
+                columns!(),
+                $sqlite
+            ),
+        }
+    };
+}
+
+/// How many entries are summed up at once. So no statement takes long.
+const PAGE: u64 = 5_000;
+
+/// The entries of a record from a version on.
+const OLDEST_FIRST: Sql = Sql::same(concat!(
+    "SELECT ",
+    columns!(),
+    "FROM product_stock_logs WHERE stock_id = ? AND version >= ? ORDER BY version LIMIT ?"
+));
+
+/// The entries of a record below a version.
+const NEWEST_FIRST: Sql = numbered!(
+    "FROM product_stock_logs FORCE INDEX (product_stock_logs_version)
+        WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?",
+    "FROM product_stock_logs WHERE stock_id = ? AND version < ? ORDER BY version DESC LIMIT ?"
+);
+
+const IN_RANGE: Sql = numbered!(
+    "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?",
+    "FROM product_stock_logs WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
+);
+
+/// The log entry of version 0 is the creation of a record.
+const FIRST_STOCKS: Sql = Sql {
+    mysql: "SELECT stock_id, after_stock
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+        STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_version)
+            ON stock_id = wanted AND version = 0",
+    sqlite: "SELECT stock_id, after_stock
+        FROM json_each(?) CROSS JOIN product_stock_logs ON stock_id = value ->> 0 AND version = 0",
+};
+
+impl Store {
+    /// A page of a record's log, newest first. The cursor is the version of the last entry. Empty if there is no such record.
+    pub async fn logs(
+        &self,
+        key: StockKey,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<LoggedEntry>, StoreError> {
+        Ok(self.history(key, before, size).await?.map(Into::into))
+    }
+
+    /// A page of a record's whole entries, of which [`logs`](Self::logs) is the frozen view.
+    pub(crate) async fn history(
+        &self,
+        key: StockKey,
+        before: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<NotedEntry>, StoreError> {
+        let Some(row) = self.read(key).await? else {
+            return Ok(Page {
+                items: Vec::new(),
+                next: None,
+            });
+        };
+        let values = [row.record.id, before.unwrap_or(MAX_INTEGER)];
+        let statement = Statement::new(&NEWEST_FIRST, values.map(Into::into));
+        self.page(statement, size, numbered, |it| it.entry.version)
+            .await
+    }
+
+    /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.
+    pub(crate) async fn first_stocks(&self, ids: &[u64]) -> Result<HashMap<u64, u64>, StoreError> {
+        if ids.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let statement = Statement::new(&FIRST_STOCKS, []).rows(ids.iter().map(|id| [id]));
+        let read = |row: &Row| Ok((row.unsigned("stock_id")?, row.unsigned("after_stock")?));
+        Ok(self.find(statement, read).await?.into_iter().collect())
+    }
+}
+
+impl Transaction {
+    /// The sums of a record's log.
+    pub async fn log_summary(&mut self, stock_id: u64) -> Result<LogSummary, StoreError> {
+        let mut summary = LogSummary::default();
+        loop {
+            let values = [stock_id, summary.next_version, PAGE].map(Into::into);
+            let page = self
+                .find(Statement::new(&OLDEST_FIRST, values), change)
+                .await?;
+            page.iter().for_each(|entry| summary.add(entry));
+            if (page.len() as u64) < PAGE {
+                return Ok(summary);
+            }
+        }
+    }
+}
+
+/// A statement that finds the first entries with these numbers.
+pub(in crate::store) fn in_range(numbers: &Range<u64>, most: usize) -> Statement<'static> {
+    let values = [numbers.start, numbers.end, most as u64];
+    Statement::new(&IN_RANGE, values.map(Into::into))
+}
+
+/// An entry with its number and its time.
+pub(in crate::store) fn numbered(row: &Row) -> Result<NotedEntry, StoreError> {
+    let Entry { change, note } = entry(row)?;
+    let created_at = row.time("created_at")?;
+    Ok(NotedEntry {
+        id: row.serial()?,
+        created_at: created_at.ok_or_else(|| damaged("created_at", &"NULL"))?,
+        entry: change,
+        note,
+    })
+}

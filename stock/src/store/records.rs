@@ -1,0 +1,172 @@
+//! The table `product_stocks`: a row for each record.
+//!
+//! SQLite locks the whole file for a writer, so its statements lock no rows.
+
+/// The columns of a whole row of `product_stocks AS s`.
+macro_rules! columns {
+    () => {
+        "s.id, product_id, s.variant_id, s.warehouse_id, stock, available_stock, locked_stock, reserved_stock,
+            version, fence, held_locked, held_reserved, pruned_version, resident_epoch "
+    };
+}
+
+/// Makes the statements that read records by their keys. Of the two comments that limit the time of a statement, MariaDB
+/// reads the first, and MySQL the second.
+macro_rules! by_keys {
+    ($lock:literal) => {
+        by_keys!("SELECT ", $lock)
+    };
+    ($select:literal, $lock:literal) => {
+        ByKeys {
+            one: Sql {
+                mysql: concat!($select, columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ? ", $lock),
+                sqlite: concat!("SELECT ", columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ?"),
+            },
+            several: Sql {
+                mysql: concat!($select, columns!(),
+                    "FROM (SELECT v, w FROM JSON_TABLE(?, '$[*]' COLUMNS (v BIGINT PATH '$[0]', w BIGINT PATH '$[1]')) AS listed
+                        ORDER BY v, w LIMIT 1000000) AS k
+                    STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key)
+                        ON s.variant_id = k.v AND s.warehouse_id = k.w ", $lock),
+                sqlite: concat!("SELECT ", columns!(),
+                    "FROM (SELECT value ->> 0 AS v, value ->> 1 AS w FROM json_each(?)) AS k
+                    CROSS JOIN product_stocks AS s ON variant_id = v AND warehouse_id = w ORDER BY variant_id, warehouse_id"),
+            },
+        }
+    };
+}
+
+mod lists;
+pub(super) mod writes;
+
+pub(crate) use self::lists::Search;
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
+use super::{Store, StoreError, Transaction};
+use crate::domain::hold::Held;
+use crate::domain::operation::StockKey;
+use crate::domain::record::{StockRecord, StockRow};
+
+const READ: ByKeys = by_keys!("");
+const LOCK: ByKeys = by_keys!("FOR UPDATE");
+const LOCK_FREE: ByKeys = by_keys!("FOR UPDATE SKIP LOCKED");
+const LOCK_SOON: ByKeys = by_keys!(
+    "/*M! SET STATEMENT max_statement_time = 0.300 FOR */ SELECT /*+ MAX_EXECUTION_TIME(300) */ ",
+    "FOR UPDATE"
+);
+
+/// Its time is below the session's limit for one row, which would end the transaction.
+const LOCK_BUSY: ByKeys = by_keys!(
+    "/*M! SET STATEMENT max_statement_time = 0.900 FOR */ SELECT /*+ MAX_EXECUTION_TIME(900) */ ",
+    "FOR UPDATE"
+);
+
+/// How long a transaction waits for rows that other writers have locked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LockWait {
+    /// As long as the database allows, which is some seconds.
+    Long,
+    /// 900 ms for all rows together.
+    Medium,
+    /// 300 ms for all rows together.
+    Short,
+    /// Not at all: locked rows are left out.
+    None,
+}
+
+/// A statement for a record by its key, and one for records in the order of their keys.
+struct ByKeys {
+    one: Sql,
+    several: Sql,
+}
+
+impl ByKeys {
+    fn of(&'static self, keys: &[StockKey]) -> Statement<'static> {
+        let numbers = |key: &StockKey| [key.variant_id.get(), key.warehouse_id.get()];
+        match keys {
+            [key] => Statement::new(&self.one, numbers(key).map(Into::into)),
+            keys => Statement::new(&self.several, []).rows(keys.iter().map(numbers)),
+        }
+    }
+}
+
+impl Store {
+    /// The row of a record, or `None` if there is none. Locks nothing.
+    pub async fn read(&self, key: StockKey) -> Result<Option<StockRow>, StoreError> {
+        Ok(self.read_many(&[key]).await?.pop())
+    }
+
+    /// The rows of those records that exist, sorted by key. Locks nothing.
+    pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
+        self.find(READ.of(keys), stock_row).await
+    }
+}
+
+impl Transaction {
+    /// Locks the rows of those records that exist, until the transaction ends. Waits for other writers;
+    /// [`StoreError::Conflict`] if one of them takes too long.
+    pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
+        self.find(lock(keys, LockWait::Long), stock_row).await
+    }
+
+    /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are still locked then. The
+    /// transaction continues, and may have locked some of the rows.
+    pub async fn lock_rows_soon(
+        &mut self,
+        keys: &[StockKey],
+    ) -> Result<Option<Vec<StockRow>>, StoreError> {
+        self.lock_rows_within(keys, LockWait::Short).await
+    }
+
+    /// Like [`lock_rows_soon`](Self::lock_rows_soon), with this wait.
+    pub(crate) async fn lock_rows_within(
+        &mut self,
+        keys: &[StockKey],
+        wait: LockWait,
+    ) -> Result<Option<Vec<StockRow>>, StoreError> {
+        match self.find(lock(keys, wait), stock_row).await {
+            Err(error) if error.is_statement_timeout() => Ok(None),
+            found => found.map(Some),
+        }
+    }
+
+    /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have locked are left out.
+    pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
+        self.find(lock(keys, LockWait::None), stock_row).await
+    }
+
+    /// The rows of those records that exist, as they were last committed. Locks nothing and does not wait.
+    pub async fn read_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
+        self.find(READ.of(keys), stock_row).await
+    }
+}
+
+/// A statement that locks the rows of these records, and returns them.
+pub(super) fn lock(keys: &[StockKey], wait: LockWait) -> Statement<'static> {
+    let statements: &'static ByKeys = match wait {
+        LockWait::Long => &LOCK,
+        LockWait::Medium => &LOCK_BUSY,
+        LockWait::Short => &LOCK_SOON,
+        LockWait::None => &LOCK_FREE,
+    };
+    statements.of(keys)
+}
+
+pub(super) fn stock_row(row: &Row) -> Result<StockRow, StoreError> {
+    Ok(StockRow {
+        record: StockRecord {
+            id: row.serial()?,
+            product_id: row.id("product_id")?,
+            key: row.key()?,
+            levels: row.levels(["stock", "available_stock", "locked_stock", "reserved_stock"])?,
+            version: row.unsigned("version")?,
+        },
+        fence: row.unsigned("fence")?,
+        held: Held {
+            locked: row.unsigned("held_locked")?,
+            reserved: row.unsigned("held_reserved")?,
+        },
+        pruned_version: row.unsigned("pruned_version")?,
+        resident_epoch: row.optional("resident_epoch")?,
+    })
+}

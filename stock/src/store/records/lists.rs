@@ -1,0 +1,201 @@
+//! Pages of records.
+//!
+//! Each statement names its index. Otherwise a database may prefer the primary key, which has the order of the list,
+//! and read the whole table. A warehouse that is NULL means all warehouses.
+
+use std::ops::Range;
+use std::time::Instant;
+
+use super::stock_row;
+use crate::domain::operation::{Id, MAX_INTEGER};
+use crate::domain::record::{StockRecord, StockRow};
+use crate::domain::sku::WithSku;
+use crate::store::db::row::Row;
+use crate::store::db::statement::{Sql, Statement};
+use crate::store::{Filter, Page, PageSize, Store, StoreError, skus};
+
+/// Makes a statement that reads records with their SKUs, from what follows the columns.
+macro_rules! with_skus {
+    ($both:literal) => {
+        with_skus!($both, $both)
+    };
+    ($mysql:literal, $sqlite:literal) => {
+        Sql {
+            mysql: concat!("SELECT ", columns!(), with_skus!(), $mysql),
+            sqlite: concat!("SELECT ", columns!(), with_skus!(), $sqlite),
+        }
+    };
+    () => {
+        ", (SELECT sku FROM stock_skus WHERE variant_id = s.variant_id) AS sku "
+    };
+}
+
+/// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of the available units would
+/// have to be written by every order.
+const EXAMINED: u64 = 20_000;
+
+const AVAILABLE_BELOW: Sql = with_skus!(
+    "FROM product_stocks AS s WHERE available_stock < ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
+);
+
+const IN_WAREHOUSE: Sql = with_skus!(
+    "FROM product_stocks AS s FORCE INDEX (product_stocks_warehouse)
+        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
+    "FROM product_stocks AS s INDEXED BY product_stocks_warehouse
+        WHERE available_stock < ? AND warehouse_id = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
+);
+
+/// The first record above a number.
+const NEXT: Sql = Sql::same("SELECT id FROM product_stocks WHERE id > ? ORDER BY id LIMIT 1");
+
+/// SQLite has no name for the index of the key. The plus sign rules out the primary key.
+const OF_VARIANT: Sql = with_skus!(
+    "FROM product_stocks AS s FORCE INDEX (product_stocks_key)
+        WHERE variant_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?",
+    "FROM product_stocks AS s
+        WHERE variant_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND +id > ? ORDER BY +id LIMIT ?"
+);
+
+const OF_PRODUCT: Sql = with_skus!(
+    "FROM product_stocks AS s FORCE INDEX (product_stocks_product)
+        WHERE product_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?",
+    "FROM product_stocks AS s INDEXED BY product_stocks_product
+        WHERE product_id = ? AND warehouse_id = COALESCE(?, warehouse_id) AND id > ? ORDER BY id LIMIT ?"
+);
+
+const OF_VARIANTS: Sql = with_skus!(
+    "FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = wanted
+        WHERE s.warehouse_id = ? AND s.id > ? ORDER BY s.id LIMIT ?",
+    "FROM json_each(?) CROSS JOIN product_stocks AS s ON s.variant_id = value ->> 0
+        WHERE s.warehouse_id = ? AND +s.id > ? ORDER BY +s.id LIMIT ?"
+);
+
+const RESIDENTS: Sql = Sql::same(concat!(
+    "SELECT ",
+    columns!(),
+    "FROM product_stocks AS s WHERE resident_epoch IS NOT NULL AND id > ? ORDER BY id LIMIT ?"
+));
+
+/// Each SKU has a record, so the table of SKUs has no further ids.
+const USES_IDS: Sql = Sql::same(
+    "SELECT 1 AS used FROM product_stocks WHERE variant_id >= ? AND variant_id < ?
+    UNION ALL SELECT 1 FROM product_stocks WHERE product_id >= ? AND product_id < ?
+    LIMIT 1",
+);
+
+/// The records of a list, and how long the store may search for them.
+#[derive(Debug)]
+pub(crate) struct Search<'a> {
+    pub(crate) filter: &'a Filter,
+    /// `None` for all warehouses. [`Filter::Variants`] has its own.
+    pub(crate) warehouse_id: Option<Id>,
+    /// After this time, a page ends although it is not full.
+    pub(crate) until: Option<Instant>,
+}
+
+impl Store {
+    /// A page of records by number. The cursor is the number up to which records were examined.
+    pub async fn list(
+        &self,
+        filter: &Filter,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<StockRecord>, StoreError> {
+        let search = Search {
+            filter,
+            warehouse_id: None,
+            until: None,
+        };
+        let page = self.search(&search, after, size).await?;
+        Ok(page.map(|found| found.item))
+    }
+
+    /// A page of records with their SKUs. The cursor is the number up to which records were examined.
+    pub(crate) async fn search(
+        &self,
+        search: &Search<'_>,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
+        let mut after = after.unwrap_or(0);
+        let examined = match search.filter {
+            // Every record matches.
+            Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
+            Filter::AvailableBelow(_) => EXAMINED,
+            _ => {
+                return self
+                    .page(statement(search).bind(after), size, record, number)
+                    .await;
+            }
+        };
+        let mut found = Vec::new();
+        loop {
+            let last = after.saturating_add(examined);
+            let missing = u64::from(size.get()) + 1 - found.len() as u64;
+            let statement = statement(search).bind(after).bind(last).bind(missing);
+            found.extend(self.find(statement, record).await?);
+            if found.len() > size.get() as usize || last == u64::MAX {
+                return Ok(Page::new(found, size, number));
+            }
+            let next = self.find(Statement::new(&NEXT, [last.into()]), Row::serial);
+            let next = next.await?.pop().map(|id| id - 1);
+            let is_late = search.until.is_some_and(|until| Instant::now() >= until);
+            match next {
+                Some(next) if !is_late => after = next,
+                next => return Ok(Page { items: found, next }),
+            }
+        }
+    }
+
+    /// A page of resident records, by number. The cursor is the number of the last record.
+    pub async fn residents(
+        &self,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<StockRow>, StoreError> {
+        let statement = Statement::new(&RESIDENTS, [after.unwrap_or(0).into()]);
+        self.page(statement, size, stock_row, |row| row.record.id)
+            .await
+    }
+
+    /// Whether a variant or a product has one of these ids.
+    pub(crate) async fn uses_ids(&self, ids: &Range<u64>) -> Result<bool, StoreError> {
+        let values = [ids.start, ids.end, ids.start, ids.end].map(Into::into);
+        let found = self.find(Statement::new(&USES_IDS, values), |_| Ok(()));
+        Ok(!found.await?.is_empty())
+    }
+}
+
+fn statement(search: &Search<'_>) -> Statement<'static> {
+    let warehouse_id = search.warehouse_id.map(Id::get);
+    let narrowed = |sql, value: u64| Statement::new(sql, [value.into(), warehouse_id.into()]);
+    match search.filter {
+        Filter::AvailableBelow(units) if warehouse_id.is_some() => narrowed(&IN_WAREHOUSE, *units),
+        Filter::AvailableBelow(units) => Statement::new(&AVAILABLE_BELOW, [(*units).into()]),
+        Filter::Variant(id) => narrowed(&OF_VARIANT, id.get()),
+        Filter::Product(id) => narrowed(&OF_PRODUCT, id.get()),
+        Filter::Variants {
+            variant_ids,
+            warehouse_id,
+        } => {
+            // A variant that is named twice is listed once.
+            let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
+            ids.sort_unstable();
+            ids.dedup();
+            let statement = Statement::new(&OF_VARIANTS, []).rows(ids);
+            statement.bind(warehouse_id.get())
+        }
+    }
+}
+
+fn record(row: &Row) -> Result<WithSku<StockRecord>, StoreError> {
+    Ok(WithSku {
+        item: stock_row(row)?.record,
+        sku: skus::sku(row)?,
+    })
+}
+
+fn number(found: &WithSku<StockRecord>) -> u64 {
+    found.item.id
+}

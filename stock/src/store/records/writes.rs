@@ -1,0 +1,131 @@
+//! Statements that write rows of `product_stocks`.
+
+use std::collections::BTreeMap;
+
+use crate::domain::operation::{Id, Quantity, StockKey};
+use crate::domain::record::{RowWrite, StockRow};
+use crate::store::db::statement::{Sql, Statement, Value};
+use crate::store::{StoreError, Transaction};
+
+const INSERT: Sql = Sql {
+    mysql: "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
+        SELECT product_id, variant_id, warehouse_id, units, units FROM JSON_TABLE(?, '$[*]' COLUMNS (
+            product_id BIGINT PATH '$[0]', variant_id BIGINT PATH '$[1]', warehouse_id BIGINT PATH '$[2]',
+            units BIGINT PATH '$[3]')) AS listed",
+    sqlite: "INSERT INTO product_stocks (product_id, variant_id, warehouse_id, stock, available_stock)
+        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 3 FROM json_each(?)",
+};
+
+/// Writes a row over the version and the fence that were read. For a single row, a good deal faster than a set of one.
+const WRITE_ROW: Sql = Sql {
+    mysql: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
+            version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
+            updated_at = UTC_TIMESTAMP(6)
+        WHERE id = ? AND version = ? AND fence = ?",
+    sqlite: "UPDATE product_stocks SET stock = ?, available_stock = ?, locked_stock = ?, reserved_stock = ?,
+            version = ?, fence = ?, held_locked = ?, held_reserved = ?, resident_epoch = ?, resident_sequence = ?,
+            updated_at = strftime('%Y-%m-%d %H:%M:%f', 'now')
+        WHERE id = ? AND version = ? AND fence = ?",
+};
+
+/// Writes rows over the versions and the fences that were read.
+const WRITE_ROWS: Sql = Sql {
+    mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (stock BIGINT PATH '$[0]', available BIGINT PATH '$[1]',
+            locked BIGINT PATH '$[2]', reserved BIGINT PATH '$[3]', version BIGINT PATH '$[4]',
+            fence BIGINT PATH '$[5]', held_locked BIGINT PATH '$[6]', held_reserved BIGINT PATH '$[7]',
+            epoch BIGINT PATH '$[8]', sequence BIGINT PATH '$[9]', id BIGINT PATH '$[10]',
+            was_version BIGINT PATH '$[11]', was_fence BIGINT PATH '$[12]')) AS n
+        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id
+        SET s.stock = n.stock, s.available_stock = n.available, s.locked_stock = n.locked,
+            s.reserved_stock = n.reserved, s.version = n.version, s.fence = n.fence,
+            s.held_locked = n.held_locked, s.held_reserved = n.held_reserved,
+            s.resident_epoch = n.epoch, s.resident_sequence = n.sequence, s.updated_at = UTC_TIMESTAMP(6)
+        WHERE s.version = n.was_version AND s.fence = n.was_fence",
+    sqlite: "UPDATE product_stocks SET stock = n.v ->> 0, available_stock = n.v ->> 1, locked_stock = n.v ->> 2,
+            reserved_stock = n.v ->> 3, version = n.v ->> 4, fence = n.v ->> 5, held_locked = n.v ->> 6,
+            held_reserved = n.v ->> 7, resident_epoch = n.v ->> 8, resident_sequence = n.v ->> 9,
+            updated_at = strftime('%Y-%m-%d %H:%M:%f', 'now')
+        FROM (SELECT value AS v FROM json_each(?)) AS n
+        WHERE id = n.v ->> 10 AND version = n.v ->> 11 AND fence = n.v ->> 12",
+};
+
+/// Notes up to which version the logs of records are pruned.
+const NOTE_PRUNED: Sql = Sql {
+    mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]', version BIGINT PATH '$[1]')) AS n
+        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = n.id
+        SET s.pruned_version = GREATEST(s.pruned_version, n.version)",
+    sqlite: "UPDATE product_stocks SET pruned_version = MAX(pruned_version, n.version)
+        FROM (SELECT value ->> 0 AS id, value ->> 1 AS version FROM json_each(?)) AS n WHERE product_stocks.id = n.id",
+};
+
+/// A record to insert. All its units are available.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NewRow {
+    pub(crate) key: StockKey,
+    pub(crate) product_id: Id,
+    pub(crate) stock: Quantity,
+}
+
+impl Transaction {
+    /// Writes rows if they still have the version and the fence that were read. [`StoreError::Conflict`] if one of them
+    /// has changed. Then others may be written, and the transaction must be rolled back.
+    pub async fn write(&mut self, writes: &[RowWrite]) -> Result<(), StoreError> {
+        self.execute_all(update(writes)).await
+    }
+}
+
+/// A statement that inserts these records, if there are any.
+pub(in crate::store) fn insert(rows: &[NewRow]) -> Option<Statement<'static>> {
+    let values = rows.iter().map(|row| {
+        [
+            row.product_id.get(),
+            row.key.variant_id.get(),
+            row.key.warehouse_id.get(),
+            row.stock.get(),
+        ]
+    });
+    (!rows.is_empty()).then(|| Statement::new(&INSERT, []).rows(values))
+}
+
+/// A statement that makes these updates, if there are any.
+pub(in crate::store) fn update(writes: &[RowWrite]) -> Option<Statement<'static>> {
+    let statement = match writes {
+        [] => return None,
+        [write] => Statement::new(&WRITE_ROW, of_write(write)),
+        writes => Statement::new(&WRITE_ROWS, []).rows(writes.iter().map(of_write)),
+    };
+    Some(statement.must_write(writes.len()))
+}
+
+/// A statement that notes pruned logs. Each record has its number and the last pruned version. They are sorted by key,
+/// like all writers lock them.
+pub(in crate::store) fn note_pruned(versions: BTreeMap<StockKey, [u64; 2]>) -> Statement<'static> {
+    Statement::new(&NOTE_PRUNED, []).rows(versions.into_values())
+}
+
+/// What is written over a row: its new values, then its number and the version and the fence that were read.
+fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
+    let StockRow {
+        record,
+        fence,
+        held,
+        resident_epoch,
+        ..
+    } = write.row;
+    [
+        record.levels.stock().into(),
+        record.levels.available().into(),
+        record.levels.locked().into(),
+        record.levels.reserved().into(),
+        record.version.into(),
+        fence.into(),
+        held.locked.into(),
+        held.reserved.into(),
+        resident_epoch.into(),
+        // Not used any more, but the table wants both or none.
+        resident_epoch.map(|_| 0).into(),
+        record.id.into(),
+        write.version.into(),
+        write.fence.into(),
+    ]
+}

@@ -1,0 +1,92 @@
+//! Brings the tables up to date, and checks that this version can work with them.
+
+use metrics::gauge;
+
+use super::db::pool::Pool;
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
+use super::db::{migrations, mysql, sqlite};
+use super::{Store, StoreError};
+
+/// Changes nothing. A server that refuses writes refuses this one too.
+const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
+
+/// The migrations that were begun.
+const MIGRATIONS: Sql =
+    Sql::same("SELECT version, description, success + 0 AS done FROM _sqlx_migrations");
+
+/// A migration that was begun.
+struct Begun {
+    version: u64,
+    name: String,
+    is_done: bool,
+}
+
+impl Store {
+    /// Creates or updates the tables, and finishes a migration that was cut off. Several processes may do so at once: the
+    /// others wait for the first one.
+    pub async fn migrate(&self) -> Result<(), StoreError> {
+        let first = match self.check_migrations().await {
+            // A newer version has migrated, and may still be at it.
+            Ok(true) => return Ok(()),
+            Err(error @ StoreError::NewerSchema { .. }) => return Err(error),
+            Err(StoreError::OlderSchema { missing }) => Some(missing),
+            Err(_) => Some(1),
+            Ok(false) => None,
+        };
+        match &self.writers {
+            Pool::MySql(server) => mysql::migrate(&server.pool).await,
+            Pool::Sqlite(pool) => sqlite::migrate(pool, first).await,
+        }
+    }
+
+    /// Whether an instance of this version can work here: the tables are right, and the server accepts writes.
+    ///
+    /// Migrations of newer versions are no reason to refuse, unless their names begin with `breaking`. True if there are any.
+    pub async fn check_schema(&self) -> Result<bool, StoreError> {
+        let is_newer = self.check_migrations().await?;
+        // SQLite would wait for its turn to write.
+        if let Pool::MySql(..) = &self.writers {
+            // Uses a connection for reads, because those for writes may all wait for rows.
+            let mut session = self.readers.session().await?;
+            session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
+            session.back();
+        }
+        Ok(is_newer)
+    }
+
+    async fn check_migrations(&self) -> Result<bool, StoreError> {
+        let found = self.find(Statement::new(&MIGRATIONS, []), begun).await?;
+        let migrator = match &self.writers {
+            Pool::MySql(..) => &migrations::MYSQL,
+            Pool::Sqlite(_) => &migrations::SQLITE,
+        };
+        let known: Vec<_> = migrator
+            .iter()
+            .map(|migration| migration.version.cast_unsigned())
+            .collect();
+        let newer = || found.iter().filter(|it| !known.contains(&it.version));
+        if let Some(Begun { version, name, .. }) =
+            newer().find(|it| it.name.starts_with("breaking"))
+        {
+            return Err(StoreError::NewerSchema {
+                migration: format!("{version} {name}"),
+            });
+        }
+        let is_newer = newer().next().is_some();
+        gauge!("stock_schema_is_newer").set(f64::from(is_newer));
+        let is_done = |version: u64| found.iter().any(|it| it.version == version && it.is_done);
+        match known.iter().find(|version| !is_done(**version)) {
+            Some(&missing) => Err(StoreError::OlderSchema { missing }),
+            None => Ok(is_newer),
+        }
+    }
+}
+
+fn begun(row: &Row) -> Result<Begun, StoreError> {
+    Ok(Begun {
+        version: row.unsigned("version")?,
+        name: row.string("description")?,
+        is_done: row.unsigned("done")? != 0,
+    })
+}

@@ -117,9 +117,10 @@ pub(crate) async fn restricted_users(server: &RedisServer) {
             prefix,
             Expected::Refused("`redlock:fence:{app:"),
         ),
+        ("~app:* +@all", &[], Expected::Refused("the user")),
         (
             "~app:* ~redlock:* +@all",
-            &[],
+            &["--key-prefix", "other:"],
             Expected::Refused("the user"),
         ),
         ("~app:* ~redlock:* +@all", prefix, Expected::Works),

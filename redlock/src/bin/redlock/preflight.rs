@@ -16,9 +16,11 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
     let mut preflight = redlock.preflight().await;
     let locks_some_names = preflight.has_quorum();
-    // With these options, `run` would fail for some names.
-    for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
-        node.ineligible = Some(Cause::Auth);
+    // A prefix says which names the user will lock. Without one, the user's own names may all work.
+    if !options.nodes.key_prefix.is_empty() {
+        for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
+            node.ineligible = Some(Cause::Auth);
+        }
     }
     let quorum = preflight.has_quorum();
     let votes = if locks_some_names && !quorum {

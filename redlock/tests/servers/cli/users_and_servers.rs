@@ -1,4 +1,4 @@
-//! `preflight` passes exactly where `run` works. A refusal ends every wait, and names its cause.
+//! `preflight` passes where `run` works. A refusal ends every wait, and names its cause.
 
 use testkit::RedisServer;
 
@@ -128,11 +128,29 @@ async fn a_user_who_may_load_scripts_but_not_run_eval_can_release_by_force() {
 }
 
 #[tokio::test]
-async fn preflight_says_that_a_user_may_lock_only_some_names() {
+async fn preflight_passes_with_a_warning_for_a_user_who_may_lock_only_some_names() {
     let server = RedisServer::start().await.unwrap();
     let url = user(&server, &["~app:*", "~redlock:*", "&*", "+@all"]).await;
     assert_status(&against(&url, &["run", "app:j", "--", "true"]).await, 0);
-    let refused = against(&url, &["preflight"]).await;
+    assert_status(&against(&url, &["run", "job", "--", "true"]).await, 69);
+
+    let passed = against(&url, &["preflight"]).await;
+    assert_status(&passed, 0);
+    let said = stdout(&passed);
+    assert!(said.starts_with("the only node votes\nwarning:"), "{said}");
+    assert!(said.contains("key prefix"), "{said}");
+
+    let json = stdout(&against(&url, &["preflight", "--json"]).await);
+    let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+    assert_eq!(json["quorum"], true);
+    assert_eq!(json["nodes"][0]["votes"], true);
+}
+
+#[tokio::test]
+async fn preflight_fails_for_a_prefix_that_the_user_may_not_use() {
+    let server = RedisServer::start().await.unwrap();
+    let url = user(&server, &["~app:*", "~redlock:*", "&*", "+@all"]).await;
+    let refused = against(&url, &["preflight", "--key-prefix", "other:"]).await;
     assert_status(&refused, 69);
     let said = stdout(&refused) + &stderr(&refused);
     assert!(!said.contains("no lock can be taken"), "{said}");

@@ -19,6 +19,9 @@ use crate::support::program::STOCK;
 /// The token of the compose file.
 const TOKEN: &str = "for-a-machine-of-ones-own";
 
+/// The token that Prometheus sends.
+const MONITOR_TOKEN: &str = include_str!("../../../config/token");
+
 const SOON: Duration = Duration::from_secs(60);
 
 /// The containers, network, volumes and image of a test. A shell removes them when this value is dropped or the process
@@ -325,6 +328,13 @@ impl Instance {
         serde_json::from_str(&text).unwrap()
     }
 
+    /// The status of `/metrics` for this token. `None` if the instance does not respond.
+    async fn scrape(&self, token: &str) -> Option<u16> {
+        let request = self.http.get(format!("{}/metrics", self.url));
+        let response = request.bearer_auth(token).send().await.ok()?;
+        Some(response.status().as_u16())
+    }
+
     /// Waits until the path has this answer.
     async fn until_get_returns(&self, path: &str, expected: &Value) {
         eventually(SOON, async || {
@@ -375,9 +385,7 @@ async fn compose_brings_up_a_system_that_works() {
         .await
         .unwrap();
     assert_eq!(stranger.status(), 401);
-    let scrape = first.http.get(format!("{}/metrics", first.url));
-    let scrape = scrape.bearer_auth(include_str!("../../../config/token"));
-    assert_eq!(scrape.send().await.unwrap().status(), 200);
+    assert_eq!(first.scrape(MONITOR_TOKEN).await, Some(200));
 
     let record = json!({"product_id": 7, "stock": 10});
     assert_eq!(
@@ -416,4 +424,20 @@ async fn compose_brings_up_a_system_that_works() {
     let status = ["inspect", "--format", "{{.State.ExitCode}}", &containers[0]];
     assert_eq!(project.docker(&status).await, "0", "it ends in good order");
     assert_eq!(second.get("/v1/stocks/1/0").await["locked_stock"], 3);
+
+    assert_own_token_turns_public_ones_off(&project).await;
+}
+
+/// Starts `stock-1` with another `STOCK_API_TOKEN`.
+async fn assert_own_token_turns_public_ones_off(project: &Project) {
+    const OWN_TOKEN: &str = "a-token-that-no-other-machine-has";
+    let args = ["up", "-d", "--no-deps", "stock-1"];
+    let mut up = compose(&project.name, project.context.path(), &args);
+    up.env("STOCK_API_TOKEN", OWN_TOKEN);
+    project.run(up).await;
+    let instance = project.client("stock-1").await;
+    eventually(SOON, async || instance.scrape(OWN_TOKEN).await == Some(200)).await;
+    for public in [TOKEN, MONITOR_TOKEN] {
+        assert_eq!(instance.scrape(public).await, Some(401), "{public}");
+    }
 }

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use anyhow::{Context, ensure};
 
 use crate::command::{announce, cargo, root, run, target};
-use crate::release;
+use crate::recordings;
 
 const CRATES: [&str; 2] = ["redlock", "stock"];
 
@@ -32,7 +32,7 @@ struct Api {
 
 /// Fails if an item of a release is gone or has changed, or if a `public-api.txt` is outdated.
 pub(crate) fn check() -> anyhow::Result<()> {
-    let apis = list(&root(), &target())?;
+    let apis = list()?;
     keeps_releases(&apis)?;
     for api in &apis {
         let file = file_of(api.name);
@@ -48,27 +48,26 @@ pub(crate) fn check() -> anyhow::Result<()> {
 /// `cargo xtask api`: writes each `public-api.txt` anew.
 pub(crate) fn update() -> anyhow::Result<ExitCode> {
     announce("public API");
-    let apis = list(&root(), &target())?;
+    let apis = list()?;
     for api in &apis {
         write(&file_of(api.name), &api.documented)?;
     }
     keeps_releases(&apis).map(|()| ExitCode::SUCCESS)
 }
 
-/// Writes the API of the workspace `source` into the folder of its recording.
-pub(crate) fn record(source: &Path, builds: &Path, folder: &Path) -> anyhow::Result<()> {
-    for api in list(source, builds)? {
-        write(
-            &folder.join(format!("{}-api.txt", api.name)),
-            &api.documented,
-        )?;
+/// Copies the listings of the workspace `source` into the folder of its recording. Its own lint has
+/// checked them.
+pub(crate) fn record(source: &Path, folder: &Path) -> anyhow::Result<()> {
+    for name in CRATES {
+        let listing = read(&source.join(name).join("public-api.txt"))?;
+        write(&folder.join(format!("{name}-api.txt")), &listing)?;
     }
     Ok(())
 }
 
 fn keeps_releases(apis: &[Api]) -> anyhow::Result<()> {
     let mut breaks = Vec::new();
-    for (release, folder) in release::recorded()? {
+    for (release, folder) in recordings::list()? {
         let waived = waivers(&folder)?;
         for Api { name, all, .. } in apis {
             let promised = read(&folder.join(format!("{name}-api.txt")))?;
@@ -98,20 +97,20 @@ fn waivers(folder: &Path) -> anyhow::Result<Lines> {
     Ok(lines)
 }
 
-fn list(source: &Path, builds: &Path) -> anyhow::Result<Vec<Api>> {
+fn list() -> anyhow::Result<Vec<Api>> {
     // `stock` enables every feature of `redlock` that has public items.
     let mut doc = cargo(&["doc", "--quiet", "--lib", "--no-deps"]);
     doc.args(CRATES.iter().flat_map(|name| ["-p", name]));
-    doc.current_dir(source).env("CARGO_TARGET_DIR", builds);
+    doc.env("CARGO_TARGET_DIR", target());
     doc.env("RUSTDOC", root().join("xtask/rustdoc-json.sh"));
     run(doc.env("RUSTDOCFLAGS", "--cap-lints allow --document-hidden-items"))?;
     let api = |name| {
-        let json = fs::read(builds.join(format!("doc/{name}.json")))?;
+        let json = fs::read(target().join(format!("doc/{name}.json")))?;
         let docs = serde_json::from_slice(&json).with_context(|| {
             format!("cannot read {name}.json: `rustdoc-types` must match the version of Rust")
         })?;
-        let metrics = metrics::lines(&source.join(name).join("docs"))?;
-        let others = &metrics | &manifest::lines(source, name)?;
+        let metrics = metrics::lines(&root().join(name).join("docs"))?;
+        let others = &metrics | &manifest::lines(&root(), name)?;
         Ok(Api {
             name,
             documented: &listing::documented(&docs)? | &others,

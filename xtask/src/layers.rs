@@ -17,7 +17,7 @@ struct House {
 const HOUSES: [House; 2] = [REDLOCK, STOCK];
 
 /// Programs have no layers.
-const PROGRAMS: [&str; 1] = ["redlock/src/bin/redlock"];
+const PROGRAMS: [&str; 2] = ["redlock/src/bin/redlock", "xtask/src"];
 
 const REDLOCK: House = House {
     source: "redlock/src",

@@ -11,6 +11,7 @@ mod lint;
 mod needs;
 mod oldest_redis;
 mod python;
+mod recordings;
 mod release;
 mod selection;
 mod setup;

@@ -7,7 +7,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, ensure};
 
 use crate::command::{announce, cargo, root, run, target};
-use crate::{api, setup};
+use crate::{api, recordings, setup};
 
 /// The options of `cargo xtask beside`.
 #[derive(Debug, clap::Args)]
@@ -23,30 +23,11 @@ pub(crate) struct Record {
     release: String,
 }
 
-/// The folder that has a folder for each recorded release.
-fn recordings() -> PathBuf {
-    root().join("tests/releases/recorded")
-}
-
-/// The names and folders of the recorded releases.
-pub(crate) fn recorded() -> anyhow::Result<Vec<(String, PathBuf)>> {
-    let mut releases = Vec::new();
-    for entry in fs::read_dir(recordings()).context("cannot list the recorded releases")? {
-        let entry = entry?;
-        if entry.path().is_dir() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            releases.push((name, entry.path()));
-        }
-    }
-    releases.sort();
-    Ok(releases)
-}
-
 /// Runs the tests in which programs of a release work beside the present ones.
 pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
     let mut releases = options.releases.clone();
     if releases.is_empty() {
-        releases.extend(recorded()?.into_iter().map(|(name, _)| name));
+        releases.extend(recordings::list()?.into_iter().map(|(name, _)| name));
     }
     setup::nextest()?;
     for release in &releases {
@@ -62,23 +43,41 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
 
 /// Records what a release offers, stores and answers. The folder appears only when it is complete.
 pub(crate) fn record(Record { release }: &Record) -> anyhow::Result<ExitCode> {
-    let folder = recordings().join(release);
+    let folder = recordings::folder().join(release);
     ensure!(
         !folder.exists(),
         "{release} is recorded already, and a recording never changes"
     );
     let programs = build(release)?;
-    let draft = tempfile::tempdir_in(recordings().join(".."))?;
-    announce(&format!("the API of {release}"));
-    api::record(&check_out(release)?, &builds(), draft.path())?;
+    let draft = tempfile::tempdir_in(recordings::folder().join(".."))?;
+    announce(&format!("the API and the examples of {release}"));
+    let source = check_out(release)?;
+    api::record(&source, draft.path())?;
+    copy_examples(&source.join("examples"), &draft.path().join("examples"))?;
     announce(&format!("the data and answers of {release}"));
-    // With the features of the whole workspace, the build of the tests is used again.
     run(cargo(&["build", "--workspace", "--all-features"]).args(["--bin", "record"]))?;
     let mut recorder = Command::new(target().join("debug/record"));
     run(recorder.arg(programs).arg(draft.path()))?;
     fs::rename(draft.keep(), &folder)?;
     eprintln!("  recorded in {}", folder.display());
     Ok(ExitCode::SUCCESS)
+}
+
+/// Copies the source of the examples, without their tests and manifests.
+fn copy_examples(from: &Path, to: &Path) -> anyhow::Result<()> {
+    fs::create_dir(to)?;
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        if name == "tests" || name == "Cargo.toml" {
+            continue;
+        }
+        if from.join(&name).is_dir() {
+            copy_examples(&from.join(&name), &to.join(&name))?;
+        } else {
+            fs::copy(from.join(&name), to.join(&name))?;
+        }
+    }
+    Ok(())
 }
 
 /// The build folder of all releases. They share most dependencies.

@@ -18,7 +18,7 @@ fn manager(urls: &[String]) -> Redlock {
 }
 
 #[tokio::test]
-async fn commands_flags_and_variables_of_each_release_are_accepted() -> anyhow::Result<()> {
+async fn commands_flags_defaults_and_variables_of_each_release_stay() -> anyhow::Result<()> {
     Release::check_all(async |release| commands::gone(release, "redlock", program()).await).await
 }
 

@@ -27,3 +27,17 @@ async fn sqlite_and_redis_of_each_release_open_and_get_the_same_answers() -> any
 async fn mariadb_and_redis_of_each_release_open_and_get_the_same_answers() -> anyhow::Result<()> {
     replay(Servers::MariaDb).await
 }
+
+#[tokio::test]
+async fn the_script_uses_each_route_and_field_of_openapi() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let next_release = Release::at(folder.path());
+    conversation::record(&next_release, Servers::Redis, stock()).await?;
+    let missing = conversation::unrecorded(&next_release, Servers::Redis)?;
+    assert!(
+        missing.is_empty(),
+        "the next release would not record these. Add them to tests/releases/src/script.rs:\n{}",
+        missing.join("\n")
+    );
+    Ok(())
+}

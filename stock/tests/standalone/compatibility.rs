@@ -13,7 +13,7 @@ fn stock() -> &'static Path {
 }
 
 #[tokio::test]
-async fn commands_flags_and_variables_of_each_release_are_accepted() -> anyhow::Result<()> {
+async fn commands_flags_defaults_and_variables_of_each_release_stay() -> anyhow::Result<()> {
     Release::check_all(async |release| commands::gone(release, "stock", stock()).await).await
 }
 
@@ -21,6 +21,18 @@ async fn commands_flags_and_variables_of_each_release_are_accepted() -> anyhow::
 async fn the_sqlite_file_of_each_release_opens_and_gets_the_same_answers() -> anyhow::Result<()> {
     Release::check_all(async |release| conversation::replay(release, Servers::None, stock()).await)
         .await
+}
+
+#[tokio::test]
+async fn the_backup_of_each_release_is_restored_and_gets_the_same_answers() -> anyhow::Result<()> {
+    assert!(conversation::has_backup(&Release::named("94fae6b")));
+    Release::check_all(async |release| {
+        if !conversation::has_backup(release) {
+            return Ok(Vec::new());
+        }
+        conversation::replay_backup(release, stock()).await
+    })
+    .await
 }
 
 #[tokio::test]

@@ -1,4 +1,6 @@
-//! The commands, flags and variables of a program, as its help shows them.
+//! The commands, flags, defaults and variables of a program, as its help shows them.
+
+mod defaults;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,6 +17,9 @@ pub const FILE: &str = "commands.json";
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Offer {
     flags: BTreeSet<String>,
+    /// The recordings of cbd55d1 and 171aedf have none.
+    #[serde(default)]
+    defaults: BTreeMap<String, String>,
     variables: BTreeSet<String>,
 }
 
@@ -30,7 +35,7 @@ pub async fn list(name: &str, program: &Path) -> anyhow::Result<BTreeMap<String,
     Ok(found)
 }
 
-/// What the program `name` of a release accepted, and `program` does not.
+/// What the program `name` of a release accepted, and `program` does not, or with another default.
 pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Result<Vec<String>> {
     let mut recorded: BTreeMap<String, Offer> = release.json(FILE)?;
     recorded.retain(|command, _| command.split(' ').next() == Some(name));
@@ -53,10 +58,25 @@ pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Resu
                 gone.push(format!("`{command}` has no flag {flag}"));
             }
         }
+        gone.extend(changed_defaults(&command, &recorded, &shown));
         let variables = recorded.variables.difference(&variables);
         gone.extend(variables.map(|variable| format!("`{command}` has no variable {variable}")));
     }
     Ok(gone)
+}
+
+/// A hidden flag shows no default, so it is left out.
+fn changed_defaults(command: &str, recorded: &Offer, shown: &Offer) -> Vec<String> {
+    let mut changed = Vec::new();
+    for (flag, old) in &recorded.defaults {
+        let new = shown.defaults.get(flag).map_or("", String::as_str);
+        if shown.flags.contains(flag) && !defaults::are_same(old, new) {
+            changed.push(format!(
+                "the default of `{command} {flag}` is `{new}`, and was `{old}`"
+            ));
+        }
+    }
+    changed
 }
 
 async fn ask(program: &Path, command: &str, flags: &[&str]) -> anyhow::Result<Output> {
@@ -91,6 +111,7 @@ fn offer(help: &str) -> Offer {
     };
     Offer {
         flags: flags.map(str::to_owned).collect(),
+        defaults: defaults::read(help),
         variables: words.filter(is_variable).map(str::to_owned).collect(),
     }
 }

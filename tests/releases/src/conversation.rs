@@ -1,16 +1,24 @@
 //! Records what a release of `stock` stores and answers, and replays it.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::differences::differences;
+use crate::openapi::OpenApi;
 use crate::site::{Instance, Servers, Site};
 use crate::{PATIENCE, Release, script};
+
+const OPENAPI: &str = "openapi.json";
+
+/// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
+const BACKUP: &str = "backup.db";
+
+/// A field of cbd55d1 that has an upgrade step in CHANGELOG.md.
+const WAIVED: &str = "GET /v1/room: response 200.batches.requests_by_power_of_two";
 
 /// Fields with times and with prose.
 const VARYING: [&str; 4] = ["created_at", "expires_at", "detail", "title"];
@@ -45,12 +53,29 @@ pub async fn replay(
     stock: &Path,
 ) -> anyhow::Result<Vec<String>> {
     let site = Site::restore(servers, release).await?;
+    replay_on(&site, release, stock).await
+}
+
+/// Restores the backup of a release with `stock`, and repeats the conversation on that database.
+pub async fn replay_backup(release: &Release, stock: &Path) -> anyhow::Result<Vec<String>> {
+    let site = Site::from_backup(&release.path(BACKUP), stock).await?;
+    replay_on(&site, release, stock).await
+}
+
+/// Whether the release can make backups.
+#[must_use]
+pub fn has_backup(release: &Release) -> bool {
+    release.path(BACKUP).exists()
+}
+
+async fn replay_on(site: &Site, release: &Release, stock: &Path) -> anyhow::Result<Vec<String>> {
+    let has_redis = site.servers() != Servers::None;
     let mut instance = None;
     let mut varying = Vec::new();
     let mut found = Vec::new();
-    for line in release.lines(&file(servers))? {
+    for line in release.lines(&file(site.servers()))? {
         match line {
-            Line::Start { start, .. } if start == "resident" && servers == Servers::None => break,
+            Line::Start { start, .. } if start == "resident" && !has_redis => break,
             Line::Start { start, as_stored } => {
                 drop(instance.take());
                 site.forget_leases().await?;
@@ -62,80 +87,111 @@ pub async fn replay(
             }
             Line::Exchange { request, answer } => {
                 let instance = instance.as_ref().context("no instance was started")?;
-                let text = |name| request[name].as_str().unwrap_or_default();
-                let place = format!("{} {}: answer", text("method"), text("path"));
-                let present = instance.ask(&request).await?;
-                found.extend(differences(&place, &answer, &present, &varying));
+                let present = ask(site, stock, instance, &request).await?;
+                let varying = [&varying[..], &texts(&request["varying"])].concat();
+                found.extend(differences(&place(&request), &answer, &present, &varying));
             }
         }
     }
     let instance = instance.context("the conversation is empty")?;
-    let present = routes(&instance.expect(&script::get("/openapi.json")).await?);
-    let recorded = routes(&release.json("openapi.json")?);
-    found.extend(
-        recorded
-            .difference(&present)
-            .map(|it| format!("{it} is gone")),
-    );
+    found.extend(no_longer_described(release, &instance).await?);
     Ok(found)
 }
 
-/// Each method of each path, alone and with each of its query parameters and headers.
-fn routes(openapi: &Value) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    for (path, methods) in openapi["paths"].as_object().into_iter().flatten() {
-        for (method, operation) in methods.as_object().into_iter().flatten() {
-            let route = format!("{} {path}", method.to_uppercase());
-            let parameters = operation["parameters"].as_array().into_iter().flatten();
-            let parameters = parameters.filter(|parameter| parameter["in"] != "path");
-            found.extend(parameters.map(|it| format!("{route} with {}", it["name"])));
-            found.insert(route);
+async fn ask(
+    site: &Site,
+    stock: &Path,
+    instance: &Instance,
+    request: &Value,
+) -> anyhow::Result<Value> {
+    if request.get("arguments").is_some() {
+        site.ask(stock, request).await
+    } else {
+        instance.ask(request).await
+    }
+}
+
+/// Names the answer to a request in a difference.
+fn place(request: &Value) -> String {
+    match (request["method"].as_str(), request["path"].as_str()) {
+        (Some(method), Some(path)) => format!("{method} {path}: answer"),
+        _ => format!("stock {}: answer", texts(&request["arguments"]).join(" ")),
+    }
+}
+
+fn texts(array: &Value) -> Vec<&str> {
+    let items = array.as_array().into_iter().flatten();
+    items.filter_map(Value::as_str).collect()
+}
+
+/// The routes and fields in the OpenAPI of the release that the instance does not describe.
+async fn no_longer_described(
+    release: &Release,
+    instance: &Instance,
+) -> anyhow::Result<Vec<String>> {
+    let present = OpenApi(instance.expect(&script::get("/openapi.json")).await?);
+    let recorded = OpenApi(release.json(OPENAPI)?);
+    let mut gone = &recorded.promises() - &present.promises();
+    gone.remove(WAIVED);
+    Ok(gone.iter().map(|it| format!("{it} is gone")).collect())
+}
+
+/// The routes and fields in the OpenAPI of a recording that its conversation does not use.
+pub fn unrecorded(release: &Release, servers: Servers) -> anyhow::Result<Vec<String>> {
+    let mut exchanges = Vec::new();
+    for line in release.lines(&file(servers))? {
+        if let Line::Exchange { request, answer } = line {
+            exchanges.push((request, answer));
         }
     }
-    found
+    let unused = OpenApi(release.json(OPENAPI)?).unused(&exchanges);
+    Ok(unused.into_iter().collect())
 }
 
 /// Stores data with the `stock` of a release, and records its answers about that data.
 pub async fn record(release: &Release, servers: Servers, stock: &Path) -> anyhow::Result<()> {
     let site = Site::start(servers).await?;
-    let (offer, cursor) = fill(&site, stock).await?;
+    let cursor = fill(&site, stock).await?;
     site.save(release).await?;
-    release.write_lines("openapi.json", &[&offer.openapi])?;
+    if servers != Servers::MariaDb {
+        let backup = release.path(BACKUP).display().to_string();
+        site.expect(stock, &["backup", &backup]).await?;
+    }
 
     // The conversation begins as a replay does: with the saved files.
     let site = Site::restore(servers, release).await?;
+    let export = site.expect(stock, &["export"]).await?;
     let mut lines = Vec::new();
     for (repository, as_stored, requests) in [
         ("redlock", true, script::questions(&cursor)),
-        ("redlock", false, script::changes()),
+        ("redlock", false, script::changes(&export)),
         ("resident", false, script::about_residents()),
     ] {
         site.forget_leases().await?;
         let instance = site.serve(stock, &["--repository", repository]).await?;
         let start = repository.to_owned();
         lines.push(Line::Start { start, as_stored });
-        for request in offer.fit(requests) {
-            let answer = instance.ask(&request).await?;
+        for request in requests {
+            let answer = ask(&site, stock, &instance, &request).await?;
             lines.push(Line::Exchange { request, answer });
         }
+        let openapi = instance.expect(&script::get("/openapi.json")).await?;
+        release.write_lines(OPENAPI, &[openapi])?;
     }
     release.write_lines(&file(servers), &lines)
 }
 
-/// Stores the data. Returns what the release offers, and a cursor from the middle of the log.
-async fn fill(site: &Site, stock: &Path) -> anyhow::Result<(Offer, String)> {
+/// Stores the data. Returns a cursor from the middle of the log.
+async fn fill(site: &Site, stock: &Path) -> anyhow::Result<String> {
     let instance = site.serve(stock, &[]).await?;
-    let openapi = instance.expect(&script::get("/openapi.json")).await?;
-    let offer = Offer { openapi };
-    offer.store(&instance, script::pruned()).await?;
+    store(&instance, &script::pruned()).await?;
     // The command takes whole seconds.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
     let prune = ["logs", "prune", "--before", &now];
-    let pruned = site.run(stock, &prune).await?;
-    ensure!(pruned.status.success(), "{pruned:?}");
+    site.expect(stock, &prune).await?;
 
-    offer.store(&instance, script::before_cursor()).await?;
+    store(&instance, &script::before_cursor()).await?;
     let has_expired = async || {
         let holds = instance.get("/v1/orders/expired/holds").await;
         holds.is_ok_and(|holds| holds["body"]["items"][0]["state"] == "expired")
@@ -143,53 +199,20 @@ async fn fill(site: &Site, stock: &Path) -> anyhow::Result<(Offer, String)> {
     testkit::eventually(PATIENCE, has_expired).await;
     let changes = instance.get("/v1/changes").await?;
     let cursor = changes["body"]["next_cursor"].as_str().unwrap_or_default();
-    offer.store(&instance, script::after_cursor()).await?;
+    store(&instance, &script::after_cursor()).await?;
+    store(&instance, &script::with_skus()).await?;
     drop(instance);
 
     site.forget_leases().await?;
     let flags = ["--repository", "resident", "--resident-lag", "600"];
     let instance = site.serve(stock, &flags).await?;
-    offer.store(&instance, script::waiting()).await?;
-    Ok((offer, cursor.to_owned()))
+    store(&instance, &script::waiting()).await?;
+    Ok(cursor.to_owned())
 }
 
-/// What a release describes. Its refusal of anything else is no promise.
-struct Offer {
-    openapi: Value,
-}
-
-impl Offer {
-    /// The requests without the routes, parameters and fields that the release does not have.
-    fn fit(&self, mut requests: Vec<Value>) -> Vec<Value> {
-        let description = self.openapi.to_string();
-        requests.retain(|request| {
-            let path = request["path"].as_str().unwrap_or_default();
-            let (path, query) = path.split_once('?').unwrap_or((path, ""));
-            let subject = path.split('/').nth(2).unwrap_or_default();
-            let mut names = query.split('&').filter_map(|pair| pair.split_once('='));
-            description.contains(&format!("\"/v1/{subject}"))
-                && names.all(|(name, _)| description.contains(&format!("\"name\":\"{name}\"")))
-        });
-        let schemas = self.openapi["components"]["schemas"].as_object();
-        let bodies = schemas
-            .into_iter()
-            .flatten()
-            .map(|(_, it)| &it["properties"]);
-        // Answers have a `version` in every release, so only the schemas of requests count.
-        let bodies: Vec<_> = bodies.filter(|it| it.get("id").is_none()).collect();
-        for body in requests
-            .iter_mut()
-            .filter_map(|it| it.get_mut("body")?.as_object_mut())
-        {
-            body.retain(|field, _| bodies.iter().any(|it| it.get(field).is_some()));
-        }
-        requests
+async fn store(instance: &Instance, requests: &[Value]) -> anyhow::Result<()> {
+    for request in requests {
+        instance.expect(request).await?;
     }
-
-    async fn store(&self, instance: &Instance, requests: Vec<Value>) -> anyhow::Result<()> {
-        for request in self.fit(requests) {
-            instance.expect(&request).await?;
-        }
-        Ok(())
-    }
+    Ok(())
 }

@@ -14,6 +14,7 @@ pub mod conversation;
 mod differences;
 pub mod keys;
 pub mod locks;
+mod openapi;
 pub mod programs;
 mod release;
 pub mod script;

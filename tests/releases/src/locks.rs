@@ -19,7 +19,7 @@ const CONVERSATION: &str = "lock-conversation.jsonl";
 
 /// The name of an exclusive lock that is held.
 pub const HELD: &str = "held";
-/// The name of a lock with readers and a waiting writer, if the release has shared locks.
+/// The name of a lock with readers and a waiting writer. cbd55d1 has none.
 pub const READ: &str = "read";
 /// The name of a free lock. Its counter is far ahead of the clock.
 pub const FREE: &str = "free";
@@ -27,7 +27,7 @@ pub const FREE: &str = "free";
 pub const AHEAD: u64 = 4_000_000_000_000_000;
 
 /// Fields that depend on the server, the time, or the wording of a message.
-const VARYING: [&str; 10] = [
+const VARYING: [&str; 11] = [
     "clock_ahead_ms",
     "message",
     "node",
@@ -36,8 +36,41 @@ const VARYING: [&str; 10] = [
     "run_id",
     "ttl_ms",
     "uptime_seconds",
+    "used_memory",
     "version",
     "warnings",
+];
+
+/// The commands with which a release is recorded. A new command or field belongs here.
+const COMMANDS: &[&str] = &[
+    "preflight --json",
+    "inspect held --json",
+    "inspect free --json",
+    "inspect read --json",
+    "inspect data --json",
+    "inspect data --include-data --json",
+    "list --json",
+    "list render: --json",
+    "watch held --json",
+    "watch free --json",
+    "run -r held --wait 0 --json -- true",
+    "run -r held --ttl never -- true",
+    "run held --shared --wait 0 --json -- true",
+    "run held --if-held skip --json -- false",
+    "run -r read --wait 0 --json -- true",
+    "run read --shared --wait 0 -- true",
+    "run data --if-held skip --wait 0 --json -- true",
+    "run render --slots 1 --wait 0 --json -- true",
+    "run render --slots 2 -- printenv REDLOCK_SLOT",
+    "run render --slots 65 -- true",
+    "release data --force --json",
+    "release held --json",
+    "release held --force --json",
+    "run -r held --wait 0 -- false",
+    "run -r held --wait 0 -- no-such-program",
+    "run -r held --wait 0 -- /",
+    "run held --shared -- true",
+    "run -r free -- printenv REDLOCK_FENCE",
 ];
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -70,23 +103,8 @@ pub async fn record(release: &Release, folder: &Path) -> anyhow::Result<()> {
     let (redlock, reader) = (folder.join("redlock"), folder.join("reader"));
     release.write_lines(KEYS, &take_locks(&redlock, &reader).await?)?;
     let node = restore(release).await?;
-    let mut commands = vec![
-        "preflight --json",
-        "inspect held --json",
-        "inspect free --json",
-        "run -r held --wait 0 --json -- true",
-        "run -r held --ttl never -- true",
-        "release held --json",
-        "release held --force --json",
-        "run -r held --wait 0 -- false",
-        "run -r held --wait 0 -- no-such-program",
-        "run -r free -- printenv REDLOCK_FENCE",
-    ];
-    if reader.exists() {
-        commands.push("run -r read --wait 0 --json -- true");
-    }
     let mut exchanges = Vec::new();
-    for command in commands {
+    for command in COMMANDS {
         let arguments: Vec<_> = command.split(' ').map(str::to_owned).collect();
         let answer = ask(&redlock, &node, &arguments).await?;
         exchanges.push(Exchange { arguments, answer });
@@ -103,35 +121,51 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
     ensure!(free.token()? > AHEAD, "{counter} is not the counter");
     free.release().await;
 
-    let mut holders = vec![Holder::exclusive(redlock, &urls, HELD)?];
-    if reader.exists() {
-        holders.push(Holder::shared(reader, &urls, READ)?);
-        holders.push(Holder::shared(reader, &urls, READ)?);
-    }
+    node.command(&["SET", "data", "of another program"]).await?;
+    let mut holders = vec![
+        Holder::exclusive(redlock, &urls, HELD)?,
+        Holder::exclusive(redlock, &urls, "render:0")?,
+        Holder::shared(reader, &urls, READ)?,
+        Holder::shared(reader, &urls, READ)?,
+    ];
     for holder in &mut holders {
         holder.token()?;
     }
-    if reader.exists() {
-        holders.push(Holder::exclusive(redlock, &urls, READ)?);
-        let has_mark = async || !node.keys("redlock:wanted:*").await.is_empty();
-        testkit::eventually(PATIENCE, has_mark).await;
-    }
+    holders.push(Holder::exclusive(redlock, &urls, READ)?);
+    let has_mark = async || !node.keys("redlock:wanted:*").await.is_empty();
+    testkit::eventually(PATIENCE, has_mark).await;
     keys::dump(&node, "*", 600_000).await
 }
 
-/// The exit status, and each line of JSON in the output.
+/// The exit status, and each line of JSON in the output. `watch` does not end, so it gives its first line.
 async fn ask(redlock: &Path, node: &RedisServer, arguments: &[String]) -> anyhow::Result<Value> {
     let mut command = command(redlock, &[node.url()]);
     command.args(arguments);
+    if arguments[0] == "watch" {
+        let mut watcher = Process::spawn(command.stdout(Stdio::piped()))?;
+        let state: Value = serde_json::from_str(&first_line(&mut watcher)?)?;
+        return Ok(json!({ "stdout": [state] }));
+    }
     let output = programs::output(command).await?;
     let lines = |bytes: &[u8]| -> Vec<Value> {
         let lines = bytes.split(|byte| *byte == b'\n');
         lines
-            .filter_map(|line| serde_json::from_slice(line).ok())
+            .filter_map(|line| serde_json::from_slice::<Value>(line).ok())
+            // Warnings depend on the load of the machine.
+            .filter(|line| line["event"] != "warning")
             .collect()
     };
     let (stdout, stderr) = (lines(&output.stdout), lines(&output.stderr));
     Ok(json!({"status": output.status.code(), "stdout": stdout, "stderr": stderr}))
+}
+
+/// Blocks until the process has printed a line.
+fn first_line(process: &mut Process) -> anyhow::Result<String> {
+    let output = process
+        .take_output()
+        .context("the output was read before")?;
+    let line = BufReader::new(output).lines().next();
+    Ok(line.context("the process has printed nothing")??)
 }
 
 /// The command `redlock` on nodes that vote at once.
@@ -172,9 +206,8 @@ impl Holder {
 
     /// Blocks until the process has the lock, and returns its token. Call it once.
     pub fn token(&mut self) -> anyhow::Result<u64> {
-        let output = self.0.take_output().context("the token was read before")?;
-        let line = BufReader::new(output).lines().next();
-        Ok(line.context("the process did not get the lock")??.parse()?)
+        let line = first_line(&mut self.0).context("the process did not get the lock")?;
+        Ok(line.parse()?)
     }
 
     /// Lets the process release the lock, and waits for its end.

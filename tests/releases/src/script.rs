@@ -1,4 +1,11 @@
 //! The requests with which a release of `stock` is recorded. A new route or field belongs here.
+//!
+//! A request with `arguments` is a command of `stock`, which runs beside the instance.
+
+mod files;
+mod monitoring;
+mod orders;
+mod scopes;
 
 use serde_json::{Value, json};
 
@@ -9,6 +16,11 @@ const LARGEST: u64 = (1 << 53) - 1;
 #[must_use]
 pub fn get(path: &str) -> Value {
     json!({"method": "GET", "path": path})
+}
+
+/// A `POST` with this body.
+pub fn post(path: &str, body: impl Into<Value>) -> Value {
+    json!({"method": "POST", "path": path, "body": body.into()})
 }
 
 /// A request that creates the record `VARIANT/WAREHOUSE`.
@@ -22,7 +34,7 @@ pub fn create(record: &str, product_id: u64, stock: u64) -> Value {
 #[must_use]
 pub fn change(id: &str, route: &str, quantity: u64) -> Value {
     let body = json!({"request_id": id, "quantity": quantity});
-    json!({"method": "POST", "path": format!("/v1/stocks/{route}"), "body": body})
+    post(&format!("/v1/stocks/{route}"), body)
 }
 
 /// The same for an order.
@@ -42,12 +54,31 @@ pub fn basket(id: &str, operation: &str, order: &str, lines: &[(u64, u64)]) -> V
     };
     let lines: Vec<_> = lines.iter().map(line).collect();
     let body = json!({"request_id": id, "operations": lines});
-    json!({"method": "POST", "path": "/v1/operations", "body": body})
+    post("/v1/operations", body)
 }
 
 /// The request with one more field in its body.
 pub fn with(mut request: Value, field: &str, value: impl Into<Value>) -> Value {
     request["body"][field] = value.into();
+    request
+}
+
+fn with_header(mut request: Value, name: &str, value: &str) -> Value {
+    request["headers"][name] = value.into();
+    request
+}
+
+/// The request with its id in a header, and not in its body.
+fn keyed(mut request: Value) -> Value {
+    let body = request["body"].as_object_mut();
+    let id = body.and_then(|body| body.remove("request_id"));
+    request["headers"]["Idempotency-Key"] = id.into();
+    request
+}
+
+/// These fields of the answer may have any value of the recorded type.
+fn varying(mut request: Value, fields: &[&str]) -> Value {
+    request["varying"] = fields.into();
     request
 }
 
@@ -102,6 +133,11 @@ pub(crate) fn after_cursor() -> Vec<Value> {
     ]
 }
 
+/// Stored then: records with SKUs, and whole orders.
+pub(crate) fn with_skus() -> Vec<Value> {
+    [vec![orders::catalog()], orders::stored()].concat()
+}
+
 /// Stored last, with resident records. At least the last orders wait in Redis.
 pub(crate) fn waiting() -> Vec<Value> {
     vec![
@@ -114,6 +150,7 @@ pub(crate) fn waiting() -> Vec<Value> {
         order("waiting-reserve", "10/0/reserve", 5, "waiting-basket"),
         order("waiting-deduct", "10/0/deduct", 2, "waiting-basket"),
         change("waiting-add", "10/0/add", 7),
+        orders::lock("waiting-order", &[orders::line("KEY", 6)]),
         order("waiting-1", "9/0/lock", 2, "waiting-1"),
         lasting(order("waiting-2", "9/0/lock", 3, "waiting-2")),
     ]
@@ -134,22 +171,26 @@ pub(crate) fn questions(cursor: &str) -> Vec<Value> {
         "/v1/stocks/1/5/logs?limit=2&cursor=4",
         "/v1/requests/basket-lock",
         "/v1/requests/pruned-lock",
-        "/v1/changes",
-        &format!("/v1/changes?after={cursor}"),
-        &format!("/v1/changes?after={}", pruned().len()),
-        "/v1/changes?after=1",
     ];
     let orders = [
         "open", "long", "paid", "shipped", "expired", "basket", "pruned",
     ];
     let holds = orders.map(|order| get(&format!("/v1/orders/{order}/holds")));
     let repeats = [vec![create("1/0", 7, 100)], before_cursor(), after_cursor()].concat();
-    [reads.map(get).to_vec(), holds.to_vec(), repeats, refusals()].concat()
+    [
+        reads.map(get).to_vec(),
+        holds.to_vec(),
+        monitoring::questions(cursor),
+        repeats,
+        refusals(),
+        orders::questions(),
+        scopes::questions(),
+        vec![files::export()],
+    ]
+    .concat()
 }
 
 fn refusals() -> Vec<Value> {
-    let mut stranger = get("/v1/stocks/1/0");
-    stranger["headers"] = json!({"Authorization": "Bearer wrong"});
     vec![
         order("open-lock", "1/0/lock", 4, "open"),
         change("refused", "3/0/lock", 5),
@@ -164,15 +205,20 @@ fn refusals() -> Vec<Value> {
         change("refused", "3/0/steal", 1),
         change("refused", "9/0/lock", 1),
         basket("refused", "lock", "refused", &[(1, 1), (3, 5)]),
+        create("2/0", 8, 50),
         get("/v1/stocks/4/0"),
         get("/v1/stocks?limit=0"),
         json!({"method": "DELETE", "path": "/v1/stocks/1/0"}),
-        stranger,
+        with_header(get("/v1/stocks/1/0"), "Authorization", "Bearer wrong"),
     ]
 }
 
-/// They change the stored data.
-pub(crate) fn changes() -> Vec<Value> {
+/// They change the stored data. `export` is what `stock export` has printed for that data.
+pub(crate) fn changes(export: &str) -> Vec<Value> {
+    [files::changes(export), single_changes(), orders::changes()].concat()
+}
+
+fn single_changes() -> Vec<Value> {
     vec![
         create("4/0", 8, 10),
         order("new-reserve", "1/0/reserve", 4, "long"),
@@ -196,11 +242,15 @@ pub(crate) fn about_residents() -> Vec<Value> {
         "/v1/stocks/10/0/logs",
         "/v1/orders/waiting-2/holds",
         "/v1/orders/waiting-basket/holds",
+        "/v1/orders/waiting-order/holds",
     ];
     let last = vec![
         order("waiting-paid", "9/0/reserve", 3, "waiting-2"),
         get("/v1/stocks/9/0/logs"),
+        orders::whole("waiting-order", "reserve"),
+        get("/v1/stocks/11/0/logs"),
         get("/v1/stocks"),
+        orders::creation_by_sku(),
     ];
     [reads.map(get).to_vec(), waiting(), last].concat()
 }

@@ -1,23 +1,27 @@
 //! A database and a Redis, on which instances of `stock` of any version run.
 
+mod instance;
+
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
 use testkit::{Port, Process, RedisServer, SqlServer};
 
+pub use self::instance::Instance;
 use crate::{PATIENCE, Release, keys, programs};
 
 const TOKEN: &str = "a-token-for-this-check-only";
 
-/// The headers that are a part of an answer.
-const HEADERS: [&str; 3] = ["content-type", "stock-request-id", "stock-replayed"];
+/// The scopes of which each instance has a token.
+pub(crate) const SCOPES: [&str; 4] = ["read", "order", "monitor", "admin"];
 
 /// The servers of a [`Site`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +94,15 @@ impl Site {
         Ok(site)
     }
 
+    /// Starts without servers, on the database that `stock restore` makes of a backup.
+    pub async fn from_backup(backup: &Path, stock: &Path) -> anyhow::Result<Self> {
+        let site = Self::start(Servers::None).await?;
+        // SQLite may write files beside the one that it reads.
+        fs::copy(backup, site.folder.path().join("backup.db"))?;
+        site.expect(stock, &["restore", "backup.db"]).await?;
+        Ok(site)
+    }
+
     /// Writes the data into a recording. No instance may run.
     pub async fn save(&self, release: &Release) -> anyhow::Result<()> {
         let residents = keys::dump(self.redis()?, "product_stock:resident:*", 60_000).await?;
@@ -124,6 +137,12 @@ impl Site {
         format!("{}-redis.jsonl", self.servers.database())
     }
 
+    /// Its servers.
+    #[must_use]
+    pub fn servers(&self) -> Servers {
+        self.servers
+    }
+
     /// Its Redis.
     pub fn redis(&self) -> anyhow::Result<&RedisServer> {
         self.redis.as_ref().context("this site has no Redis")
@@ -156,6 +175,29 @@ impl Site {
         programs::output(command).await
     }
 
+    /// Runs a command that must succeed, and returns what it prints.
+    pub async fn expect(&self, stock: &Path, arguments: &[&str]) -> anyhow::Result<String> {
+        let output = self.run(stock, arguments).await?;
+        ensure!(output.status.success(), "stock {arguments:?}: {output:?}");
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// Runs a request of the script with `arguments`, and perhaps `input`. The answer has `status`,
+    /// and with `prints_csv` also `rows`.
+    pub(crate) async fn ask(&self, stock: &Path, request: &Value) -> anyhow::Result<Value> {
+        let input = self.folder.path().join("input");
+        fs::write(&input, request["input"].as_str().unwrap_or_default())?;
+        let mut command = self.command(stock);
+        command.args(Vec::<String>::deserialize(&request["arguments"])?);
+        command.stdin(File::open(input)?);
+        let output = programs::output(command).await?;
+        let mut answer = json!({"status": output.status.code()});
+        if request["prints_csv"] == true {
+            answer["rows"] = rows(&output.stdout)?.into();
+        }
+        Ok(answer)
+    }
+
     /// Runs a statement on its MariaDB.
     pub async fn execute(&self, statement: &str) -> anyhow::Result<()> {
         let sql = self.sql.as_ref().context("this site has no MariaDB")?;
@@ -180,6 +222,8 @@ impl Site {
         let mut command = self.command(stock);
         command.args(["serve", "--bind", &port.addr().to_string()]);
         command.args(flags).env("STOCK_API_TOKEN", TOKEN);
+        let tokens = SCOPES.map(|scope| format!("{scope}:{}", token_of(scope)));
+        command.env("STOCK_TOKENS", tokens.join(","));
         let file = File::create(&log)?;
         command.stdout(file.try_clone()?).stderr(file);
         // reqwest needs a TLS provider, even for plain HTTP.
@@ -212,55 +256,26 @@ impl Site {
     }
 }
 
-/// A running `stock serve`. It is killed when it is dropped.
-#[derive(Debug)]
-pub struct Instance {
-    process: Process,
-    client: reqwest::Client,
-    port: Port,
+/// The token with this scope.
+pub(crate) fn token_of(scope: &str) -> String {
+    format!("{scope}-token-for-this-check")
 }
 
-impl Instance {
-    /// Sends a request with `method`, `path`, and perhaps `headers` and `body`. The answer has
-    /// `status`, `headers` and `body`.
-    pub async fn ask(&self, request: &Value) -> anyhow::Result<Value> {
-        let text = |name| request[name].as_str().context(name);
-        let url = format!("http://{}{}", self.port.addr(), text("path")?);
-        let mut call = self.client.request(text("method")?.parse()?, url);
-        if request["headers"].get("Authorization").is_none() {
-            call = call.bearer_auth(TOKEN);
-        }
-        for (name, value) in request["headers"].as_object().into_iter().flatten() {
-            call = call.header(name, value.as_str().context("a header is no text")?);
-        }
-        if let Some(body) = request.get("body") {
-            call = call.json(body);
-        }
-        let response = call.send().await?;
-        let mut headers = Map::new();
-        for name in HEADERS {
-            if let Some(value) = response.headers().get(name) {
-                headers.insert(name.to_owned(), value.to_str()?.into());
-            }
-        }
-        let status = response.status().as_u16();
-        let text = response.text().await?;
-        let body = serde_json::from_str(&text).unwrap_or(Value::String(text));
-        Ok(json!({"status": status, "headers": headers, "body": body}))
+/// The rows of a CSV file, as objects with a field for each position. So a file may gain columns at
+/// its end.
+fn rows(file: &[u8]) -> anyhow::Result<Vec<Map<String, Value>>> {
+    let mut reader = csv::ReaderBuilder::new();
+    let mut rows = Vec::new();
+    for row in reader.has_headers(false).from_reader(file).into_records() {
+        let row = row?;
+        let cells = row.iter().enumerate();
+        rows.push(
+            cells
+                .map(|(column, cell)| (column.to_string(), cell.into()))
+                .collect(),
+        );
     }
-
-    /// Sends a `GET`.
-    pub async fn get(&self, path: &str) -> anyhow::Result<Value> {
-        self.ask(&json!({"method": "GET", "path": path})).await
-    }
-
-    /// Sends a request that must succeed, and returns the body of its answer.
-    pub async fn expect(&self, request: &Value) -> anyhow::Result<Value> {
-        let mut answer = self.ask(request).await?;
-        let is_done = answer["status"] == 200 || answer["status"] == 201;
-        ensure!(is_done, "{request} was refused: {answer}");
-        Ok(answer["body"].take())
-    }
+    Ok(rows)
 }
 
 /// What the database stores for a list of one lock node.

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use futures_util::future::try_join_all;
-use releases::script::{change, create, get, order, with};
+use releases::script::{change, create, get, order, post, with};
 use releases::site::{Instance, Servers, Site};
 use releases::{PATIENCE, programs};
 use serde_json::{Value, json};
@@ -129,10 +129,6 @@ async fn waiting_resident_orders_survive_an_upgrade_and_a_rollback() -> anyhow::
     assert_eq!(record["available_stock"], 0);
     assert_eq!(record["locked_stock"], 10);
     Ok(())
-}
-
-fn post(path: &str, body: impl Into<Value>) -> Value {
-    json!({"method": "POST", "path": path, "body": body.into()})
 }
 
 /// One request of each kind that the release does not know. Only the order `unpaid` keeps locked units.

@@ -25,7 +25,6 @@ use crate::service::app::App;
 use crate::service::problem::Problem;
 use crate::store::changes::ChangeCursor;
 
-
 /// How long a request waits for changes at most.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, InPath, RecordPath};
+use super::input::{Body, CheckedInUrl, InPath, RecordPath};
 use super::lines::each_line;
 use super::numbers::{IdInput, Number, optional_id};
 use crate::inventory::{self, Created};
@@ -25,6 +25,10 @@ pub(super) struct NewRecord {
     product_id: Number,
     /// Number of units. All of them are available.
     stock: Number,
+}
+
+impl CheckedInUrl for NewRecord {
+    const FIELDS: &[&str] = &["product_id", "stock"];
 }
 
 /// Create a record
@@ -59,6 +63,10 @@ pub(super) async fn put_record(
 pub(super) struct NewRecords {
     #[schema(min_items = 1, max_items = 1000)]
     records: Vec<RecordLine>,
+}
+
+impl CheckedInUrl for NewRecords {
+    const FIELDS: &[&str] = &["variant_id", "warehouse_id", "product_id", "stock"];
 }
 
 /// One of several new records. It needs `sku`, `variant_id`, or both.

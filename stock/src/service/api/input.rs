@@ -1,8 +1,8 @@
 //! Parses requests: bodies, paths and parameters. The types for paths and parameters also describe them in OpenAPI.
 
 mod body;
-mod fields;
 mod idempotency_key;
+mod url_fields;
 
 use axum::extract::{FromRequestParts, Path, Query};
 use axum::http::request::Parts;
@@ -12,6 +12,7 @@ use utoipa::IntoParams;
 
 pub(super) use self::body::Body;
 pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
+pub(super) use self::url_fields::CheckedInUrl;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;
 use crate::service::problem::Problem;

@@ -9,7 +9,7 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answer::{Changed, Records};
-use super::input::{Body, IdempotencyKey, InPath, RecordPath, SentKeys};
+use super::input::{Body, CheckedInUrl, IdempotencyKey, InPath, RecordPath, SentKeys};
 use super::lines::{NamedSkus, each_line, record_name, resolve};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation::OperationName;
@@ -95,6 +95,17 @@ operation! {
     }
 }
 
+impl CheckedInUrl for NewOperation {
+    const FIELDS: &[&str] = &[
+        "request_id",
+        "quantity",
+        "order_id",
+        "expires_in",
+        "version",
+        "expected_stock",
+    ];
+}
+
 operation! {
     /// One of several operations. It needs either `sku` or `variant_id`.
     Part {
@@ -145,6 +156,21 @@ pub(super) struct Batch {
     /// Carried out in this order.
     #[schema(min_items = 1, max_items = 1000)]
     operations: Vec<Part>,
+}
+
+impl CheckedInUrl for Batch {
+    const FIELDS: &[&str] = &[
+        "request_id",
+        "operations",
+        "variant_id",
+        "warehouse_id",
+        "operation",
+        "quantity",
+        "order_id",
+        "expires_in",
+        "version",
+        "expected_stock",
+    ];
 }
 
 /// Change a record

@@ -55,17 +55,14 @@ async fn fields_in_the_url_are_refused_and_other_parameters_are_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_route_ignores_a_field_in_the_url() {
+async fn each_route_refuses_a_value_in_the_url_that_its_body_lacks() {
     let running = shop().await;
     for (path, fields) in [
-        (LOCK, &["request_id", "reason", "reference", "keep"][..]),
-        ("/v1/operations", &["sku", "quantity", "reason"]),
-        ("/v1/stocks", &["sku", "warehouse_id", "stock"]),
-        (
-            "/v1/orders/1/lock",
-            &["expires_in", "keep", "warehouse_ids"],
-        ),
-        ("/v1/orders/1/release", &["reason", "reference"]),
+        (LOCK, &["request_id", "version", "expected_stock"][..]),
+        ("/v1/operations", &["variant_id", "quantity", "operation"]),
+        ("/v1/stocks", &["product_id", "warehouse_id", "stock"]),
+        ("/v1/orders/1/lock", &["expires_in", "quantity"]),
+        ("/v1/orders/1/release", &["request_id"]),
         ("/v1/orders/1/extend", &["expires_in"]),
     ] {
         for field in fields {
@@ -74,6 +71,70 @@ async fn no_route_ignores_a_field_in_the_url() {
             refused.is_problem(422, "invalid_request");
             assert_says(&refused, &[&format!("the URL has `{field}`")]);
         }
+    }
+}
+
+fn basket_of_orders(first: &str, second: &str) -> serde_json::Value {
+    let line =
+        |order| json!({"variant_id": 1, "operation": "lock", "quantity": 1, "order_id": order});
+    json!({"operations": [line(first), line(second)]})
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_url_may_repeat_values_of_the_body() {
+    let running = shop().await;
+    let client = &running.client;
+    let body = json!({"request_id": "a+b", "quantity": 1.0, "order_id": "7", "expires_in": 60});
+    let path = format!("{LOCK}?request_id=a%2Bb&quantity=1&order_id=7&expires_in=60&version=");
+    client.post(&path, body).await.ok();
+    let path = "/v1/operations?order_id=8&variant_id=1";
+    client.post(path, basket_of_orders("8", "8")).await.ok();
+    let path = "/v1/operations?order_id=8&order_id=9";
+    client.post(path, basket_of_orders("8", "9")).await.ok();
+    let request = client.ask(Method::POST, &format!("{LOCK}?request_id=k"));
+    let request = request.header("idempotency-key", "k");
+    let sent = request.json(&json!({"quantity": 1})).send();
+    Answer::of(sent.await.unwrap()).await.ok();
+    assert_eq!(locked(&running).await, 6);
+
+    let record = json!({"product_id": 7, "stock": 5});
+    client.put("/v1/stocks/2/0?stock=5", record).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_value_in_the_url_that_the_body_contradicts_is_refused() {
+    let running = shop().await;
+    let one = json!({"request_id": "a", "quantity": 1});
+    for (path, body) in [
+        (format!("{LOCK}?request_id=b"), one.clone()),
+        (format!("{LOCK}?quantity=1&quantity=2"), one),
+        (
+            "/v1/operations?order_id=8".into(),
+            basket_of_orders("8", "9"),
+        ),
+    ] {
+        let refused = running.client.post(&path, body).await;
+        refused.is_problem(422, "invalid_request");
+        assert_says(&refused, &["the URL has"]);
+    }
+    assert_eq!(locked(&running).await, 0);
+}
+
+/// Programs may have used these names for parameters of their own before they became fields.
+#[tokio::test(flavor = "multi_thread")]
+async fn parameters_that_are_named_like_later_fields_are_ignored() {
+    let running = shop().await;
+    let lines = json!({"lines": [{"variant_id": 1, "quantity": 1}]});
+    let records = json!({"records": [{"sku": "MUG", "stock": 1}]});
+    for (path, body) in [
+        (LOCK, json!({"quantity": 1})),
+        ("/v1/operations", basket_of_orders("8", "9")),
+        ("/v1/orders/1/lock", lines),
+        ("/v1/orders/1/reserve", json!({})),
+        ("/v1/stocks", records),
+    ] {
+        let path = format!("{path}?reason=r&reference=d&keep=99&sku=S&warehouse_ids=5");
+        running.client.post(&path, body).await.ok();
     }
 }
 

@@ -9,9 +9,8 @@ use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::OwnedSemaphorePermit;
-use utoipa::ToSchema;
 
-use super::fields;
+use super::url_fields::{CheckedInUrl, UrlFields};
 use crate::service::api::lines;
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
@@ -30,18 +29,21 @@ pub(in crate::service::api) struct Body<T>(
     pub(in crate::service::api) OwnedSemaphorePermit,
 );
 
-impl<T: DeserializeOwned + ToSchema> FromRequest<App> for Body<T> {
+impl<T: DeserializeOwned + CheckedInUrl> FromRequest<App> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
         let permit = app.permit_write()?;
         check_headers(request.headers())?;
-        fields::refuse_in_query::<T>(request.uri())?;
+        let in_url = UrlFields::of::<T>(&request);
         let read = read(request, app.settings.body_limit);
         let bytes = tokio::time::timeout(app.settings.request_timeout, read)
             .await
             .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
         let text = utf8(&bytes)?;
+        if !in_url.is_empty() {
+            in_url.check(&parse(text)?)?;
+        }
         let body = parse(text)?;
         if may_have_unnamed_list(text) {
             refuse_fields_by_position(&parse(text)?)?;

@@ -10,7 +10,7 @@ use utoipa::IntoParams;
 use crate::domain::request::RequestId;
 use crate::service::problem::Problem;
 
-const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
+pub(super) const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
 
 /// The header for the request id, if the body has none.
 #[derive(IntoParams)]

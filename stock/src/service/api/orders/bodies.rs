@@ -8,7 +8,7 @@ use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::order::{OrderLine, OrderRequest, Verb};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 use crate::inventory::RecordName;
-use crate::service::api::input::SentKeys;
+use crate::service::api::input::{CheckedInUrl, SentKeys};
 use crate::service::api::lines::record_name;
 use crate::service::api::numbers::{IdInput, Number};
 use crate::service::problem::Problem;
@@ -74,6 +74,24 @@ body! {
         /// Seconds from now until the locked units are available again. At most ten years.
         expires_in: Number,
     }
+}
+
+impl CheckedInUrl for OrderLock {
+    const FIELDS: &[&str] = &[
+        "request_id",
+        "expires_in",
+        "variant_id",
+        "warehouse_id",
+        "quantity",
+    ];
+}
+
+impl CheckedInUrl for OrderMove {
+    const FIELDS: &[&str] = &["request_id"];
+}
+
+impl CheckedInUrl for OrderExtension {
+    const FIELDS: &[&str] = &["request_id", "expires_in"];
 }
 
 /// A line of an order. It needs either `sku` or `variant_id`.

@@ -1,0 +1,88 @@
+//! Refuses a value in the URL that was meant for the body, where alone it has an effect.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::extract::Request;
+use serde_json::Value;
+use url::form_urlencoded;
+
+use super::idempotency_key::HEADER;
+use crate::service::problem::Problem;
+
+/// A type of body.
+pub(in crate::service::api) trait CheckedInUrl {
+    /// The fields of the body and of its lines whose values in the URL must agree with the body.
+    ///
+    /// NOTE: a released list must not grow, because clients may send parameters with any other name.
+    const FIELDS: &[&str];
+}
+
+/// The values in a URL, by the field that they are named like.
+pub(super) struct UrlFields(BTreeMap<&'static str, BTreeSet<String>>);
+
+impl UrlFields {
+    /// Leaves out empty values, and a request id that the header `Idempotency-Key` has too.
+    pub(super) fn of<T: CheckedInUrl>(request: &Request) -> Self {
+        let query = request.uri().query().unwrap_or_default();
+        let is_key = |id: &str| request.headers().get(HEADER).is_some_and(|key| key == id);
+        let mut fields = BTreeMap::<_, BTreeSet<_>>::new();
+        for (name, value) in form_urlencoded::parse(query.as_bytes()) {
+            if value.is_empty() || (name == "request_id" && is_key(&value)) {
+                continue;
+            }
+            if let Some(field) = T::FIELDS.iter().find(|field| **field == name) {
+                fields
+                    .entry(*field)
+                    .or_default()
+                    .insert(without_zero_fraction(&value));
+            }
+        }
+        Self(fields)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Refuses values that the body lacks or contradicts.
+    pub(super) fn check(&self, body: &Value) -> Result<(), Problem> {
+        let misplaced: Vec<_> = self
+            .0
+            .iter()
+            .filter(|(name, in_url)| **in_url != values_of(body, name))
+            .map(|(name, _)| format!("`{name}`"))
+            .collect();
+        if misplaced.is_empty() {
+            return Ok(());
+        }
+        Err(Problem::invalid(format!(
+            "the URL has {}: fields of the request belong in the JSON body",
+            misplaced.join(", ")
+        )))
+    }
+}
+
+/// The values of a field in the body and in its lines, as a URL has them.
+fn values_of(body: &Value, name: &str) -> BTreeSet<String> {
+    let fields = body.as_object().into_iter().flat_map(|body| body.values());
+    let lines = fields.filter_map(Value::as_array).flatten();
+    let values = lines.chain([body]).filter_map(|object| object.get(name));
+    values
+        .filter(|value| !value.is_null())
+        .map(as_in_url)
+        .collect()
+}
+
+fn as_in_url(value: &Value) -> String {
+    match value {
+        Value::String(text) => without_zero_fraction(text),
+        _ => without_zero_fraction(&value.to_string()),
+    }
+}
+
+/// Some languages write 3 as 3.0.
+fn without_zero_fraction(text: &str) -> String {
+    let is_number = |digits: &&str| digits.parse::<u64>().is_ok();
+    let whole = text.strip_suffix(".0").filter(is_number);
+    whole.unwrap_or(text).to_owned()
+}

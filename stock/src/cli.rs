@@ -137,10 +137,6 @@ pub async fn main() -> ExitCode {
         logging::report(&format!("{name} cannot be used: {NO_FILE}"));
         return ExitCode::from(USAGE);
     }
-    if let Err(error) = line_ends::check(&Cli::command()) {
-        logging::report(&error);
-        return ExitCode::from(USAGE);
-    }
     let matches = without_unusable_variables(Cli::command())
         .try_get_matches()
         .unwrap_or_else(|error| misused(&error));
@@ -182,6 +178,10 @@ fn format_error_chain(error: &anyhow::Error) -> String {
 
 /// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs with a password.
 fn misused(error: &clap::Error) -> ! {
+    if let Some(message) = line_ends::explain_refused_value(&Cli::command(), error) {
+        logging::report(&message);
+        std::process::exit(USAGE.into());
+    }
     let (plain, words) = (
         error.to_string(),
         std::env::args_os().map(|word| word.to_string_lossy().into_owned()),
@@ -219,6 +219,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
             LOG
         },
     )?;
+    line_ends::warn();
     match command {
         Command::Serve(_) => return serve::serve(&settings, &tokens).await,
         Command::Demo(demo) => return demo.run(settings).await,

@@ -163,6 +163,10 @@ impl Settings {
         self.nodes()?;
         self.redis()?;
         let token = self.api_token.as_ref().map_or("-", Secret::reveal);
+        if token.ends_with('\r') {
+            let reason = "it ends with a carriage return (\\r), as lines from Windows do";
+            return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));
+        }
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             let reason = "expected visible ASCII characters, without spaces";
             return Err(SettingsError::new("STOCK_API_TOKEN", "***", reason));

@@ -1,32 +1,41 @@
-//! Finds variables from a file with the line ends of Windows.
+//! Explains what goes wrong with variables from a file that has the line ends of Windows. It shows no value, because
+//! some are passwords.
 
 use clap::Command;
+use clap::error::{ContextKind, ErrorKind};
 
-/// The parsers of these variables ignore a carriage return, or name it.
-const TOLERANT: [&str; 5] = [
-    "DATABASE_URL",
-    "REDLOCK_NODES",
-    "STOCK_CACHE_WARM",
-    "STOCK_HOSTS",
-    "STOCK_ORIGINS",
+/// Any text is valid for these variables, so a carriage return becomes a part of the value.
+const FREE_TEXT: [&str; 5] = [
+    "DATABASE_PASSWORD",
+    "REDIS_HOST",
+    "REDIS_PASSWORD",
+    "STOCK_TLS_CERT",
+    "STOCK_TLS_KEY",
 ];
 
-/// The error for settings that end with a carriage return. It shows no value, because some are passwords.
-pub(super) fn check(program: &Command) -> Result<(), String> {
-    let flags = program.get_subcommands().flat_map(Command::get_arguments);
-    let mut names: Vec<_> = flags
-        .filter_map(|flag| flag.get_env()?.to_str())
-        .filter(|name| !TOLERANT.contains(name))
-        .filter(|name| std::env::var(name).is_ok_and(|value| value.ends_with('\r')))
-        .collect();
-    names.sort_unstable();
-    names.dedup();
-    if names.is_empty() {
-        return Ok(());
+/// Warns of variables that are used with their carriage return.
+pub(super) fn warn() {
+    for message in FREE_TEXT.into_iter().filter_map(explain) {
+        tracing::warn!("{message}");
     }
-    Err(format!(
-        "{}: the value ends with a carriage return (\\r), as lines from Windows do; save the file of the settings \
-         with the line ends of Unix",
-        names.join(", ")
-    ))
+}
+
+/// A better message for a value that clap has refused, if its variable ends with a carriage return.
+pub(super) fn explain_refused_value(program: &Command, error: &clap::Error) -> Option<String> {
+    if error.kind() != ErrorKind::ValueValidation {
+        return None;
+    }
+    let refused = error.get(ContextKind::InvalidArg)?.to_string();
+    let flags = program.get_subcommands().flat_map(Command::get_arguments);
+    let mut variables = flags.filter_map(|flag| flag.get_env()?.to_str());
+    explain(variables.find(|name| refused.contains(&format!("<{name}>")))?)
+}
+
+fn explain(variable: &str) -> Option<String> {
+    std::env::var(variable).ok()?.ends_with('\r').then(|| {
+        format!(
+            "{variable}: the value ends with a carriage return (\\r), as lines from Windows do; save the file of the \
+             settings with the line ends of Unix"
+        )
+    })
 }

@@ -11,7 +11,12 @@ use crate::settings::{LogFormat, Settings, SettingsError};
 
 /// Starts the log. `default` is the filter without `RUST_LOG`.
 pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsError> {
-    let filter = settings.rust_log.as_deref().unwrap_or(default);
+    // With a carriage return, a level would be read as the name of a target.
+    let filter = settings
+        .rust_log
+        .as_deref()
+        .map(|it| it.trim_end_matches('\r'));
+    let filter = filter.filter(|it| !it.is_empty()).unwrap_or(default);
     let filter: Targets = filter.parse().map_err(|_| {
         let reason =
             "expected levels (off, error, warn, info, debug, trace) or target=level pairs, separated by commas";

@@ -89,9 +89,8 @@ async fn no_command_shows_a_secret() {
 async fn a_carriage_return_in_a_setting_is_named_and_makes_no_second_database() {
     for (name, value) in [
         ("DATABASE_URL", "sqlite:stock.db\r"),
-        ("DATABASE_PASSWORD", "hush-hush\r"),
+        ("STOCK_API_TOKEN", "hush-hush\r"),
         ("REDIS_PORT", "6379\r"),
-        ("RUST_LOG", "info\r"),
     ] {
         let folder = tempfile::TempDir::new().unwrap();
         let output = crate::support::command::run(&folder, &["migrate"], &[(name, value)]).await;
@@ -104,4 +103,33 @@ async fn a_carriage_return_in_a_setting_is_named_and_makes_no_second_database() 
         assert!(!said.contains("hush") && !said.contains('\r'), "{said}");
         assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
     }
+}
+
+#[tokio::test]
+async fn a_carriage_return_ends_no_command_whose_settings_can_be_used() {
+    for (name, value, is_part_of_the_value) in [
+        ("STOCK_RETENTION", "90d\r", false),
+        ("RUST_LOG", "warn\r", false),
+        ("RUST_LOG", "\r", false),
+        ("STOCK_TOKENS", "read:hush-hush\r", false),
+        ("STOCK_HOSTS", "shop.example\r", false),
+        ("DATABASE_PASSWORD", "hush-hush\r", true),
+        ("REDIS_PASSWORD", "hush-hush\r", true),
+        ("REDIS_HOST", "localhost\r", true),
+    ] {
+        let output = run(&["config"], &[(name, value)]).await;
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{name}: {said}");
+        let warns = said.contains(name) && said.contains("carriage return");
+        assert_eq!(warns, is_part_of_the_value, "{name}: {said}");
+        assert!(!said.contains("hush"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn a_log_level_with_a_carriage_return_is_that_level() {
+    let variables = [("RUST_LOG", "warn\r"), ("REDIS_PASSWORD", "a\r")];
+    let output = run(&["config"], &variables).await;
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(said.contains("WARN"), "{said}");
 }

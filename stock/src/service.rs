@@ -12,6 +12,7 @@ mod readiness;
 mod record;
 mod server;
 
+use std::convert::Infallible;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,26 +21,22 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
-use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
 
 use self::app::{App, Shared};
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
-use self::server::listener::{self, Connections};
-pub(crate) use self::server::starting::Starting;
+use self::server::listener::{self, Listener};
 use crate::instance::{Instance, Mode};
 use crate::settings::{Settings, Token, Tokens};
 
 /// A bound address. The service does not answer there yet.
 pub struct BoundListener {
-    listener: TcpListener,
+    listener: Listener,
     address: SocketAddr,
-    tls: Option<TlsAcceptor>,
+    url: String,
     settings: Settings,
     tokens: Vec<Token>,
 }
@@ -83,44 +80,48 @@ impl BoundListener {
                 settings.bind
             )
         };
-        let listener = listener::bind(settings.bind).with_context(refused)?;
-        let address = listener
+        let socket = listener::bind(settings.bind).with_context(refused)?;
+        let address = socket
             .local_addr()
             .context("cannot read the listening address")?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        let settings = Settings {
+            clients: listener::clients_that_fit(settings),
+            ..settings.clone()
+        };
         Ok(Self {
-            listener,
+            listener: Listener::new(socket, tls, &settings),
             address,
-            tls,
-            settings: Settings {
-                clients: listener::clients_that_fit(settings),
-                ..settings.clone()
-            },
+            url: format!("{scheme}://{address}"),
+            settings,
             tokens,
         })
     }
 
+    /// Answers probes until the future is dropped. Other requests wait for [`open`](Self::open).
+    pub(crate) async fn answer_probes(&mut self) -> Infallible {
+        self.listener.accept().await
+    }
+
+    /// Refuses the requests that wait, because the instance will not open.
+    pub(crate) async fn abandon(self) {
+        self.listener.routes.refuse();
+        self.listener.close(LAST_MOMENT).await;
+    }
+
     /// Starts to answer requests.
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
-        let closing = CancellationToken::new();
+        let closing = self.listener.closing.clone();
+        let grace = self.settings.shutdown_timeout;
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
-        let app = Arc::new(Shared::new(
-            instance,
-            self.settings.clone(),
-            room,
-            closing.clone(),
-        ));
-        let scheme = if self.tls.is_some() { "https" } else { "http" };
-        let url = format!("{scheme}://{}", self.address);
-        let (clients, grace) = (self.settings.clients, self.settings.shutdown_timeout);
+        let app = Arc::new(Shared::new(instance, self.settings, room, closing));
         let router = router(app.clone(), mode, self.tokens);
-        let connections = Connections::new(self.tls, router.clone(), &self.settings);
-        let serving = tokio::spawn(connections.accept(self.listener, clients, closing, grace));
+        self.listener.routes.open(router);
         Service {
-            url,
+            url: self.url,
             address: self.address,
             app,
-            router,
-            serving,
+            serving: tokio::spawn(self.listener.run(grace)),
         }
     }
 }
@@ -131,7 +132,6 @@ pub struct Service {
     url: String,
     address: SocketAddr,
     app: App,
-    router: Router,
     serving: JoinHandle<bool>,
 }
 
@@ -217,5 +217,5 @@ fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
         .with_state(app)
 }
 
-/// The least time for unfinished changes, after the time for connections is over.
+/// The least time for unfinished changes after the time for connections is over, and for refusals after a failed start.
 const LAST_MOMENT: Duration = Duration::from_secs(1);

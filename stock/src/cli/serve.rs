@@ -10,7 +10,7 @@ use clap::Args;
 use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
-use crate::service::{BoundListener, Starting};
+use crate::service::BoundListener;
 use crate::settings::{Settings, Tokens};
 
 /// Time limit for closing leases and connections, after the service has stopped.
@@ -36,17 +36,21 @@ pub(crate) async fn serve(settings: &Settings, tokens: &Tokens) -> anyhow::Resul
     let mut signals = Signals::listen()?;
     // Must come before anything that reports metrics.
     metrics::install();
-    let listener = BoundListener::with_tokens(settings, tokens).await?;
-    let starting = Starting::default();
-    let instance = tokio::select! {
-        instance = Instance::open(settings, Mode::Service) => Arc::new(instance?),
-        never = starting.accept(&listener) => match never {},
+    let mut listener = BoundListener::with_tokens(settings, tokens).await?;
+    let opened = tokio::select! {
+        instance = Instance::open(settings, Mode::Service) => instance.map(Some),
+        never = listener.answer_probes() => match never {},
         // The next start finishes a migration that is cut off.
-        _ = signals.next() => return Ok(ExitCode::SUCCESS),
+        _ = signals.next() => Ok(None),
     };
+    let Ok(Some(instance)) = opened else {
+        listener.abandon().await;
+        return opened.map(|_| ExitCode::SUCCESS);
+    };
+    let instance = Arc::new(instance);
     let service = listener.open(instance.clone(), Mode::Service);
-    starting.hand_over(&service);
-    let (url, database) = (service.url(), instance.store().url());
+    let url = service.url();
+    let database = instance.store().url();
     // One write, because a script may close the pipe after the first line.
     let lines = format!(
         "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}\n"

@@ -1,11 +1,11 @@
 //! The HTTP server: everything between a socket and a handler.
 //!
-//! Reading order: `listener` (connections), `starting` (the routes until the service is open), `layers` (every
+//! Reading order: `listener` (connections), `routes` (before and after the start), `layers` (every
 //! request), `guard` and `scope` (tokens), `memory` (bodies).
 
 pub(super) mod guard;
 pub(super) mod layers;
 pub(super) mod listener;
 pub(super) mod memory;
+mod routes;
 pub(super) mod scope;
-pub(super) mod starting;

@@ -5,16 +5,16 @@ mod connection;
 mod open_files;
 mod slots;
 
+use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use axum::Router;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 use self::activity::Activity;
 use self::connection::Connection;
 pub(in crate::service) use self::open_files::clients_that_fit;
-use self::slots::Places;
+use self::slots::Slots;
+use super::routes::Routes;
 use crate::settings::{Settings, TlsFiles};
 
 /// How many connections may wait to be accepted. A client that finds the queue full loses a second.
@@ -31,62 +32,83 @@ const BACKLOG: u32 = 1024;
 /// The pause after the system refused a connection.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The connections of the service.
-pub(in crate::service) struct Connections {
+/// The socket of the service and its connections. Dropping it closes the socket, and cuts the connections off.
+pub(in crate::service) struct Listener {
+    socket: TcpListener,
     tls: Option<TlsAcceptor>,
-    router: Router,
     idle_timeout: Duration,
+    slots: Arc<Slots>,
+    /// A connection that waits for a slot. It is here so that [`accept`](Self::accept) can be cancelled.
+    without_slot: Option<TcpStream>,
+    connections: JoinSet<()>,
+    pub(in crate::service) routes: Arc<Routes>,
+    /// Cancelled to close each connection after its requests in flight.
+    pub(in crate::service) closing: CancellationToken,
 }
 
-impl Connections {
+impl Listener {
     pub(in crate::service) fn new(
+        socket: TcpListener,
         tls: Option<TlsAcceptor>,
-        router: Router,
         settings: &Settings,
     ) -> Self {
         Self {
+            socket,
             tls,
-            router,
             idle_timeout: settings.idle_timeout,
+            slots: Arc::new(Slots::new(settings.clients)),
+            without_slot: None,
+            connections: JoinSet::new(),
+            routes: Arc::new(Routes::new()),
+            closing: CancellationToken::new(),
         }
     }
 
-    /// Accepts connections, at most `clients`, until `closing`. Then finishes requests in flight, for `grace` at most.
-    /// True if no connection was cut off.
-    pub(in crate::service) async fn accept(
-        self,
-        listener: TcpListener,
-        clients: usize,
-        closing: CancellationToken,
-        grace: Duration,
-    ) -> bool {
-        let places = Arc::new(Places::new(clients));
-        // Connections that are left at the end are cut off with it.
-        let mut tasks = JoinSet::new();
-        let accepted = async || io::Result::Ok((listener.accept().await?.0, places.take().await));
-        while let Some(accepted) = closing.run_until_cancelled(accepted()).await {
-            match accepted {
-                Ok((stream, place)) => {
-                    let connection = Connection {
-                        router: self.router.clone(),
-                        idle_timeout: self.idle_timeout,
-                        places: places.clone(),
-                        place,
-                        activity: Activity::new(),
-                        closing: closing.child_token(),
-                    };
-                    tasks.spawn(connection.serve(stream, self.tls.clone()));
-                    while tasks.try_join_next().is_some() {}
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "a connection cannot be accepted");
-                    tokio::time::sleep(PAUSE).await;
-                }
+    /// Accepts connections until the future is dropped. Those that are open then continue.
+    pub(in crate::service) async fn accept(&mut self) -> Infallible {
+        loop {
+            if let Err(error) = self.accept_one().await {
+                tracing::warn!(%error, "a connection cannot be accepted");
+                tokio::time::sleep(PAUSE).await;
             }
         }
-        drop(listener);
-        let ended = async { while tasks.join_next().await.is_some() {} };
+    }
+
+    /// Accepts connections until `closing` is cancelled, and then [closes](Self::close).
+    pub(in crate::service) async fn run(mut self, grace: Duration) -> bool {
+        let closing = self.closing.clone();
+        closing.run_until_cancelled(self.accept()).await;
+        self.close(grace).await
+    }
+
+    /// Closes the socket, and finishes requests in flight for `grace` at most. True if no connection was cut off.
+    pub(in crate::service) async fn close(mut self, grace: Duration) -> bool {
+        self.closing.cancel();
+        drop(self.socket);
+        drop(self.without_slot);
+        let ended = async { while self.connections.join_next().await.is_some() {} };
         tokio::time::timeout(grace, ended).await.is_ok()
+    }
+
+    async fn accept_one(&mut self) -> io::Result<()> {
+        if self.without_slot.is_none() {
+            let (stream, _) = self.socket.accept().await?;
+            self.without_slot = Some(stream);
+        }
+        let connection = Connection {
+            slot: self.slots.take().await,
+            slots: self.slots.clone(),
+            routes: self.routes.clone(),
+            idle_timeout: self.idle_timeout,
+            activity: Activity::new(),
+            closing: self.closing.child_token(),
+        };
+        if let Some(stream) = self.without_slot.take() {
+            self.connections
+                .spawn(connection.serve(stream, self.tls.clone()));
+        }
+        while self.connections.try_join_next().is_some() {}
+        Ok(())
     }
 }
 

@@ -46,3 +46,29 @@ async fn probes_answer_during_a_migration_and_other_requests_after_it() {
     early.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
 }
+
+#[tokio::test]
+async fn silent_connections_do_not_keep_probes_waiting_during_a_migration() {
+    let database = Empty::sqlite();
+    open(&database.url()).await.unwrap().close().await;
+    let mut writer = SqliteConnection::connect(&database.url()).await.unwrap();
+    writer.execute("BEGIN IMMEDIATE").await.unwrap();
+    let port = testkit::Port::draw().unwrap();
+    let address = port.addr().to_string();
+    let mut starting = Held::start(&database.url(), &address, "never", 0);
+    starting.says("waiting to migrate").await;
+
+    let mut silent = Vec::new();
+    for _ in 0..300 {
+        silent.push(TcpStream::connect(&address).await.unwrap());
+    }
+    let client = Client::new(&format!("http://{address}"));
+    assert_eq!(client.get("/healthz").await.ok()["status"], "ok");
+
+    // The oldest connection is still open, so the probe has not waited for its timeout.
+    let request = b"GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n";
+    silent[0].write_all(request).await.unwrap();
+    let mut answer = String::new();
+    silent[0].read_to_string(&mut answer).await.unwrap();
+    assert!(answer.starts_with("HTTP/1.1 503"), "{answer:?}");
+}

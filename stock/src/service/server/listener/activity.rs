@@ -30,7 +30,7 @@ struct State {
 pub(super) struct InFlight {
     activity: Arc<Activity>,
     is_probe: bool,
-    _place: Option<OwnedSemaphorePermit>,
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 /// The body of an answer. Its request is in flight until the body is dropped, so a stream of events is not idle.
@@ -50,11 +50,11 @@ impl Activity {
         })))
     }
 
-    /// Counts a request. It keeps its place, if it has one of its own.
+    /// Counts a request. It keeps its slot, if it has one of its own.
     pub(super) fn begin(
         self: &Arc<Self>,
         is_probe: bool,
-        place: Option<OwnedSemaphorePermit>,
+        slot: Option<OwnedSemaphorePermit>,
     ) -> InFlight {
         let mut state = self.0.lock();
         state.has_asked = true;
@@ -63,7 +63,7 @@ impl Activity {
         InFlight {
             activity: self.clone(),
             is_probe,
-            _place: place,
+            _slot: slot,
         }
     }
 

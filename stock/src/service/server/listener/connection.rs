@@ -7,7 +7,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use axum::http::{Request, Response, Version};
 use futures_util::TryFutureExt as _;
 use hyper::body::{Body as _, Incoming};
@@ -22,9 +21,10 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::activity::{Activity, AnswerBody};
-use super::slots::{Place, Places};
+use super::slots::{Slot, Slots};
 use crate::metrics::Counted;
 use crate::service::server::guard::{HEALTH, Spare};
+use crate::service::server::routes::Routes;
 
 /// How long a handshake and the head of the first request may take.
 const FIRST_HEAD: Duration = Duration::from_secs(15);
@@ -46,10 +46,10 @@ const STREAMS: u32 = 32;
 
 /// An accepted connection.
 pub(super) struct Connection {
-    pub(super) router: Router,
+    pub(super) routes: Arc<Routes>,
     pub(super) idle_timeout: Duration,
-    pub(super) places: Arc<Places>,
-    pub(super) place: Place,
+    pub(super) slots: Arc<Slots>,
+    pub(super) slot: Slot,
     pub(super) activity: Arc<Activity>,
     /// Cancelled to close the connection after its requests in flight.
     pub(super) closing: CancellationToken,
@@ -76,7 +76,7 @@ impl Connection {
         };
         let silent = async {
             tokio::time::sleep(FIRST_HEAD).await;
-            if self.activity.has_asked() && !self.place.is_spare {
+            if self.activity.has_asked() && !self.slot.is_spare {
                 pending::<()>().await;
             }
         };
@@ -85,7 +85,7 @@ impl Connection {
             biased;
             () = served => {}
             () = silent => tracing::debug!("a connection without a request was closed"),
-            () = self.places.displaced(&self.activity), if self.place.is_spare => {
+            () = self.slots.displaced(&self.activity), if self.slot.is_spare => {
                 tracing::debug!("a spare connection was closed for a newer one");
             }
         }
@@ -115,7 +115,7 @@ impl Connection {
             .http1()
             .header_read_timeout(None)
             .max_buf_size(HEAD.into())
-            .keep_alive(!self.place.is_spare);
+            .keep_alive(!self.slot.is_spare);
         builder
             .http2()
             .timer(TokioTimer::new())
@@ -128,23 +128,23 @@ impl Connection {
         builder
     }
 
-    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a place of its own, because it
+    /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a slot of its own, because it
     /// needs as much memory as a connection.
     fn answer(
         &self,
         mut request: Request<Incoming>,
     ) -> impl Future<Output = Result<Response<AnswerBody>, Infallible>> + use<> {
         let is_further = request.version() == Version::HTTP_2 && self.activity.is_busy();
-        let place = is_further.then(|| self.places.try_take_regular()).flatten();
-        if self.place.is_spare || (is_further && place.is_none()) {
+        let slot = is_further.then(|| self.slots.try_take_regular()).flatten();
+        if self.slot.is_spare || (is_further && slot.is_none()) {
             request.extensions_mut().insert(Spare);
         }
-        if self.place.is_spare {
+        if self.slot.is_spare {
             self.closing.cancel();
         }
         let is_probe = HEALTH.contains(&request.uri().path()) && request.body().is_end_stream();
-        let in_flight = self.activity.begin(is_probe, place);
-        let answered = self.router.clone().oneshot(request);
+        let in_flight = self.activity.begin(is_probe, slot);
+        let answered = self.routes.current().oneshot(request);
         answered.map_ok(|answer| answer.map(|body| in_flight.until_end_of(body)))
     }
 }

@@ -1,4 +1,4 @@
-//! The places for connections: `STOCK_CLIENTS` for clients, and spare ones that keep probes answered.
+//! The slots for connections: `STOCK_CLIENTS` for clients, and spare ones that keep probes answered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,23 +13,23 @@ pub(super) const SPARE: usize = 128;
 /// How long a spare connection has to send a probe, before it may be closed for a newer one.
 const TIME_TO_ASK: Duration = Duration::from_millis(50);
 
-/// All places.
+/// All slots.
 #[derive(Debug)]
-pub(super) struct Places {
+pub(super) struct Slots {
     regular: Arc<Semaphore>,
     spare: Arc<Semaphore>,
-    /// Wakes the oldest spare connection when a new connection finds no place.
+    /// Wakes the oldest spare connection when a new connection finds no slot.
     crowded: Notify,
 }
 
-/// A place. It is free again when this value is dropped.
+/// A slot. It is free again when this value is dropped.
 #[derive(Debug)]
-pub(super) struct Place {
+pub(super) struct Slot {
     _permit: Option<OwnedSemaphorePermit>,
     pub(super) is_spare: bool,
 }
 
-impl Places {
+impl Slots {
     pub(super) fn new(clients: usize) -> Self {
         Self {
             regular: Arc::new(Semaphore::new(clients)),
@@ -38,9 +38,9 @@ impl Places {
         }
     }
 
-    /// Takes a place for a new connection. If there is none, a spare connection must go. Otherwise silent clients would
+    /// Takes a slot for a new connection. If there is none, a spare connection must go. Otherwise silent clients would
     /// keep probes waiting in the queue of the listener.
-    pub(super) async fn take(&self) -> Place {
+    pub(super) async fn take(&self) -> Slot {
         if self.regular.available_permits() + self.spare.available_permits() == 0 {
             self.crowded.notify_one();
         }
@@ -50,18 +50,18 @@ impl Places {
             permit = self.regular.clone().acquire_owned() => (permit, false),
             permit = self.spare.clone().acquire_owned() => (permit, true),
         };
-        Place {
+        Slot {
             _permit: permit.ok(),
             is_spare,
         }
     }
 
-    /// Takes a regular place, if one is free.
+    /// Takes a regular slot, if one is free.
     pub(super) fn try_take_regular(&self) -> Option<OwnedSemaphorePermit> {
         self.regular.clone().try_acquire_owned().ok()
     }
 
-    /// Returns when a spare connection must give its place to a newer one.
+    /// Returns when a spare connection must give its slot to a newer one.
     pub(super) async fn displaced(&self, activity: &Activity) {
         loop {
             tokio::time::sleep(TIME_TO_ASK).await;

@@ -1,0 +1,85 @@
+//! The router behind the listener. It is exchanged once, when the instance is open.
+//!
+//! The start takes as long as the migrations. Meanwhile probes are answered, and other requests wait for the service.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::header::CONNECTION;
+use axum::http::{HeaderValue, Version};
+use axum::middleware::from_fn;
+use axum::response::Response;
+use axum::routing::any;
+use axum::{Json, Router};
+use serde_json::json;
+use tokio::sync::SetOnce;
+use tower::ServiceExt as _;
+
+use super::guard::{HEALTH, Spare};
+use super::layers;
+use crate::service::problem::{Code, Problem};
+
+/// The routers for the start and for the time after it.
+pub(in crate::service) struct Routes {
+    starting: Router,
+    started: Arc<SetOnce<Router>>,
+}
+
+impl Routes {
+    pub(super) fn new() -> Self {
+        let started = Arc::new(SetOnce::new());
+        let starting = Router::new().fallback(answer_during_start);
+        Self {
+            starting: starting.with_state(started.clone()),
+            started,
+        }
+    }
+
+    /// The router for a request that arrives now.
+    pub(super) fn current(&self) -> Router {
+        self.started.get().unwrap_or(&self.starting).clone()
+    }
+
+    /// Lets this router answer the requests that wait, and all later ones. Only the first call has an effect.
+    pub(in crate::service) fn open(&self, router: Router) {
+        let _ = self.started.set(router);
+    }
+
+    /// Refuses the requests that wait, because the start has failed.
+    pub(in crate::service) fn refuse(&self) {
+        self.open(not_ready());
+    }
+}
+
+async fn answer_during_start(
+    State(started): State<Arc<SetOnce<Router>>>,
+    request: Request,
+) -> Response {
+    let is_http1 = request.version() < Version::HTTP_2;
+    let is_probe = HEALTH.contains(&request.uri().path());
+    let is_beyond_limit = request.extensions().get::<Spare>().is_some();
+    let router = if is_probe || is_beyond_limit {
+        not_ready()
+    } else {
+        started.wait().await.clone()
+    };
+    let Ok(mut response) = router.oneshot(request).await;
+    // A load balancer must not keep a connection to an instance that may never start.
+    if is_http1 {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
+    }
+    response
+}
+
+/// The routes of an instance that lives, but is not ready.
+fn not_ready() -> Router {
+    let detail = "the instance is starting, and may be migrating the database";
+    Router::new()
+        .route("/healthz", any(async || Json(json!({"status": "ok"}))))
+        .fallback(async move || {
+            Problem::unavailable(Code::NotReady, detail, Duration::from_secs(1))
+        })
+        .layer(from_fn(layers::serve_early))
+}

@@ -19,7 +19,9 @@ use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-use crate::settings::{Settings, SettingsError, Tokens, without_unusable_variables};
+use crate::settings::{
+    ServiceSettings, Settings, SettingsError, Tokens, without_unusable_variables,
+};
 
 /// The default log filter. sqlx would warn of every wait for a busy row, and the demo itself reports problems of lock
 /// nodes.
@@ -92,20 +94,18 @@ struct Show {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    settings: Settings,
-    #[command(flatten)]
-    tokens: Tokens,
+    settings: ServiceSettings,
 }
 
 impl Command {
     /// The settings of the command.
     fn settings(&self) -> Settings {
         match self {
-            Self::Serve(serve) => serve.settings.clone(),
+            Self::Serve(serve) => serve.settings.base.clone(),
             Self::Import(import) => import.settings.clone(),
             Self::Export(export) => export.settings.clone(),
-            Self::Config(show) => show.settings.clone(),
-            Self::Health(health) => health.settings.clone(),
+            Self::Config(show) => show.settings.base.clone(),
+            Self::Health(health) => health.settings.base.clone(),
             Self::Migrate(migrate) => migrate.settings.clone(),
             Self::Backup(backup) => backup.settings.clone(),
             Self::Restore(restore) => restore.settings.clone(),
@@ -119,13 +119,13 @@ impl Command {
         }
     }
 
-    /// `STOCK_TOKENS`, if the command takes it.
-    fn tokens(&self) -> Tokens {
+    /// All settings of the service, if the command takes them.
+    fn service_settings(&self) -> Option<&ServiceSettings> {
         match self {
-            Self::Serve(serve) => serve.tokens.clone(),
-            Self::Config(show) => show.tokens.clone(),
-            Self::Health(health) => health.tokens.clone(),
-            _ => Tokens::default(),
+            Self::Serve(serve) => Some(&serve.settings),
+            Self::Config(show) => Some(&show.settings),
+            Self::Health(health) => Some(&health.settings),
+            _ => None,
         }
     }
 }
@@ -208,9 +208,10 @@ fn misused(error: &clap::Error) -> ! {
 
 async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode> {
     let settings = command.settings();
-    let tokens = command.tokens();
     settings.check()?;
-    tokens.accepted(&settings)?;
+    if let Some(settings) = command.service_settings() {
+        settings.accepted_tokens()?;
+    }
     logging::start(
         &settings,
         if matches!(command, Command::Serve(_)) {
@@ -221,7 +222,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
     )?;
     line_ends::warn();
     match command {
-        Command::Serve(_) => return serve::serve(&settings, &tokens).await,
+        Command::Serve(serve) => return serve::serve(&serve.settings).await,
         Command::Demo(demo) => return demo.run(settings).await,
         Command::Import(import) => return import.run().await,
         Command::Health(health) => return health.run(&settings).await,
@@ -256,8 +257,7 @@ mod tests {
         use testkit::documents::{assert_current, commands, flag_cells, flags, table};
 
         let page = "stock/docs/settings.md";
-        let settings = Settings::augment_args(clap::Command::new("stock"));
-        let settings = Tokens::augment_args(settings);
+        let settings = ServiceSettings::augment_args(clap::Command::new("stock"));
         let rows = settings.get_arguments().map(|arg| {
             let variable = arg.get_env().map(|name| format!("`{}`", name.display()));
             let [flag, default, meaning] = flag_cells(arg);

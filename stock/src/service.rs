@@ -30,14 +30,14 @@ use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
 use self::server::listener::{self, Listener};
 use crate::instance::{Instance, Mode};
-use crate::settings::{Settings, Token, Tokens};
+use crate::settings::{ServiceSettings, Settings, Token, Tokens};
 
 /// A bound address. The service does not answer there yet.
 pub struct BoundListener {
     listener: Listener,
     address: SocketAddr,
     url: String,
-    settings: Settings,
+    settings: ServiceSettings,
     tokens: Vec<Token>,
 }
 
@@ -67,30 +67,30 @@ impl BoundListener {
     ///
     /// Those of [`take`](Self::take), and a list of tokens that cannot be used.
     pub async fn with_tokens(settings: &Settings, tokens: &Tokens) -> anyhow::Result<Self> {
-        tokens.check_exposure(settings)?;
-        let tokens = tokens.accepted(settings)?;
+        Self::bind(ServiceSettings::new(settings.clone(), tokens.clone()))
+    }
+
+    /// The same with all settings of the service. Needs a Tokio runtime.
+    pub(crate) fn bind(mut settings: ServiceSettings) -> anyhow::Result<Self> {
+        settings.check_exposure()?;
+        let tokens = settings.accepted_tokens()?;
         let tls = settings
+            .base
             .tls()?
             .as_ref()
             .map(listener::acceptor)
             .transpose()?;
-        let refused = || {
-            format!(
-                "cannot listen on {} (--bind or STOCK_BIND sets the address)",
-                settings.bind
-            )
-        };
-        let socket = listener::bind(settings.bind).with_context(refused)?;
+        let wanted = settings.base.bind;
+        let refused =
+            || format!("cannot listen on {wanted} (--bind or STOCK_BIND sets the address)");
+        let socket = listener::bind(wanted).with_context(refused)?;
         let address = socket
             .local_addr()
             .context("cannot read the listening address")?;
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let settings = Settings {
-            clients: listener::clients_that_fit(settings),
-            ..settings.clone()
-        };
+        settings.base.clients = listener::clients_that_fit(&settings.base);
         Ok(Self {
-            listener: Listener::new(socket, tls, &settings),
+            listener: Listener::new(socket, tls, &settings.base),
             address,
             url: format!("{scheme}://{address}"),
             settings,
@@ -112,7 +112,7 @@ impl BoundListener {
     /// Starts to answer requests.
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = self.listener.closing.clone();
-        let grace = self.settings.shutdown_timeout;
+        let grace = self.settings.base.shutdown_timeout;
         let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
         let app = Arc::new(Shared::new(instance, self.settings, room, closing));
         let router = router(app.clone(), mode, self.tokens);
@@ -179,7 +179,7 @@ impl Service {
     /// then, so that load balancers have time to notice.
     pub async fn drain(&self) {
         self.app.leave();
-        tokio::time::sleep(self.app.settings.drain).await;
+        tokio::time::sleep(self.app.settings.base.drain).await;
     }
 
     /// Accepts no more connections, and finishes requests in flight, for `STOCK_SHUTDOWN_TIMEOUT` at most. True if no
@@ -187,7 +187,7 @@ impl Service {
     pub async fn close(self) -> bool {
         self.app.leave();
         self.app.closing.cancel();
-        let until = Instant::now() + self.app.settings.shutdown_timeout;
+        let until = Instant::now() + self.app.settings.base.shutdown_timeout;
         let answered = self.serving.await.unwrap_or(false);
         // Changes continue after their clients have disconnected.
         let left = until

@@ -11,6 +11,7 @@
 mod environment;
 mod error;
 mod kinds;
+mod service;
 mod tokens;
 mod values;
 
@@ -24,6 +25,7 @@ use http::HeaderValue;
 pub use self::environment::{Shown, shown, without_unusable_variables};
 pub use self::error::SettingsError;
 pub use self::kinds::{LogFormat, RepositoryKind};
+pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::{Secret, TlsFiles};

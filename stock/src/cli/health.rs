@@ -15,7 +15,7 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use crate::settings::{Settings, TlsFiles, Tokens};
+use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
 /// The longest answer that is read.
 const MOST_BYTES: usize = 64 * 1024;
@@ -33,9 +33,7 @@ pub(crate) struct Health {
     #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
     timeout: u64,
     #[command(flatten)]
-    pub(crate) settings: Settings,
-    #[command(flatten)]
-    pub(crate) tokens: Tokens,
+    pub(crate) settings: ServiceSettings,
 }
 
 impl Health {

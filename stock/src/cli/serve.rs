@@ -11,7 +11,7 @@ use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
 use crate::service::BoundListener;
-use crate::settings::{Settings, Tokens};
+use crate::settings::ServiceSettings;
 
 /// Time limit for closing leases and connections, after the service has stopped.
 pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
@@ -26,19 +26,17 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 #[derive(Debug, Args)]
 pub(crate) struct Serve {
     #[command(flatten)]
-    pub(crate) settings: Settings,
-    #[command(flatten)]
-    pub(crate) tokens: Tokens,
+    pub(crate) settings: ServiceSettings,
 }
 
 /// Serves until a signal comes.
-pub(crate) async fn serve(settings: &Settings, tokens: &Tokens) -> anyhow::Result<ExitCode> {
+pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode> {
     let mut signals = Signals::listen()?;
     // Must come before anything that reports metrics.
     metrics::install();
-    let mut listener = BoundListener::with_tokens(settings, tokens).await?;
+    let mut listener = BoundListener::bind(settings.clone())?;
     let opened = tokio::select! {
-        instance = Instance::open(settings, Mode::Service) => instance.map(Some),
+        instance = Instance::open(&settings.base, Mode::Service) => instance.map(Some),
         never = listener.answer_probes() => match never {},
         // The next start finishes a migration that is cut off.
         _ = signals.next() => Ok(None),
@@ -66,7 +64,9 @@ pub(crate) async fn serve(settings: &Settings, tokens: &Tokens) -> anyhow::Resul
         }
         service.close().await;
         // With a lag, there may be many orders to write.
-        instance.close(LAST_STEPS + settings.resident_lag).await;
+        instance
+            .close(LAST_STEPS + settings.base.resident_lag)
+            .await;
     };
     tokio::select! {
         () = end => Ok(ExitCode::SUCCESS),

@@ -20,7 +20,7 @@ use crate::failpoint;
 use crate::finish_on_drop::FinishOnDrop;
 use crate::instance::Instance;
 use crate::inventory::{Error, Inventory};
-use crate::settings::Settings;
+use crate::settings::ServiceSettings;
 
 /// How many clients may watch the control room at a time.
 const WATCHERS: usize = 64;
@@ -32,7 +32,7 @@ pub(super) type App = Arc<Shared>;
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) inventory: Inventory,
-    pub(super) settings: Settings,
+    pub(super) settings: ServiceSettings,
     pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
     /// Cancelled when the shutdown begins.
@@ -51,12 +51,15 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(
         instance: Arc<Instance>,
-        settings: Settings,
+        settings: ServiceSettings,
         room: ControlRoom,
         closing: CancellationToken,
     ) -> Self {
         // The remaining connections are for reads.
-        let writes = settings.queue.min(settings.clients - settings.clients / 4);
+        let writes = settings
+            .base
+            .queue
+            .min(settings.base.clients - settings.base.clients / 4);
         Self {
             inventory: instance.into(),
             readiness: Readiness::default(),
@@ -65,7 +68,7 @@ impl Shared {
             tasks: TaskTracker::new(),
             is_leaving: AtomicBool::new(false),
             writes: Arc::new(Semaphore::new(writes)),
-            reads: Semaphore::new(settings.queue),
+            reads: Semaphore::new(settings.base.queue),
             watchers: Arc::new(Semaphore::new(WATCHERS)),
             settings,
         }
@@ -117,7 +120,7 @@ impl Shared {
         &self,
         read: impl Future<Output = Result<T, Error>>,
     ) -> Result<T, Problem> {
-        Ok(timeout(self.settings.request_timeout, read)
+        Ok(timeout(self.settings.base.request_timeout, read)
             .await
             .map_err(|_| too_slow())??)
     }
@@ -171,13 +174,13 @@ impl Shared {
     ) -> impl Future<Output = Option<std::thread::Result<T>>> {
         let work = AssertUnwindSafe(work).catch_unwind();
         let work = self.tasks.track_future(work.inspect(|_| drop(permit)));
-        timeout(self.settings.request_timeout, FinishOnDrop::new(work)).map(Result::ok)
+        timeout(self.settings.base.request_timeout, FinishOnDrop::new(work)).map(Result::ok)
     }
 }
 
 fn too_slow() -> Problem {
     Problem::unavailable(
-        Code::Timeout,
+        Code::TIMEOUT,
         "the request took too long",
         Duration::from_secs(1),
     )

@@ -12,10 +12,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa::openapi::PathItem;
 
-pub(super) use self::code::ProblemCode;
+pub(super) use self::code::Code;
 use self::detail::shortened;
 use super::record::Record;
-pub(super) use crate::domain::code::Code;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{InvalidRequest, RequestId};
@@ -47,7 +46,7 @@ pub(super) struct ProblemBody {
     #[schema(minimum = 400, maximum = 599)]
     status: u16,
     /// The error, for programs.
-    code: ProblemCode,
+    code: Code,
     /// The error, for people.
     detail: String,
     /// The id of the request whose outcome is unknown. Repeat the request with it: it is carried out only once.
@@ -77,15 +76,14 @@ pub(super) struct ProblemBody {
 }
 
 impl Problem {
-    pub(super) fn new(code: impl Into<ProblemCode>, detail: impl Into<String>) -> Self {
-        let code = code.into();
-        let title = StatusCode::from_u16(code.status())
+    pub(super) fn new(code: Code, detail: impl Into<String>) -> Self {
+        let title = StatusCode::from_u16(code.status)
             .ok()
             .and_then(|status| status.canonical_reason());
         let body = ProblemBody {
             kind: "about:blank",
             title: title.unwrap_or("Unknown"),
-            status: code.status(),
+            status: code.status,
             code,
             detail: detail.into(),
             request_id: None,
@@ -107,7 +105,7 @@ impl Problem {
 
     /// An invalid request.
     pub(super) fn invalid(detail: impl Into<String>) -> Self {
-        Self::new(Code::InvalidRequest, detail)
+        Self::new(Code::INVALID_REQUEST, detail)
     }
 
     /// A temporary error.
@@ -125,7 +123,7 @@ impl Problem {
     /// The instance has too many requests.
     pub(super) fn overloaded() -> Self {
         Self::unavailable(
-            Code::Overloaded,
+            Code::OVERLOADED,
             "too many requests at once",
             Duration::from_secs(1),
         )
@@ -133,7 +131,7 @@ impl Problem {
 
     /// The outcome of the request is unknown.
     pub(super) fn unknown(request_id: &RequestId, detail: impl Into<String>) -> Self {
-        let mut problem = Self::unavailable(Code::OutcomeUnknown, detail, Duration::from_secs(1));
+        let mut problem = Self::unavailable(Code::OUTCOME_UNKNOWN, detail, Duration::from_secs(1));
         problem.body.request_id = Some(request_id.to_string());
         problem
     }
@@ -159,7 +157,7 @@ impl Problem {
     /// A bug in this program.
     pub(super) fn internal() -> Self {
         Self::new(
-            Code::Internal,
+            Code::INTERNAL,
             "a bug in the service; its log has the details",
         )
     }
@@ -205,13 +203,13 @@ impl From<InvalidText> for Problem {
 
 impl From<InvalidRequest> for Problem {
     fn from(error: InvalidRequest) -> Self {
-        Self::new(error.code(), error.to_string())
+        Self::new(error.code().into(), error.to_string())
     }
 }
 
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
-        let plain = || Self::new(error.code(), error.kind().to_string());
+        let plain = || Self::new(error.code().into(), error.kind().to_string());
         let problem = match error.kind() {
             ErrorKind::Repository(error) => error.clone().into(),
             ErrorKind::UnknownSku { sku } => plain().with_sku(Some(sku)),
@@ -236,14 +234,14 @@ impl From<Error> for Problem {
 
 impl From<RepositoryError> for Problem {
     fn from(error: RepositoryError) -> Self {
-        let code = error.code();
-        if code.status() >= 500 {
-            tracing::warn!(error = &error as &dyn std::error::Error, %code, "a request failed");
+        let code = Code::from(error.code());
+        if code.status >= 500 {
+            tracing::warn!(error = &error as &dyn std::error::Error, code = %code.name, "a request failed");
         }
         let mut problem = Self::new(code, error.to_string());
         problem.retry_after = match &error {
             RepositoryError::LockContended { retry_after, .. } => Some(*retry_after),
-            _ => (code.status() == 503).then_some(Duration::from_secs(1)),
+            _ => (code.status == 503).then_some(Duration::from_secs(1)),
         };
         match error {
             RepositoryError::Rejected(
@@ -263,14 +261,14 @@ impl From<RepositoryError> for Problem {
 pub(super) fn to_problem(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
-    if !is_error || response.extensions().get::<ProblemCode>().is_some() {
+    if !is_error || response.extensions().get::<Code>().is_some() {
         return response;
     }
     let code = match status {
-        StatusCode::NOT_FOUND => Code::NotFound,
-        StatusCode::METHOD_NOT_ALLOWED => Code::MethodNotAllowed,
-        _ if status.is_server_error() => Code::Internal,
-        _ => Code::InvalidRequest,
+        StatusCode::NOT_FOUND => Code::NOT_FOUND,
+        StatusCode::METHOD_NOT_ALLOWED => Code::METHOD_NOT_ALLOWED,
+        _ if status.is_server_error() => Code::INTERNAL,
+        _ => Code::INVALID_REQUEST,
     };
     Problem::new(code, "the service cannot do that").into_response()
 }
@@ -289,14 +287,14 @@ pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
         allowed.join(" or ")
     };
     Problem::new(
-        Code::MethodNotAllowed,
+        Code::METHOD_NOT_ALLOWED,
         format!("the path does not support this method; use {allowed}"),
     )
 }
 
 /// The answer for an unknown path.
 pub(super) async fn nothing_here() -> Problem {
-    Problem::new(Code::NotFound, "no such path; /docs lists all paths")
+    Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
 }
 
 #[cfg(test)]
@@ -308,7 +306,7 @@ mod tests {
     use crate::domain::request::OrderId;
 
     fn parts(problem: &Problem) -> (u16, &'static str) {
-        (problem.body.status, problem.body.code.name())
+        (problem.body.status, problem.body.code.name)
     }
 
     #[test]

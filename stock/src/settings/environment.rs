@@ -6,7 +6,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use redlock::node::mask_urls;
 
-use super::{DEFAULT_DATABASE, Settings, Tokens};
+use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
 
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which Kubernetes sets for
@@ -68,12 +68,11 @@ pub struct Shown {
 
 /// Every setting in these matches.
 pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
-    let command = Settings::augment_args(Command::new(""));
-    let command = named(Tokens::augment_args(command));
+    let command = named(ServiceSettings::augment_args(Command::new("")));
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
-        // The command of a library user may lack `Tokens`.
+        // The command of a library user may have only those of `Settings`.
         .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
             let (id, flag) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());

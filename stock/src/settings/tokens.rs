@@ -5,7 +5,7 @@ use std::fmt;
 use clap::ValueEnum;
 
 use super::kinds::{name, word};
-use super::{SHORTEST_TOKEN, Secret, Settings, SettingsError};
+use super::{Secret, SettingsError};
 
 const VARIABLE: &str = "STOCK_TOKENS";
 
@@ -62,46 +62,6 @@ impl Tokens {
         Self::new(list.to_string_lossy())
     }
 
-    /// All tokens that the service accepts: these, and `STOCK_API_TOKEN` with the scope `admin`.
-    pub(crate) fn accepted(&self, settings: &Settings) -> Result<Vec<Token>, SettingsError> {
-        let admin = settings.api_token.clone().map(|secret| Token {
-            scope: Scope::Admin,
-            secret,
-        });
-        let mut accepted = Vec::from_iter(admin);
-        for (number, token) in (1..).zip(self.listed()?) {
-            let mut same = accepted.iter().filter(|it| it.secret == token.secret);
-            if let Some(other) = same.find(|it| it.scope != token.scope) {
-                let reason = format!("also has the scope {}; use another token", other.scope);
-                return Err(refused(number, &reason));
-            }
-            accepted.push(token);
-        }
-        Ok(accepted)
-    }
-
-    /// Checks that there is a token if other machines can connect, and that each is long enough.
-    pub(crate) fn check_exposure(&self, settings: &Settings) -> Result<(), SettingsError> {
-        let listed = self.listed()?;
-        if listed.is_empty() || settings.api_token.is_some() {
-            settings.check_exposure()?;
-        }
-        if settings.bind.ip().is_loopback() {
-            return Ok(());
-        }
-        for (number, token) in (1..).zip(listed) {
-            let length = token.secret.reveal().len();
-            if length < SHORTEST_TOKEN {
-                let reason = format!(
-                    "has a token of {length} characters; {SHORTEST_TOKEN} are needed, because other \
-                     machines can connect to STOCK_BIND"
-                );
-                return Err(refused(number, &reason));
-            }
-        }
-        Ok(())
-    }
-
     /// The scopes of the list, without the tokens.
     pub(super) fn masked(&self) -> String {
         let Ok(listed) = self.listed() else {
@@ -117,7 +77,7 @@ impl Tokens {
         scopes.any(|scope| text.contains(&format!("{scope}:")))
     }
 
-    fn listed(&self) -> Result<Vec<Token>, SettingsError> {
+    pub(super) fn listed(&self) -> Result<Vec<Token>, SettingsError> {
         let entries = self.tokens.iter().flat_map(|it| it.reveal().split(','));
         (1..)
             .zip(entries)
@@ -146,6 +106,6 @@ fn parse(entry: &str) -> Result<Token, String> {
     Ok(Token { scope, secret })
 }
 
-fn refused(number: usize, reason: &str) -> SettingsError {
+pub(super) fn refused(number: usize, reason: &str) -> SettingsError {
     SettingsError::new(VARIABLE, "***", format!("entry {number} {reason}"))
 }

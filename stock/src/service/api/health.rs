@@ -74,7 +74,7 @@ async fn is_alive() -> Json<Alive> {
 async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
     if app.is_leaving() {
         return Err(Problem::unavailable(
-            Code::NotReady,
+            Code::NOT_READY,
             "the instance is shutting down",
             Duration::from_secs(5),
         ));
@@ -100,7 +100,7 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
             .max()
             .unwrap_or_default();
         return Err(Problem::unavailable(
-            Code::NotReady,
+            Code::NOT_READY,
             problems.join("; "),
             retry_after,
         ));

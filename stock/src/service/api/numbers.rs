@@ -30,7 +30,7 @@ impl Number {
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
         let refused = || self.refusal("the quantity", MAX_INTEGER);
-        quantity.ok_or_else(|| Problem::new(Code::InvalidQuantity, refused()))
+        quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, refused()))
     }
 
     /// The number as the units that must stay available.

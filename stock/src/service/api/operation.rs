@@ -1,61 +1,67 @@
-//! The operations of the API: the seven of the log, and `remove`.
+//! The operations on one record, as requests name them.
 
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
-use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::operation::{Operation as Logged, Quantity, StockKey};
 use crate::domain::request::Change;
 use crate::service::problem::{Code, Problem};
 
-const REMOVE: &str = "remove";
-
-/// An operation, as requests name it.
+/// An operation of the API. The log has only seven actions, so a new operation is a row of [`ALL`].
 #[derive(Debug, Clone, Copy)]
-pub(super) enum OperationName {
-    Logged(Operation),
-    Remove,
+pub(super) struct Operation {
+    name: &'static str,
+    change: fn(StockKey, Quantity) -> Change,
 }
 
-impl OperationName {
+const ALL: [Operation; 8] = [
+    Operation::new("lock", |key, units| Change::new(key, Logged::Lock, units)),
+    Operation::new("unlock", |key, units| {
+        Change::new(key, Logged::Unlock, units)
+    }),
+    Operation::new("reserve", |key, units| {
+        Change::new(key, Logged::Reserve, units)
+    }),
+    Operation::new("release", |key, units| {
+        Change::new(key, Logged::Release, units)
+    }),
+    Operation::new("deduct", |key, units| {
+        Change::new(key, Logged::Deduct, units)
+    }),
+    Operation::new("add", |key, units| Change::new(key, Logged::Add, units)),
+    Operation::new("reset", |key, units| Change::new(key, Logged::Reset, units)),
+    Operation::new("remove", Change::remove),
+];
+
+impl Operation {
+    const fn new(name: &'static str, change: fn(StockKey, Quantity) -> Change) -> Self {
+        Self { name, change }
+    }
+
     pub(super) fn parse(name: &str) -> Result<Self, Problem> {
-        if name == REMOVE {
-            return Ok(Self::Remove);
-        }
-        name.parse().map(Self::Logged).map_err(|_| {
+        let found = ALL.into_iter().find(|operation| operation.name == name);
+        found.ok_or_else(|| {
             let name: String = name.escape_debug().take(20).collect();
             let known = "lock, unlock, reserve, release, deduct, add, remove or reset";
-            Problem::new(
-                Code::InvalidOperation,
-                format!("unknown operation `{name}`; use {known}"),
-            )
+            let detail = format!("unknown operation `{name}`; use {known}");
+            Problem::new(Code::INVALID_OPERATION, detail)
         })
     }
 
     pub(super) fn change(self, key: StockKey, quantity: Quantity) -> Change {
-        match self {
-            Self::Logged(operation) => Change::new(key, operation, quantity),
-            Self::Remove => Change::remove(key, quantity),
-        }
+        (self.change)(key, quantity)
     }
 }
 
-impl PartialSchema for OperationName {
+impl PartialSchema for Operation {
     fn schema() -> RefOr<Schema> {
-        let names = Operation::ALL
-            .map(Operation::name)
-            .into_iter()
-            .chain([REMOVE]);
         ObjectBuilder::new()
             .schema_type(Type::String)
             .description(Some("One of the eight operations on a stock record."))
-            .enum_values(Some(names))
+            .enum_values(Some(ALL.map(|operation| operation.name)))
             .examples(["lock"])
             .into()
     }
 }
 
-impl ToSchema for OperationName {
-    fn name() -> std::borrow::Cow<'static, str> {
-        "Operation".into()
-    }
-}
+impl ToSchema for Operation {}

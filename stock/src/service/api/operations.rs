@@ -12,7 +12,7 @@ use super::answer::{Changed, Records};
 use super::input::{Body, CheckedInUrl, IdempotencyKey, InPath, RecordPath, SentKeys};
 use super::lines::{NamedSkus, each_line, record_name, resolve};
 use super::numbers::{IdInput, Number, OrderIdInput};
-use super::operation::OperationName;
+use super::operation::Operation;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::StockKey;
 use crate::domain::request::{
@@ -70,7 +70,7 @@ macro_rules! operation {
 
         impl $name {
             fn change(&self, key: StockKey, operation: &str) -> Result<Change, Problem> {
-                let mut change = OperationName::parse(operation)?.change(key, self.quantity.quantity()?);
+                let mut change = Operation::parse(operation)?.change(key, self.quantity.quantity()?);
                 let number = |number: &Option<Number>, name: &str| number.as_ref().map(|number| number.get(name)).transpose();
                 change.order_id = self.order_id.as_ref().map(OrderIdInput::check).transpose()?;
                 change.expires_in = number(&self.expires_in, "expires_in")?.map(ExpiresIn::seconds).transpose()?;
@@ -116,7 +116,7 @@ operation! {
         /// The default is 0.
         #[schema(value_type = Option<IdInput>)]
         warehouse_id: Option<Number>,
-        #[schema(value_type = OperationName, example = "lock")]
+        #[schema(value_type = Operation, example = "lock")]
         operation: String,
     }
 }
@@ -135,7 +135,7 @@ impl Part {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 pub(super) struct OperationPath {
-    #[param(value_type = OperationName, example = "lock")]
+    #[param(value_type = Operation, example = "lock")]
     operation: String,
 }
 
@@ -263,7 +263,7 @@ async fn read_request(
 ) -> Result<Json<Records>, Problem> {
     let id = RequestId::new(&id)?;
     let answer = app.read(app.inventory.earlier_answer(&id)).await?;
-    let unknown = || Problem::new(Code::NotFound, "no request was carried out under this id");
+    let unknown = || Problem::new(Code::NOT_FOUND, "no request was carried out under this id");
     Ok(Json(answer.ok_or_else(unknown)?.into()))
 }
 

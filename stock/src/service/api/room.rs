@@ -83,7 +83,7 @@ async fn hurt(
         .ok()
         .and_then(|number| number.checked_sub(1));
     let node = index.and_then(|index| local.get(index));
-    let node = node.ok_or_else(|| Problem::new(Code::NotFound, "no such lock node"))?;
+    let node = node.ok_or_else(|| Problem::new(Code::NOT_FOUND, "no such lock node"))?;
     match action.as_str() {
         "freeze" => node.hang(),
         "unfreeze" => node.resume(),

@@ -1,79 +1,97 @@
 //! The codes of error answers: those of the library, and those that only the service has.
 
-use std::borrow::Cow;
-
 use serde::{Serialize, Serializer};
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 
-use crate::domain::code::Code;
+use crate::domain::code::Code as LibraryCode;
 
-/// The `code` of an error answer. [`Code`] is public and exhaustive, so further codes go here.
+/// The `code` of an error answer.
+///
+/// The library's enum is public and exhaustive. So a new code is a constant here, and is listed in [`all`](Self::all).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::service) enum ProblemCode {
-    Library(Code),
-    Forbidden,
+pub(in crate::service) struct Code {
+    pub(in crate::service) name: &'static str,
+    pub(in crate::service) status: u16,
+    pub(in crate::service) meaning: &'static str,
 }
 
-impl ProblemCode {
+/// Makes a constant for each of the library's codes that the service itself answers with.
+macro_rules! of_library {
+    ($($name:ident = $code:ident,)*) => {
+        $(pub(in crate::service) const $name: Self = Self::of(LibraryCode::$code);)*
+    };
+}
+
+impl Code {
+    pub(in crate::service) const FORBIDDEN: Self = Self {
+        name: "forbidden",
+        status: 403,
+        meaning: "the scope of the token does not allow the request",
+    };
+
+    of_library! {
+        INVALID_JSON = InvalidJson,
+        UNAUTHORIZED = Unauthorized,
+        ORIGIN_NOT_ALLOWED = OriginNotAllowed,
+        NOT_FOUND = NotFound,
+        METHOD_NOT_ALLOWED = MethodNotAllowed,
+        REQUEST_TIMEOUT = RequestTimeout,
+        CHANGES_PRUNED = ChangesPruned,
+        PAYLOAD_TOO_LARGE = PayloadTooLarge,
+        UNSUPPORTED_MEDIA_TYPE = UnsupportedMediaType,
+        MISDIRECTED_REQUEST = MisdirectedRequest,
+        INVALID_QUANTITY = InvalidQuantity,
+        INVALID_OPERATION = InvalidOperation,
+        INVALID_REQUEST = InvalidRequest,
+        INTERNAL = Internal,
+        OVERLOADED = Overloaded,
+        TIMEOUT = Timeout,
+        OUTCOME_UNKNOWN = OutcomeUnknown,
+        NOT_READY = NotReady,
+    }
+
     /// Every code, in the order of the statuses.
     pub(in crate::service) fn all() -> Vec<Self> {
-        let mut all: Vec<_> = Code::ALL.iter().copied().map(Self::Library).collect();
-        all.push(Self::Forbidden);
-        all.sort_by_key(|code| code.status());
+        let mut all: Vec<_> = LibraryCode::ALL.iter().copied().map(Self::of).collect();
+        all.push(Self::FORBIDDEN);
+        all.sort_by_key(|code| code.status);
         all
     }
 
-    pub(in crate::service) fn name(self) -> &'static str {
-        match self {
-            Self::Library(code) => code.name(),
-            Self::Forbidden => "forbidden",
-        }
-    }
-
-    pub(in crate::service) fn status(self) -> u16 {
-        match self {
-            Self::Library(code) => code.status(),
-            Self::Forbidden => 403,
-        }
-    }
-
-    pub(in crate::service) fn meaning(self) -> &'static str {
-        match self {
-            Self::Library(code) => code.meaning(),
-            Self::Forbidden => "the scope of the token does not allow the request",
+    const fn of(code: LibraryCode) -> Self {
+        Self {
+            name: code.name(),
+            status: code.status(),
+            meaning: code.meaning(),
         }
     }
 }
 
-impl From<Code> for ProblemCode {
-    fn from(code: Code) -> Self {
-        Self::Library(code)
+impl From<LibraryCode> for Code {
+    fn from(code: LibraryCode) -> Self {
+        Self::of(code)
     }
 }
 
-impl Serialize for ProblemCode {
+impl Serialize for Code {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
+        serializer.serialize_str(self.name)
     }
 }
 
-impl PartialSchema for ProblemCode {
+impl PartialSchema for Code {
     fn schema() -> RefOr<Schema> {
         ObjectBuilder::new()
             .schema_type(Type::String)
             .description(Some("Names a kind of error. The names never change."))
-            .enum_values(Some(Self::all().into_iter().map(Self::name)))
-            .examples([Code::InsufficientStock.name()])
+            .enum_values(Some(Self::all().into_iter().map(|code| code.name)))
+            .examples([LibraryCode::InsufficientStock.name()])
             .into()
     }
 }
 
-impl ToSchema for ProblemCode {
-    fn name() -> Cow<'static, str> {
-        Cow::Borrowed("Code")
-    }
-}
+impl ToSchema for Code {}
 
 #[cfg(test)]
 mod tests {
@@ -81,11 +99,11 @@ mod tests {
 
     #[test]
     fn generated_table_of_codes_is_current() {
-        let rows = ProblemCode::all().into_iter().map(|code| {
+        let rows = Code::all().into_iter().map(|code| {
             [
-                code.status().to_string(),
-                format!("`{}`", code.name()),
-                code.meaning().to_owned(),
+                code.status.to_string(),
+                format!("`{}`", code.name),
+                code.meaning.to_owned(),
             ]
         });
         let codes = testkit::documents::table(["status", "code", "meaning"], rows);

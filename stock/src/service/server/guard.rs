@@ -85,12 +85,12 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     let place = place(request.uri(), request.headers())?;
     if !is_ours(guard, &place) {
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
-        return Err(Problem::new(Code::MisdirectedRequest, detail));
+        return Err(Problem::new(Code::MISDIRECTED_REQUEST, detail));
     }
     if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &place) {
         let detail =
             "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
-        return Err(Problem::new(Code::OriginNotAllowed, detail));
+        return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
     }
     // Pages ask for the token before they read any data.
     if guard.tokens.is_empty() || pages::contains(path) {
@@ -98,7 +98,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     }
     let Some(scope) = scope_of(&guard.tokens, request.headers()) else {
         let detail = "the header `Authorization: Bearer …` with the token is needed";
-        return Err(Problem::new(Code::Unauthorized, detail));
+        return Err(Problem::new(Code::UNAUTHORIZED, detail));
     };
     scope::check_route(scope, request)?;
     Ok(Some(scope))
@@ -108,7 +108,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
 fn place(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let refused = || {
         Problem::new(
-            Code::MisdirectedRequest,
+            Code::MISDIRECTED_REQUEST,
             "exactly one Host header is needed",
         )
     };
@@ -169,14 +169,15 @@ mod tests {
     use axum::response::IntoResponse as _;
 
     use super::*;
-    use crate::settings::{Secret, Tokens};
+    use crate::settings::{Secret, ServiceSettings, Tokens};
 
     fn status(settings: &Settings, path: &str, headers: &[(&str, &str)]) -> u16 {
         let mut request = Request::builder().uri(path);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let guard = Guard::new(settings, Tokens::default().accepted(settings).unwrap());
+        let all = ServiceSettings::new(settings.clone(), Tokens::default());
+        let guard = Guard::new(settings, all.accepted_tokens().unwrap());
         match check(&guard, &request.body(axum::body::Body::empty()).unwrap()) {
             Ok(_) => 200,
             Err(problem) => problem.into_response().status().as_u16(),

@@ -27,7 +27,7 @@ use super::guard::{self, Guard};
 use super::memory::BodyMemory;
 use crate::metrics::Counted;
 use crate::service::app::App;
-use crate::service::problem::ProblemCode;
+use crate::service::problem::Code;
 use crate::service::problem::{self, Problem};
 use crate::settings::Token;
 
@@ -47,11 +47,11 @@ pub(in crate::service) struct Front {
 
 impl Front {
     pub(in crate::service) fn new(app: App, tokens: Vec<Token>) -> Self {
-        let origins = &app.settings.origins;
+        let origins = &app.settings.base.origins;
         Self {
-            guard: Guard::new(&app.settings, tokens),
+            guard: Guard::new(&app.settings.base, tokens),
             cross_origin: (!origins.is_empty()).then(|| guard::cross_origin(origins)),
-            memory: BodyMemory::new(app.settings.body_limit),
+            memory: BodyMemory::new(app.settings.base.body_limit),
             meters: Meters::new(),
             app,
         }
@@ -155,8 +155,8 @@ impl Visit {
 
     fn end(self, response: &mut Response, meters: &Meters) {
         let (status, took) = (response.status().as_u16(), self.begun.elapsed());
-        let code = response.extensions().get::<ProblemCode>();
-        let code = code.map(|code| code.name());
+        let code = response.extensions().get::<Code>();
+        let code = code.map(|code| code.name);
         // A span formats its fields even if no line is written.
         if tracing::enabled!(target: LOG_TARGET, Level::INFO) {
             self.span.record("status", status).record("code", code);

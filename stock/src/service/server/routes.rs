@@ -79,7 +79,7 @@ fn not_ready() -> Router {
     Router::new()
         .route("/healthz", any(async || Json(json!({"status": "ok"}))))
         .fallback(async move || {
-            Problem::unavailable(Code::NotReady, detail, Duration::from_secs(1))
+            Problem::unavailable(Code::NOT_READY, detail, Duration::from_secs(1))
         })
         .layer(from_fn(layers::serve_early))
 }

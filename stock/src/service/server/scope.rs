@@ -3,8 +3,8 @@
 use axum::extract::{MatchedPath, Request};
 use axum::http::Method;
 
+use crate::service::problem::Code;
 use crate::service::problem::Problem;
-use crate::service::problem::ProblemCode;
 use crate::settings::Scope;
 
 /// The routes that `read` and `order` may get.
@@ -84,5 +84,5 @@ fn forbidden(scope: Scope, request: &str) -> Problem {
         Scope::Admin => "do everything".to_owned(),
     };
     let detail = format!("{request} is forbidden: a token with the scope `{scope}` may {allowed}");
-    Problem::new(ProblemCode::Forbidden, detail)
+    Problem::new(Code::FORBIDDEN, detail)
 }

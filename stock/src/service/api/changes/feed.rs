@@ -96,7 +96,7 @@ impl Feed {
         app: &Shared,
         is_usable: impl Fn(&Reading) -> bool,
     ) -> Result<Arc<Reading>, Problem> {
-        let latest = timeout(app.settings.request_timeout, self.0.lock()).await;
+        let latest = timeout(app.settings.base.request_timeout, self.0.lock()).await;
         let mut latest = latest.map_err(|_| Problem::overloaded())?;
         let earlier = match &*latest {
             Some(reading) if is_usable(reading) => return Ok(reading.clone()),
@@ -116,7 +116,7 @@ impl Feed {
 
 impl Reading {
     async fn changes(&self, app: &Shared, after: ChangeCursor) -> Result<Arc<Delivery>, Problem> {
-        let gone = |detail| Problem::new(Code::ChangesPruned, detail);
+        let gone = |detail| Problem::new(Code::CHANGES_PRUNED, detail);
         if !self.head.knows(&after) {
             return Err(gone(
                 "the cursor is newer than the log: get a new cursor, and read all records again",

@@ -5,7 +5,7 @@ use utoipa::openapi::{
     ResponseBuilder, Type,
 };
 
-use crate::service::problem::ProblemCode;
+use crate::service::problem::Code;
 use crate::service::problem::{MEDIA_TYPE, Problem};
 use crate::service::server::guard::HEALTH;
 
@@ -43,10 +43,8 @@ pub(in crate::service::api) fn describe(description: &mut OpenApi) {
 }
 
 fn document(status: u16) -> Documented {
-    let code = ProblemCode::all()
-        .into_iter()
-        .find(|code| code.status() == status);
-    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning()).body()));
+    let code = Code::all().into_iter().find(|code| code.status == status);
+    let example = code.map(|code| serde_json::json!(Problem::new(code, code.meaning).body()));
     let content = ContentBuilder::new()
         .schema(Some(Ref::from_schema_name("Problem")))
         .example(example)
@@ -73,10 +71,10 @@ fn document(status: u16) -> Documented {
 
 /// Every code with this status, and its meaning.
 fn meanings(status: u16) -> String {
-    ProblemCode::all()
+    Code::all()
         .into_iter()
-        .filter(|code| code.status() == status)
-        .map(|code| format!("`{}`: {}", code.name(), code.meaning()))
+        .filter(|code| code.status == status)
+        .map(|code| format!("`{}`: {}", code.name, code.meaning))
         .collect::<Vec<_>>()
         .join("; ")
 }

@@ -36,10 +36,12 @@ impl<T: DeserializeOwned + CheckedInUrl> FromRequest<App> for Body<T> {
         let permit = app.permit_write()?;
         check_headers(request.headers())?;
         let in_url = UrlFields::of::<T>(&request);
-        let read = read(request, app.settings.body_limit);
-        let bytes = tokio::time::timeout(app.settings.request_timeout, read)
+        let read = read(request, app.settings.base.body_limit);
+        let bytes = tokio::time::timeout(app.settings.base.request_timeout, read)
             .await
-            .map_err(|_| Problem::new(Code::RequestTimeout, "the body did not arrive in time"))??;
+            .map_err(|_| {
+                Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
+            })??;
         let text = utf8(&bytes)?;
         if !in_url.is_empty() {
             in_url.check(&parse(text)?)?;
@@ -62,7 +64,7 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
     let subtype = media_type.strip_prefix("application/");
     if !subtype.is_some_and(|subtype| subtype == "json" || subtype.ends_with("+json")) {
         let detail = "the header `Content-Type: application/json` is needed";
-        return Err(Problem::new(Code::UnsupportedMediaType, detail));
+        return Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail));
     }
     let encodings = text(CONTENT_ENCODING);
     let mut encodings = encodings.split(',').map(str::trim);
@@ -76,7 +78,7 @@ fn check_headers(headers: &HeaderMap) -> Result<(), Problem> {
 async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     let too_large = || {
         let detail = format!("the body has more than {limit} bytes");
-        Problem::new(Code::PayloadTooLarge, detail)
+        Problem::new(Code::PAYLOAD_TOO_LARGE, detail)
     };
     let announced = request.headers().get(CONTENT_LENGTH);
     let announced = announced.and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
@@ -89,7 +91,7 @@ async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     while let Some(part) = parts.next().await {
         let part = part.map_err(|error| {
             let detail = format!("the body cannot be read: {error}");
-            Problem::new(Code::InvalidJson, detail)
+            Problem::new(Code::INVALID_JSON, detail)
         })?;
         if bytes.len() + part.len() > limit {
             return Err(too_large());
@@ -108,7 +110,7 @@ fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
         [0x1F, 0x8B, ..] => Err(compressed("gzip")),
         [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] | [b'{', 0, ..] | [0, b'{', ..] => {
             let detail = "the body is UTF-16; send it as UTF-8";
-            Err(Problem::new(Code::UnsupportedMediaType, detail))
+            Err(Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail))
         }
         _ => Ok(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes)),
     }
@@ -116,7 +118,7 @@ fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
 
 fn compressed(compression: &str) -> Problem {
     let detail = format!("the body is compressed with {compression}; send it uncompressed");
-    Problem::new(Code::UnsupportedMediaType, detail)
+    Problem::new(Code::UNSUPPORTED_MEDIA_TYPE, detail)
 }
 
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
@@ -127,7 +129,7 @@ fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
     match Json::from_bytes(text) {
         Ok(Json(body)) => Ok(body),
         Err(JsonRejection::JsonDataError(error)) => Err(lines::invalid_body(&error.body_text())),
-        Err(error) => Err(Problem::new(Code::InvalidJson, error.body_text())),
+        Err(error) => Err(Problem::new(Code::INVALID_JSON, error.body_text())),
     }
 }
 

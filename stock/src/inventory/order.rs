@@ -132,6 +132,20 @@ impl Call<'_, LockOrder> {
         self.action.expires_in = Some(expires_in);
         self
     }
+
+    /// Checks the call and looks up its SKUs. Returns its request without sending it.
+    pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
+        let count = self.action.lines.len();
+        if count > MAX_ORDER_RECORDS {
+            return Err(InvalidRequest::Lines { count }.into());
+        }
+        let options = self.options()?;
+        let verb = Verb::Lock {
+            expires_in: self.action.expires_in.map(whole_seconds).transpose()?,
+            lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id).await?,
+        };
+        order_request(options, &self.action.order_id, verb)
+    }
 }
 
 impl<'a> IntoFuture for Call<'a, LockOrder> {
@@ -139,20 +153,15 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let count = self.action.lines.len();
-            if count > MAX_ORDER_RECORDS {
-                return Err(InvalidRequest::Lines { count }.into());
-            }
-            let options = self.options()?;
-            let verb = Verb::Lock {
-                expires_in: self.action.expires_in.map(whole_seconds).transpose()?,
-                lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id)
-                    .await?,
-            };
-            let request = order_request(options, &self.action.order_id, verb)?;
-            self.inventory.apply_order(request).await
-        })
+        Box::pin(async move { self.inventory.apply_order(self.request().await?).await })
+    }
+}
+
+impl Call<'_, MoveOrder> {
+    /// Checks the call, and returns its request without sending it.
+    pub(crate) fn request(&self) -> Result<OrderRequest, Error> {
+        let verb = self.action.verb.clone()?;
+        order_request(self.options()?, &self.action.order_id, verb)
     }
 }
 
@@ -161,11 +170,7 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let verb = self.action.verb.clone()?;
-            let request = order_request(self.options()?, &self.action.order_id, verb)?;
-            self.inventory.apply_order(request).await
-        })
+        Box::pin(async move { self.inventory.apply_order(self.request()?).await })
     }
 }
 

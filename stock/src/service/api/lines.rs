@@ -4,14 +4,9 @@ use std::collections::HashMap;
 
 use super::numbers::{Number, optional_id};
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::request::RequestId;
 use crate::domain::sku::Sku;
 use crate::inventory::RecordName;
-use crate::service::app::Shared;
 use crate::service::problem::Problem;
-
-/// The fields of bodies that have lines.
-const LISTS: [&str; 3] = ["operations", "lines", "records"];
 
 /// Converts each line. An error names its line.
 pub(super) fn each_line<L, T>(
@@ -22,21 +17,6 @@ pub(super) fn each_line<L, T>(
     lines
         .map(|(number, line)| convert(line).map_err(|problem| problem.in_line(number)))
         .collect()
-}
-
-/// The error for a body that does not fit its type. serde begins its reason with a path such as `operations[3].sku`,
-/// which gives the line.
-pub(super) fn invalid_body(text: &str) -> Problem {
-    let reason = text.split_once(": ").map_or(text, |(_, reason)| reason);
-    let index = || {
-        let (list, rest) = reason.split_once('[')?;
-        let index = rest.split_once(']')?.0.parse::<usize>().ok()?;
-        LISTS.contains(&list).then_some(index)
-    };
-    match index() {
-        Some(index) => Problem::invalid(reason).in_line(index + 1),
-        None => Problem::invalid(reason),
-    }
 }
 
 /// The record that the fields of a line name.
@@ -58,6 +38,13 @@ pub(super) fn record_name(
 pub(super) struct NamedSkus(HashMap<Id, Sku>);
 
 impl NamedSkus {
+    /// Takes the SKU of each line, if it has one, and the key of each line.
+    pub(super) fn new<'a>(skus: impl Iterator<Item = Option<&'a str>>, keys: &[StockKey]) -> Self {
+        let named =
+            |(sku, key): (Option<&str>, &StockKey)| Some((key.variant_id, Sku::new(sku?).ok()?));
+        Self(skus.zip(keys).filter_map(named).collect())
+    }
+
     pub(super) fn of(&self, key: StockKey) -> Option<&Sku> {
         self.0.get(&key.variant_id)
     }
@@ -69,20 +56,4 @@ impl NamedSkus {
             None => problem,
         }
     }
-}
-
-/// Returns the key of each line, and the SKUs that the lines have named.
-pub(super) async fn resolve(
-    app: &Shared,
-    id: &RequestId,
-    names: &[RecordName],
-) -> Result<(Vec<StockKey>, NamedSkus), Problem> {
-    let keys = app
-        .in_time(app.inventory.keys_of_request(id, names))
-        .await?;
-    let named = |(name, key): (&RecordName, &StockKey)| {
-        Some((key.variant_id, Sku::new(name.named_sku()?).ok()?))
-    };
-    let skus = names.iter().zip(&keys).filter_map(named).collect();
-    Ok((keys, NamedSkus(skus)))
 }

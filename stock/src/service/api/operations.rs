@@ -10,7 +10,7 @@ use utoipa_axum::routes;
 
 use super::answer::{Changed, Records};
 use super::input::{Body, CheckedInUrl, IdempotencyKey, InPath, RecordPath, SentKeys};
-use super::lines::{NamedSkus, each_line, record_name, resolve};
+use super::lines::{NamedSkus, each_line, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation::Operation;
 use crate::domain::note::{Reason, Reference};
@@ -234,7 +234,9 @@ async fn change_records(
         return Err(InvalidRequest::Changes { count }.into());
     }
     let names = each_line(&batch.operations, Part::record_name)?;
-    let (keys, skus) = resolve(&app, &id, &names).await?;
+    let keys = app.inventory.keys_of_request(&id, &names);
+    let keys = app.in_time(keys).await?;
+    let skus = NamedSkus::new(names.iter().map(RecordName::named_sku), &keys);
     let lines = batch.operations.iter().zip(&keys);
     let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
     let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;

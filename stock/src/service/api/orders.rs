@@ -14,10 +14,10 @@ use utoipa_axum::routes;
 use self::bodies::{OrderExtension, OrderLock, OrderMove};
 use super::answer::Records;
 use super::input::{Body, IdempotencyKey, InPath, SentKeys};
-use super::lines::{NamedSkus, each_line, resolve};
+use super::lines::NamedSkus;
 use super::operations::respond;
-use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{InvalidRequest, MAX_ORDER_RECORDS, OrderId};
+use crate::domain::order::OrderRequest;
+use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 
@@ -58,26 +58,19 @@ async fn lock_order(
     sent: SentKeys,
     Body(body, permit): Body<OrderLock>,
 ) -> Answered {
-    let order_id = OrderId::new(&path.order_id)?;
-    let count = body.lines.len();
-    if count > MAX_ORDER_RECORDS {
-        return Err(InvalidRequest::Lines { count }.into());
-    }
-    let (expires_in, keep) = (body.expires_in()?, body.keep()?);
-    let names = each_line(&body.lines, |line| line.record_name())?;
-    let (keys, skus) = resolve(&app, &body.id(&sent)?, &names).await?;
-    let lines = each_line(body.lines.iter().zip(&keys), |(line, &key)| {
-        line.checked(key, keep)
-            .map_err(|problem| problem.with_sku(skus.of(key)))
-    })?;
-    let request = body.request(order_id, Verb::Lock { lines, expires_in }, &sent)?;
+    let call = body.call(&app.inventory.order(path.order_id))?;
+    let call = body.with_options(call, &sent)?;
+    let request = app.in_time(call.request()).await;
+    let request = request.map_err(|problem| body.name_sku_in(problem))?;
+    let keys = request.line_keys();
+    let skus = NamedSkus::new(body.skus(), &keys);
     let answer = answer_order(&app, permit, request, &skus).await;
     answer.map_err(|problem| skus.name_in(problem, &keys))
 }
 
 /// Makes the handler of a verb that moves the holds of an order.
 macro_rules! verb {
-    ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $verb:expr) => {
+    ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $call:expr) => {
         $(#[doc = $about])*
         #[utoipa::path(
             post, path = $path, tag = "orders", params(OrderPath, IdempotencyKey), request_body = $body,
@@ -92,8 +85,9 @@ macro_rules! verb {
             sent: SentKeys,
             Body(body, permit): Body<$body>,
         ) -> Answered {
-            let verb: fn(&$body) -> Result<Verb, Problem> = $verb;
-            let request = body.request(OrderId::new(&path.order_id)?, verb(&body)?, &sent)?;
+            let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
+            let call = call(&body, &app.inventory.order(path.order_id))?;
+            let request = body.with_options(call, &sent)?.request()?;
             answer_order(&app, permit, request, &NamedSkus::default()).await
         }
     };
@@ -104,28 +98,28 @@ verb! {
     ///
     /// Reserves all its locked units. Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor
     /// that record was locked again.
-    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |_| Ok(Verb::Reserve)
+    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |_, order| Ok(order.reserve())
 }
 
 verb! {
     /// Cancel an order that is not paid
     ///
     /// Unlocks all its locked units, and passes over expired holds. Paid units stay reserved.
-    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |_| Ok(Verb::Unlock)
+    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |_, order| Ok(order.unlock())
 }
 
 verb! {
     /// Refund an order that is not shipped
     ///
     /// Releases all its reserved units, which are available again.
-    release_order, "/v1/orders/{order_id}/release", OrderMove, |_| Ok(Verb::Release)
+    release_order, "/v1/orders/{order_id}/release", OrderMove, |_, order| Ok(order.release())
 }
 
 verb! {
     /// Ship an order
     ///
     /// Deducts all its reserved units.
-    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |_| Ok(Verb::Deduct)
+    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |_, order| Ok(order.deduct())
 }
 
 verb! {
@@ -133,7 +127,7 @@ verb! {
     ///
     /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for a sold-out article.
     /// Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor that record was locked again.
-    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::verb
+    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call
 }
 
 async fn answer_order(
@@ -142,7 +136,8 @@ async fn answer_order(
     request: OrderRequest,
     skus: &NamedSkus,
 ) -> Answered {
-    let (id, order_id) = (request.request_id.clone(), request.order_id.clone());
+    let id = request.request_id.clone();
+    let order_id = request.order_id.clone();
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply_order(request).await };
     let answer = app.carry_out(permit, id, work).await?;

@@ -1,17 +1,17 @@
 //! Reads the JSON body of a request, within the limits for its size and its time.
 
-use axum::Json;
-use axum::extract::rejection::JsonRejection;
+use std::fmt::Display;
+
 use axum::extract::{FromRequest, Request};
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_path_to_error::Segment;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::url_fields::{CheckedInUrl, UrlFields};
-use crate::service::api::lines;
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
 use crate::service::server::memory::Allowance;
@@ -122,14 +122,28 @@ fn compressed(compression: &str) -> Problem {
 }
 
 fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
-    if let Ok(body) = serde_json::from_slice(text) {
-        return Ok(body);
+    serde_json::from_slice(text).map_err(|error| explain::<T>(text, &error))
+}
+
+/// Parses an invalid body again, to name the path of its mistake. That is too slow for every body.
+fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Problem {
+    let invalid_json = |error: &dyn Display| {
+        let detail = format!("Failed to parse the request body as JSON: {error}");
+        Problem::new(Code::INVALID_JSON, detail)
+    };
+    let mut parser = serde_json::Deserializer::from_slice(text);
+    let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut parser) else {
+        // The mistake is behind the value.
+        return invalid_json(error);
+    };
+    if !error.inner().is_data() {
+        return invalid_json(&error);
     }
-    // axum's parser names the path of a mistake, and is slower for it.
-    match Json::from_bytes(text) {
-        Ok(Json(body)) => Ok(body),
-        Err(JsonRejection::JsonDataError(error)) => Err(lines::invalid_body(&error.body_text())),
-        Err(error) => Err(Problem::new(Code::INVALID_JSON, error.body_text())),
+    let problem = Problem::invalid(error.to_string());
+    let mut path = error.path().iter();
+    match (path.next(), path.next()) {
+        (Some(Segment::Map { .. }), Some(Segment::Seq { index })) => problem.in_line(index + 1),
+        _ => problem,
     }
 }
 

@@ -1,15 +1,15 @@
-//! The bodies of requests for whole orders.
+//! The bodies of requests for whole orders, and the calls of the inventory that they stand for.
+
+use std::time::Duration;
 
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use crate::domain::note::{Reason, Reference};
-use crate::domain::operation::{Quantity, StockKey};
-use crate::domain::order::{OrderLine, OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, OrderId, RequestId};
-use crate::inventory::RecordName;
+use crate::domain::operation::Quantity;
+use crate::domain::sku::Sku;
+use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
 use crate::service::api::input::{CheckedInUrl, SentKeys};
-use crate::service::api::lines::record_name;
+use crate::service::api::lines::{each_line, record_name};
 use crate::service::api::numbers::{IdInput, Number};
 use crate::service::problem::Problem;
 
@@ -33,15 +33,17 @@ macro_rules! body {
         }
 
         impl $name {
-            pub(super) fn id(&self, sent: &SentKeys) -> Result<RequestId, Problem> {
-                sent.request_id(self.request_id.as_deref())
-            }
-
-            pub(super) fn request(&self, order_id: OrderId, verb: Verb, sent: &SentKeys) -> Result<OrderRequest, Problem> {
-                let mut request = OrderRequest::new(order_id, verb).id(self.id(sent)?);
-                request.reason = self.reason.as_deref().map(Reason::new).transpose()?;
-                request.reference = self.reference.as_deref().map(Reference::new).transpose()?;
-                Ok(request)
+            /// Adds the request id, the reason and the reference to a call.
+            pub(super) fn with_options<'a, A>(&self, call: Call<'a, A>, sent: &SentKeys) -> Result<Call<'a, A>, Problem> {
+                let id = sent.request_id(self.request_id.as_deref())?;
+                let mut call = call.request_id(id.as_str());
+                if let Some(reason) = &self.reason {
+                    call = call.reason(reason);
+                }
+                if let Some(reference) = &self.reference {
+                    call = call.reference(reference);
+                }
+                Ok(call)
             }
         }
     };
@@ -53,7 +55,7 @@ body! {
     OrderLock {
         /// Locked in this order.
         #[schema(min_items = 1, max_items = 500)]
-        pub(super) lines: Vec<OrderLineInput>,
+        lines: Vec<OrderLineInput>,
         /// Seconds until the units are available again if the order is not paid. At most ten years.
         expires_in: Option<Number>,
         /// The `keep` of lines that have none.
@@ -116,23 +118,44 @@ pub(super) struct OrderLineInput {
 }
 
 impl OrderLock {
-    pub(super) fn expires_in(&self) -> Result<Option<ExpiresIn>, Problem> {
-        self.expires_in.as_ref().map(seconds).transpose()
+    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, LockOrder>, Problem> {
+        let expires_in = self.expires_in.as_ref().map(seconds).transpose()?;
+        let keep = self.keep.as_ref().map(Number::keep).transpose()?;
+        let call = order.lock(each_line(&self.lines, |line| line.line(keep))?);
+        Ok(match expires_in {
+            Some(expires_in) => call.expires_in(expires_in),
+            None => call,
+        })
     }
 
-    pub(super) fn keep(&self) -> Result<Option<Quantity>, Problem> {
-        self.keep.as_ref().map(Number::keep).transpose()
+    /// The SKU of each line.
+    pub(super) fn skus(&self) -> impl Iterator<Item = Option<&str>> {
+        self.lines.iter().map(|line| line.sku.as_deref())
+    }
+
+    /// Adds the SKU of its line to an error.
+    pub(super) fn name_sku_in(&self, problem: Problem) -> Problem {
+        match problem.line().and_then(|line| self.lines.get(line - 1)) {
+            Some(line) => line.name_sku_in(problem),
+            None => problem,
+        }
     }
 }
 
 impl OrderExtension {
-    pub(super) fn verb(&self) -> Result<Verb, Problem> {
-        seconds(&self.expires_in).map(Verb::Extend)
+    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
+        Ok(order.extend(seconds(&self.expires_in)?))
     }
 }
 
 impl OrderLineInput {
-    pub(super) fn record_name(&self) -> Result<RecordName, Problem> {
+    /// `keep` counts unless the line has its own.
+    fn line(&self, keep: Option<Quantity>) -> Result<Line, Problem> {
+        let line = self.line_of(self.record_name()?, keep);
+        line.map_err(|problem| self.name_sku_in(problem))
+    }
+
+    fn record_name(&self) -> Result<RecordName, Problem> {
         if self.warehouse_id.is_some() && self.warehouse_ids.is_some() {
             return Err(Problem::invalid(
                 "expected either `warehouse_id` or `warehouse_ids`",
@@ -145,23 +168,25 @@ impl OrderLineInput {
         )
     }
 
-    /// The line for the record that it names. `keep` counts unless the line has its own.
-    pub(super) fn checked(
-        &self,
-        key: StockKey,
-        keep: Option<Quantity>,
-    ) -> Result<OrderLine, Problem> {
-        let mut line = OrderLine::new(key, self.quantity.quantity()?);
+    fn line_of(&self, name: RecordName, keep: Option<Quantity>) -> Result<Line, Problem> {
+        let mut line = Line::new(name, self.quantity.quantity()?.get());
         if let Some(ids) = &self.warehouse_ids {
-            let ids = ids.iter().map(|id| id.id("an id in warehouse_ids"));
-            line.warehouse_ids = ids.collect::<Result<_, _>>()?;
+            let id = |id: &Number| Ok(id.id("an id in warehouse_ids")?.get());
+            line = line.warehouses(ids.iter().map(id).collect::<Result<Vec<_>, Problem>>()?);
         }
-        line.keep = self.keep.as_ref().map(Number::keep).transpose()?.or(keep);
-        line.change()?;
+        let own_keep = self.keep.as_ref().map(Number::keep).transpose()?;
+        if let Some(keep) = own_keep.or(keep) {
+            line = line.keep(keep.get());
+        }
         Ok(line)
+    }
+
+    fn name_sku_in(&self, problem: Problem) -> Problem {
+        let sku = self.sku.as_deref().and_then(|sku| Sku::new(sku).ok());
+        problem.with_sku(sku.as_ref())
     }
 }
 
-fn seconds(number: &Number) -> Result<ExpiresIn, Problem> {
-    Ok(ExpiresIn::seconds(number.get("expires_in")?)?)
+fn seconds(number: &Number) -> Result<Duration, Problem> {
+    number.get("expires_in").map(Duration::from_secs)
 }

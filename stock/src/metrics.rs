@@ -7,6 +7,7 @@ mod descriptions;
 mod figures;
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram, counter, histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
@@ -56,6 +57,14 @@ pub fn rendered() -> String {
 pub fn upkeep() {
     if let Some(Some(handle)) = RECORDER.get() {
         handle.run_upkeep();
+    }
+}
+
+/// Calls [`upkeep`] once a second, until the future is dropped.
+pub(crate) async fn run_upkeep() {
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        upkeep();
     }
 }
 

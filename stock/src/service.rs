@@ -30,6 +30,7 @@ use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
 use self::server::listener::{self, Listener};
 use crate::instance::{Instance, Mode};
+use crate::metrics;
 use crate::settings::{ServiceSettings, Settings, Token, Tokens};
 
 /// A bound address. The service does not answer there yet.
@@ -113,8 +114,13 @@ impl BoundListener {
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = self.listener.closing.clone();
         let grace = self.settings.base.shutdown_timeout;
-        let room = ControlRoom::open(instance.clone(), mode == Mode::Demo, closing.clone());
+        let room = ControlRoom::open(instance.clone(), mode, closing.clone());
         let app = Arc::new(Shared::new(instance, self.settings, room, closing));
+        let upkeep = app
+            .closing
+            .clone()
+            .run_until_cancelled_owned(metrics::run_upkeep());
+        tokio::spawn(upkeep);
         let router = router(app.clone(), mode, self.tokens);
         self.listener.routes.open(router);
         Service {
@@ -152,7 +158,7 @@ impl Service {
         let _ = self
             .app
             .room
-            .seen
+            .snapshots
             .clone()
             .wait_for(|snapshot| snapshot.demo == demo)
             .await;
@@ -162,7 +168,7 @@ impl Service {
     pub fn nodes(&self) -> Vec<(String, &'static str)> {
         self.app
             .room
-            .seen
+            .snapshots
             .borrow()
             .nodes
             .iter()

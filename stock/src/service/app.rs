@@ -61,8 +61,8 @@ impl Shared {
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
         Self {
+            readiness: Readiness::new(instance.clone()),
             inventory: instance.into(),
-            readiness: Readiness::default(),
             room,
             closing,
             tasks: TaskTracker::new(),

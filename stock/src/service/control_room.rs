@@ -15,13 +15,13 @@ use serde_json::Value;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use self::nodes::Watch;
+use self::nodes::NodeChecks;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
 use self::snapshot::{Batches, Cache, Lease, Operations};
 use super::record::Record;
-use crate::instance::Instance;
-use crate::metrics::{Figures, upkeep};
+use crate::instance::{Instance, LocalNode, Mode};
+use crate::metrics::Figures;
 use crate::repository::Level;
 use crate::settings::RepositoryKind;
 
@@ -46,41 +46,49 @@ const COUNTED: usize = 100_000;
 /// The latest snapshot.
 #[derive(Debug, Clone)]
 pub(super) struct ControlRoom {
-    pub(super) seen: watch::Receiver<Arc<Snapshot>>,
+    pub(super) snapshots: watch::Receiver<Arc<Snapshot>>,
     /// The state of the demo. A new value causes an update at once.
     pub(super) demo: watch::Sender<Value>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
+    instance: Arc<Instance>,
 }
 
 impl ControlRoom {
     /// Starts the updates. They end with `closing`.
-    pub(super) fn open(instance: Arc<Instance>, is_open: bool, closing: CancellationToken) -> Self {
+    pub(super) fn open(instance: Arc<Instance>, mode: Mode, closing: CancellationToken) -> Self {
         let requests = Arc::new(Requests::new());
-        let mut observer = Observer::new(instance, requests.clone(), is_open);
-        let (teller, seen) = watch::channel(Arc::new(observer.look(Value::Null)));
-        let (demo, mut news) = watch::channel(Value::Null);
+        let mut observer = Observer::new(instance.clone(), requests.clone(), mode);
+        let (sender, snapshots) = watch::channel(Arc::new(observer.snapshot(Value::Null)));
+        let (demo, mut demo_changes) = watch::channel(Value::Null);
         let watching = async move {
             let mut ticks = tokio::time::interval(TICK);
             ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
             loop {
                 tokio::select! {
                     _ = ticks.tick() => observer.sample(),
-                    Ok(()) = news.changed() => {}
+                    Ok(()) = demo_changes.changed() => {}
                 }
-                observer.nodes.look(&observer.instance.locks().local).await;
-                teller.send_replace(Arc::new(observer.look(news.borrow_and_update().clone())));
-                upkeep();
+                observer.nodes.check(&observer.instance.locks().local).await;
+                sender.send_replace(Arc::new(
+                    observer.snapshot(demo_changes.borrow_and_update().clone()),
+                ));
             }
         };
         tokio::spawn(async move {
             let _: Option<()> = closing.run_until_cancelled(watching).await;
         });
         Self {
-            seen,
+            snapshots,
             demo,
             requests,
+            instance,
         }
+    }
+
+    /// The in-process lock node with this number. The first one is 1.
+    pub(super) fn local_node(&self, number: usize) -> Option<&LocalNode> {
+        self.instance.locks().local.get(number.checked_sub(1)?)
     }
 }
 
@@ -88,26 +96,25 @@ impl ControlRoom {
 struct Observer {
     instance: Arc<Instance>,
     requests: Arc<Requests>,
-    is_open: bool,
+    mode: Mode,
     started: Instant,
-    nodes: Watch,
+    nodes: NodeChecks,
     /// Oldest first.
     history: VecDeque<(Instant, Figures)>,
     charts: VecDeque<[f64; 5]>,
 }
 
 impl Observer {
-    fn new(instance: Arc<Instance>, requests: Arc<Requests>, is_open: bool) -> Self {
-        let nodes = Watch::new(instance.locks());
-        let (history, charts) = ([(Instant::now(), Figures::now())].into(), [[0.0; 5]].into());
+    fn new(instance: Arc<Instance>, requests: Arc<Requests>, mode: Mode) -> Self {
+        let nodes = NodeChecks::new(instance.locks());
         Self {
             instance,
             requests,
-            is_open,
+            mode,
             started: Instant::now(),
             nodes,
-            history,
-            charts,
+            history: [(Instant::now(), Figures::now())].into(),
+            charts: [[0.0; 5]].into(),
         }
     }
 
@@ -130,7 +137,7 @@ impl Observer {
             .drain(..self.charts.len().saturating_sub(CHARTED));
     }
 
-    fn look(&self, demo: Value) -> Snapshot {
+    fn snapshot(&self, demo: Value) -> Snapshot {
         let (leases, held) = self.leases();
         gauge!("redlock_leases").set(f64::from(u32::try_from(held).unwrap_or(u32::MAX)));
         Snapshot {
@@ -139,9 +146,9 @@ impl Observer {
             process_id: std::process::id(),
             repository: self.instance.kind().to_string(),
             database: self.instance.store().url().to_string(),
-            nodes_can_be_hurt: self.is_open,
+            nodes_can_be_hurt: self.mode == Mode::Demo,
             nodes_are_in_process: !self.instance.locks().local.is_empty(),
-            nodes: self.nodes.seen(),
+            nodes: self.nodes.states(),
             leases,
             leases_held: held,
             operations: self.operations(),
@@ -161,10 +168,8 @@ impl Observer {
     /// Returns the latest figures, those from `ticks` ticks earlier, and the seconds between them.
     fn since(&self, ticks: usize) -> (&Figures, &Figures, f64) {
         let newest = self.history.len() - 1;
-        let ((now_at, now), (then_at, then)) = (
-            &self.history[newest],
-            &self.history[newest.saturating_sub(ticks)],
-        );
+        let (now_at, now) = &self.history[newest];
+        let (then_at, then) = &self.history[newest.saturating_sub(ticks)];
         (now, then, (*now_at - *then_at).as_secs_f64().max(1e-3))
     }
 
@@ -225,7 +230,8 @@ impl Observer {
         let (now, then, seconds) = self.since(1);
         let grown =
             |part: &str| now.since(then, &format!("stock_batch_requests_{part}{{{LABEL}}}"));
-        let (transactions, requests) = (grown("count"), grown("sum"));
+        let transactions = grown("count");
+        let requests = grown("sum");
         Some(Batches {
             transactions_per_second: transactions / seconds,
             requests_per_transaction: if transactions > 0.0 {

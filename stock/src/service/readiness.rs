@@ -1,6 +1,7 @@
 //! Checks whether the database, the lock nodes and the Redis of resident records work.
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use redlock::{Cause, LockError, NodeState};
@@ -13,7 +14,7 @@ use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
 
 /// Time limit for the database and the lock nodes. Orchestrators give a health check one second.
-const PATIENCE: Duration = Duration::from_millis(800);
+const TIME_LIMIT: Duration = Duration::from_millis(800);
 
 /// How long a result is reused.
 const FRESH: Duration = Duration::from_millis(250);
@@ -22,18 +23,19 @@ const FRESH: Duration = Duration::from_millis(250);
 const FIRST_VOTE: Duration = Duration::from_secs(30);
 
 /// Locked for a moment, to check whether the lock nodes grant locks.
-const PROBE: &str = "lock:product_stock:readiness";
+const TRIAL_LOCK: &str = "lock:product_stock:readiness";
 
 /// The last result.
 #[derive(Debug)]
 pub(super) struct Readiness {
+    instance: Arc<Instance>,
     opened: Instant,
-    last: Mutex<Option<(Instant, Found)>>,
+    last: Mutex<Option<(Instant, Condition)>>,
 }
 
 /// The state of the parts.
 #[derive(Debug, Clone)]
-pub(super) struct Found {
+pub(super) struct Condition {
     /// How many lock nodes vote, and how many are needed.
     pub(super) votes: Option<(usize, usize)>,
     /// Whether a quorum has voted now or before.
@@ -55,32 +57,36 @@ pub(super) struct Fault {
     pub(super) is_fatal: bool,
 }
 
-impl Default for Readiness {
-    fn default() -> Self {
+impl Readiness {
+    pub(super) fn new(instance: Arc<Instance>) -> Self {
         Self {
+            instance,
             opened: Instant::now(),
             last: Mutex::default(),
         }
     }
-}
 
-impl Readiness {
     /// The present state of the instance. Concurrent requests share one check.
-    pub(super) async fn of(&self, instance: &Instance) -> Found {
+    pub(super) async fn check(&self) -> Condition {
         let mut last = self.last.lock().await;
-        if let Some((at, found)) = &*last
+        if let Some((at, condition)) = &*last
             && at.elapsed() < FRESH
         {
-            return found.clone();
+            return condition.clone();
         }
-        let (had_voted, had_faults) = last.as_ref().map_or((false, 0), |(_, found)| {
-            (found.has_voted, found.faults.len())
+        let (had_voted, had_faults) = last.as_ref().map_or((false, 0), |(_, condition)| {
+            (condition.has_voted, condition.faults.len())
         });
-        let found = look(instance, had_voted, self.opened.elapsed() < FIRST_VOTE).await;
-        if found.faults.len() > had_faults {
+        let condition = check_parts(
+            &self.instance,
+            had_voted,
+            self.opened.elapsed() < FIRST_VOTE,
+        )
+        .await;
+        if condition.faults.len() > had_faults {
             for Fault {
                 cause, is_fatal, ..
-            } in &found.faults
+            } in &condition.faults
             {
                 tracing::warn!(
                     cause,
@@ -89,13 +95,13 @@ impl Readiness {
                 );
             }
         }
-        *last = Some((Instant::now(), found.clone()));
-        found
+        *last = Some((Instant::now(), condition.clone()));
+        condition
     }
 }
 
 /// Checks all parts at the same time.
-async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
+async fn check_parts(instance: &Instance, had_voted: bool, is_new: bool) -> Condition {
     let mut is_schema_newer = false;
     let schema = async {
         is_schema_newer = instance.store().check_schema().await?;
@@ -110,7 +116,7 @@ async fn look(instance: &Instance, had_voted: bool, is_new: bool) -> Found {
         ..fault
     });
     let faults = database.into_iter().chain(levels).chain(missing).collect();
-    Found {
+    Condition {
         votes,
         has_voted,
         is_schema_newer,
@@ -141,16 +147,16 @@ async fn levels(instance: &Instance) -> Option<Fault> {
 /// The problem of a part, if it has one.
 async fn answers(
     part: &str,
-    place: &(dyn Display + Sync),
+    address: &(dyn Display + Sync),
     answer: impl Future<Output = Result<(), RepositoryError>>,
 ) -> Option<Fault> {
-    let (state, cause) = match timeout(PATIENCE, answer).await {
+    let (state, cause) = match timeout(TIME_LIMIT, answer).await {
         Ok(Ok(())) => return None,
         Ok(Err(error)) => (
             error.code().name(),
-            format!("{place}: {:#}", anyhow::Error::from(error)),
+            format!("{address}: {:#}", anyhow::Error::from(error)),
         ),
-        Err(_) => ("no answer", format!("{place}: no answer")),
+        Err(_) => ("no answer", format!("{address}: no answer")),
     };
     // Reads still work.
     let is_fatal = ![Code::StoreReadOnly, Code::StoreFull]
@@ -171,10 +177,11 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
     }
     let redlock = &instance.locks().redlock;
     let status = redlock.node_status();
-    let (nodes, quorum) = (status.len(), status.len() / 2 + 1);
+    let nodes = status.len();
+    let quorum = nodes / 2 + 1;
     let asked = tokio::join!(
-        timeout(PATIENCE, redlock.inspect(PROBE)),
-        timeout(PATIENCE, redlock.try_lock(PROBE))
+        timeout(TIME_LIMIT, redlock.inspect(TRIAL_LOCK)),
+        timeout(TIME_LIMIT, redlock.try_lock(TRIAL_LOCK))
     );
     let (inspection, lock) = match asked {
         (Ok(inspection), Ok(lock)) => (inspection, lock),
@@ -205,7 +212,9 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
         }
         _ => Vec::new(),
     };
-    let (mut waits, mut silent, mut refused): (Vec<Duration>, _, _) = (Vec::new(), 0, 0);
+    let mut waits: Vec<Duration> = Vec::new();
+    let mut silent = 0;
+    let mut refused = 0;
     for ((_, ineligible), node) in status.iter().zip(&inspection.nodes) {
         match (&node.state, ineligible) {
             (NodeState::Error(_), _) => silent += 1,

@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
-use crate::service::readiness::{Fault, Found};
+use crate::service::readiness::{Condition, Fault};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -79,12 +79,12 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
             Duration::from_secs(5),
         ));
     }
-    let Found {
+    let Condition {
         votes,
         is_schema_newer,
         faults,
         ..
-    } = app.readiness.of(app.inventory.instance()).await;
+    } = app.readiness.check().await;
     let problem = |Fault { why, is_fatal, .. }: &Fault| {
         if *is_fatal {
             why.clone()

@@ -1,4 +1,6 @@
 //! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for lock nodes.
+//!
+//! NOTE: an `operation_id` must not change, because generated clients name their methods after it.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,20 +20,20 @@ use crate::service::problem::{Code, Problem};
 
 pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
     let router = OpenApiRouter::new()
-        .routes(routes!(look))
+        .routes(routes!(read_room))
         .routes(routes!(watch));
     if mode == Mode::Demo {
-        router.routes(routes!(hurt))
+        router.routes(routes!(control_node))
     } else {
         router
     }
 }
 
 /// Get what the control room shows
-#[utoipa::path(get, path = "/v1/room", tag = "room",
+#[utoipa::path(get, path = "/v1/room", operation_id = "look", tag = "room",
     responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
-async fn look(State(app): State<App>) -> Json<Arc<Snapshot>> {
-    Json(app.room.seen.borrow().clone())
+async fn read_room(State(app): State<App>) -> Json<Arc<Snapshot>> {
+    Json(app.room.snapshots.borrow().clone())
 }
 
 /// Get what the control room shows, once a second
@@ -43,8 +45,9 @@ async fn watch(
     State(app): State<App>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
     let permit = app.watch()?;
-    let (seen, closing) = (app.room.seen.clone(), app.closing.clone());
-    let events = stream::unfold((seen, true), move |(mut seen, is_first)| {
+    let snapshots = app.room.snapshots.clone();
+    let closing = app.closing.clone();
+    let events = stream::unfold((snapshots, true), move |(mut snapshots, is_first)| {
         let closing = closing.clone();
         let _ = &permit;
         async move {
@@ -52,14 +55,14 @@ async fn watch(
                 tokio::select! {
                     // The last snapshot is sent, too.
                     biased;
-                    changed = seen.changed() => changed.ok()?,
+                    changed = snapshots.changed() => changed.ok()?,
                     () = closing.cancelled() => return None,
                 }
             }
-            let snapshot = seen.borrow_and_update().clone();
+            let snapshot = snapshots.borrow_and_update().clone();
             // Numbers and texts can always be serialised.
             let event = Event::default().event("room").json_data(&*snapshot).ok()?;
-            Some((Ok(event), (seen, false)))
+            Some((Ok(event), (snapshots, false)))
         }
     });
     Ok(Sse::new(events).keep_alive(KeepAlive::default()))
@@ -69,20 +72,18 @@ async fn watch(
 ///
 /// In the demo only. `freeze`: the node stops answering. `unfreeze`: it answers again. `kill`: it ends. `restart`: it
 /// starts again without its data.
-#[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", tag = "room",
+#[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", operation_id = "hurt", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),
         ("action" = String, Path, pattern = "^(freeze|unfreeze|kill|restart)$", example = "freeze")),
     responses((status = 204, description = "Done")))]
-async fn hurt(
+async fn control_node(
     State(app): State<App>,
     Path((number, action)): Path<(String, String)>,
 ) -> Result<StatusCode, Problem> {
-    let local = &app.inventory.instance().locks().local;
-    let index = number
-        .parse::<usize>()
+    let node = number
+        .parse()
         .ok()
-        .and_then(|number| number.checked_sub(1));
-    let node = index.and_then(|index| local.get(index));
+        .and_then(|number| app.room.local_node(number));
     let node = node.ok_or_else(|| Problem::new(Code::NOT_FOUND, "no such lock node"))?;
     match action.as_str() {
         "freeze" => node.hang(),

@@ -43,7 +43,7 @@ async fn read_record(
     InPath(record): InPath<RecordPath>,
 ) -> Result<Response, Problem> {
     let read = app.read(app.inventory.read(record.key())).await?;
-    app.room.requests.saw(&read.record);
+    app.room.requests.count_use(&read.record);
     let level = HeaderValue::from_static(read.level.name());
     Ok(([(CACHE, level)], Json(Record::from(read.record))).into_response())
 }
@@ -196,7 +196,8 @@ async fn list_holds(
     InPath(order): InPath<String>,
     InQuery(query): InQuery<HoldsQuery>,
 ) -> Result<Json<List<HoldItem>>, Problem> {
-    let (warehouse_id, cursor) = (query.warehouse_id.map(Id::get), query.cursor.map(Id::get));
+    let warehouse_id = query.warehouse_id.map(Id::get);
+    let cursor = query.cursor.map(Id::get);
     let page = app
         .inventory
         .order_holds(&order, warehouse_id, cursor, query.limit);

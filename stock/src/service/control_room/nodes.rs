@@ -12,10 +12,10 @@ use super::millis;
 use crate::instance::{LocalNode, Locks};
 
 /// A node that takes longer counts as hanging.
-const PATIENCE: Duration = Duration::from_millis(300);
+const HUNG_AFTER: Duration = Duration::from_millis(300);
 
 /// The resource that is inspected. No client locks it.
-const PROBE: &str = "lock:product_stock:room";
+const INSPECTED: &str = "lock:product_stock:room";
 
 /// A lock node.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -38,100 +38,116 @@ pub(in crate::service) struct Node {
 }
 
 /// Checks every node.
-pub(super) struct Watch {
+pub(super) struct NodeChecks {
     redlock: Redlock,
-    probes: Vec<Redlock>,
-    /// Each node, and the time at which it entered its state.
-    seen: Vec<(Node, Instant)>,
+    nodes: Vec<CheckedNode>,
 }
 
-impl Watch {
+struct CheckedNode {
+    /// A lock manager for this node alone.
+    client: Redlock,
+    node: Node,
+    /// When the node entered its state.
+    since: Instant,
+}
+
+/// Why a node has not answered.
+struct Silence {
+    state: &'static str,
+    detail: String,
+}
+
+impl NodeChecks {
     pub(super) fn new(locks: &Locks) -> Self {
-        let (redlock, probes) = (locks.redlock.clone(), locks.probes(PATIENCE));
-        let seen = (1..).zip(redlock.node_status()).map(|(number, (name, _))| {
-            let detail = Some("not checked yet".to_owned());
-            (
-                Node {
-                    number,
-                    name,
-                    state: "down",
-                    seconds: 0.0,
-                    round_ms: None,
-                    detail,
-                },
-                Instant::now(),
-            )
-        });
+        let names = locks
+            .redlock
+            .node_status()
+            .into_iter()
+            .map(|(name, _)| name);
+        let clients = names.zip(locks.probes(HUNG_AFTER));
+        let nodes = (1..)
+            .zip(clients)
+            .map(|(number, (name, client))| CheckedNode::new(number, name, client));
         Self {
-            seen: seen.collect(),
-            redlock,
-            probes,
+            redlock: locks.redlock.clone(),
+            nodes: nodes.collect(),
         }
     }
 
     /// Checks all nodes at the same time. `local` has the in-process nodes, if there are any.
-    pub(super) async fn look(&mut self, local: &[LocalNode]) {
+    pub(super) async fn check(&mut self, local: &[LocalNode]) {
         let runs = |index| local.get(index).is_some_and(LocalNode::is_up);
-        let looks = join_all(
-            self.probes
-                .iter()
-                .enumerate()
-                .map(|(index, probe)| look(probe, runs(index))),
-        )
-        .await;
-        for (((node, since), look), (_, barred)) in self
-            .seen
-            .iter_mut()
-            .zip(looks)
-            .zip(self.redlock.node_status())
-        {
-            node.note(since, look, barred);
+        let nodes = self.nodes.iter().enumerate();
+        let answers =
+            join_all(nodes.map(|(index, node)| round_trip(&node.client, runs(index)))).await;
+        let results = answers.into_iter().zip(self.redlock.node_status());
+        for (node, (answer, (_, barred))) in self.nodes.iter_mut().zip(results) {
+            node.update(answer, barred);
         }
     }
 
-    pub(super) fn seen(&self) -> Vec<Node> {
-        self.seen.iter().map(|(node, _)| node.clone()).collect()
+    pub(super) fn states(&self) -> Vec<Node> {
+        self.nodes.iter().map(|it| it.node.clone()).collect()
     }
 }
 
-/// Returns the time until the answer, or the state without one. A node that `runs` hangs, even if its connection was
-/// given up.
-async fn look(probe: &Redlock, runs: bool) -> Result<Duration, (&'static str, String)> {
+/// Returns the time until the answer. A node that `runs` hangs, even if its connection was given up.
+async fn round_trip(client: &Redlock, runs: bool) -> Result<Duration, Silence> {
     let asked = Instant::now();
-    let hung = || Err(("hung", format!("no answer within {} ms", millis(PATIENCE))));
+    let hung = || Silence {
+        state: "hung",
+        detail: format!("no answer within {} ms", millis(HUNG_AFTER)),
+    };
     // An inspection waits longer while a connection is opened. That would delay the results of all other nodes.
-    let Ok(inspection) = tokio::time::timeout(PATIENCE, probe.inspect(PROBE)).await else {
-        return hung();
+    let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, client.inspect(INSPECTED)).await else {
+        return Err(hung());
     };
     match inspection.nodes.first().map(|node| &node.state) {
-        Some(NodeState::Error(failure)) if runs || failure.cause == Cause::Timeout => hung(),
-        Some(NodeState::Error(failure)) => Err(("down", failure.to_string())),
+        Some(NodeState::Error(failure)) if runs || failure.cause == Cause::Timeout => Err(hung()),
+        Some(NodeState::Error(failure)) => Err(Silence {
+            state: "down",
+            detail: failure.to_string(),
+        }),
         _ => Ok(asked.elapsed()),
     }
 }
 
-impl Node {
-    fn note(
-        &mut self,
-        since: &mut Instant,
-        look: Result<Duration, (&'static str, String)>,
-        barred: Option<Cause>,
-    ) {
-        let took = look.as_ref().ok().map(Duration::as_secs_f64);
-        let (state, detail) = match (look, barred) {
-            (Err((state, detail)), _) => (state, Some(detail)),
+impl CheckedNode {
+    fn new(number: usize, name: String, client: Redlock) -> Self {
+        let node = Node {
+            number,
+            name,
+            state: "down",
+            seconds: 0.0,
+            round_ms: None,
+            detail: Some("not checked yet".to_owned()),
+        };
+        Self {
+            client,
+            node,
+            since: Instant::now(),
+        }
+    }
+
+    fn update(&mut self, answer: Result<Duration, Silence>, barred: Option<Cause>) {
+        let took = answer.as_ref().ok().map(Duration::as_secs_f64);
+        let (state, detail) = match (answer, barred) {
+            (Err(Silence { state, detail }), _) => (state, Some(detail)),
             (Ok(_), Some(cause)) => ("not_voting", Some(cause.to_string())),
             (Ok(_), None) => ("up", None),
         };
-        if state != self.state {
-            (self.state, *since) = (state, Instant::now());
+        let node = &mut self.node;
+        if state != node.state {
+            node.state = state;
+            self.since = Instant::now();
         }
-        self.seconds = since.elapsed().as_secs_f64();
-        (self.round_ms, self.detail) = (took.map(|took| took * 1_000.0), detail);
-        gauge!("redlock_node_up", "node" => self.name.clone()).set(f64::from(took.is_some()));
-        gauge!("redlock_node_votes", "node" => self.name.clone()).set(f64::from(state == "up"));
+        node.seconds = self.since.elapsed().as_secs_f64();
+        node.round_ms = took.map(|took| took * 1_000.0);
+        node.detail = detail;
+        gauge!("redlock_node_up", "node" => node.name.clone()).set(f64::from(took.is_some()));
+        gauge!("redlock_node_votes", "node" => node.name.clone()).set(f64::from(state == "up"));
         if let Some(took) = took {
-            histogram!("redlock_node_seconds", "node" => self.name.clone()).record(took);
+            histogram!("redlock_node_seconds", "node" => node.name.clone()).record(took);
         }
     }
 }

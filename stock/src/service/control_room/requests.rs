@@ -68,11 +68,11 @@ impl Requests {
         // The records of a repeated answer may be old.
         let new = answer.iter().filter(|answer| !answer.replayed);
         new.flat_map(|answer| &answer.records)
-            .for_each(|record| self.saw(record));
+            .for_each(|record| self.count_use(record));
     }
 
     /// Counts a read or a change of a record.
-    pub(in crate::service) fn saw(&self, record: &StockRecord) {
+    pub(in crate::service) fn count_use(&self, record: &StockRecord) {
         let mut records = self.records();
         if records.len() < RECORDS || records.contains_key(&record.key) {
             let (seen, count) = records.entry(record.key).or_insert((*record, 0));
@@ -128,10 +128,10 @@ mod tests {
     #[test]
     fn memory_is_bounded_and_the_busiest_come_first() {
         let requests = Requests::new();
-        (0..5_000).for_each(|variant| requests.saw(&record(variant, 1)));
+        (0..5_000).for_each(|variant| requests.count_use(&record(variant, 1)));
         [3, 2]
             .iter()
-            .for_each(|version| requests.saw(&record(7, *version)));
+            .for_each(|version| requests.count_use(&record(7, *version)));
         assert_eq!(requests.records().len(), RECORDS);
         let busiest = requests.busiest(3);
         assert_eq!((busiest.len(), busiest[0].key.variant_id.get()), (3, 7));

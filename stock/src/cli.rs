@@ -2,7 +2,7 @@
 
 mod admin;
 mod backup;
-mod beside;
+mod command_inventory;
 mod demo;
 mod export;
 mod health;
@@ -58,9 +58,9 @@ struct Cli {
 enum Command {
     Serve(serve::Serve),
     Demo(demo::Demo),
-    #[command(mut_args = help::show_only_settings(beside::FLAG_PREFIXES))]
+    #[command(mut_args = help::show_only_settings(command_inventory::FLAG_PREFIXES))]
     Import(import::Import),
-    #[command(mut_args = help::show_only_settings(beside::FLAG_PREFIXES))]
+    #[command(mut_args = help::show_only_settings(command_inventory::FLAG_PREFIXES))]
     Export(export::Export),
     Config(Show),
     #[command(mut_args = help::show_only_settings(&["bind", "tls"]))]
@@ -182,10 +182,8 @@ fn misused(error: &clap::Error) -> ! {
         logging::report(&message);
         std::process::exit(USAGE.into());
     }
-    let (plain, words) = (
-        error.to_string(),
-        std::env::args_os().map(|word| word.to_string_lossy().into_owned()),
-    );
+    let plain = error.to_string();
+    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
     let hidden = words
         .filter(|word| word.contains('@') || Tokens::may_be_in(word))
         .fold(plain.clone(), |text, word| {

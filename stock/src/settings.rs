@@ -226,18 +226,12 @@ impl Settings {
             .redis_password
             .as_ref()
             .map(|password| password.reveal().to_owned());
-        let (host, port, db, tls) = (
-            host.to_owned(),
-            self.redis_port,
-            self.redis_db,
-            self.redis_tls,
-        );
         Ok(Some(RedisAddress {
-            host,
-            port,
+            host: host.to_owned(),
+            port: self.redis_port,
             password,
-            db,
-            tls,
+            db: self.redis_db,
+            tls: self.redis_tls,
         }))
     }
 

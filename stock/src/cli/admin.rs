@@ -17,7 +17,7 @@ use crate::settings::{Settings, SettingsError};
 use crate::store::{self, DatabaseUrl, Store};
 
 /// How long to wait for the Redis of the cache.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
@@ -129,10 +129,13 @@ async fn warm(
         ..cache::Settings::default()
     };
     let cache = Cached::new(Arc::new(RowLock::new(store.clone())), &near);
-    anyhow::ensure!(cache.connected(PATIENCE).await, "{address} does not answer");
+    anyhow::ensure!(
+        cache.connected(CACHE_TIMEOUT).await,
+        "{address} does not answer"
+    );
     let warmed = cache.warm(records).await.with_context(|| url.to_string())?;
     anyhow::ensure!(
-        cache.flush(PATIENCE).await,
+        cache.flush(CACHE_TIMEOUT).await,
         "the records cannot be written to {address}"
     );
     store.close().await;
@@ -146,10 +149,8 @@ impl Locks {
     }
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
-        let (is_file, nodes) = (
-            matches!(settings.database()?, DatabaseUrl::Sqlite(_)),
-            settings.nodes()?,
-        );
+        let is_file = matches!(settings.database()?, DatabaseUrl::Sqlite(_));
+        let nodes = settings.nodes()?;
         if !is_file && nodes.is_empty() {
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",

@@ -33,7 +33,8 @@ pub(crate) struct Restore {
 impl Backup {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
         let path = sqlite_file(&self.settings)?;
-        let (database, file) = (path.display(), self.file.display());
+        let database = path.display();
+        let file = self.file.display();
         let records = backup::write(&path, &self.file)
             .await
             .with_context(|| format!("cannot back up {database} to {file}"))?;
@@ -45,7 +46,8 @@ impl Backup {
 impl Restore {
     pub(crate) async fn run(&self) -> anyhow::Result<()> {
         let path = sqlite_file(&self.settings)?;
-        let (database, file) = (path.display(), self.file.display());
+        let database = path.display();
+        let file = self.file.display();
         let restored = backup::restore(&self.file, &path)
             .await
             .with_context(|| format!("cannot restore {database} from {file}"))?;

@@ -24,7 +24,7 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use self::nodes::Nodes;
-use self::report::{Outcome, Report};
+use self::report::{Report, SaleResult};
 use self::sale::Sale;
 use self::screen::Screen;
 use self::unguarded::Unguarded;
@@ -118,7 +118,8 @@ impl Demo {
 
 /// Cancelled by Ctrl-C or SIGTERM. The second one ends the program at once.
 fn stop() -> anyhow::Result<CancellationToken> {
-    let (mut signals, stop) = (Signals::listen()?, CancellationToken::new());
+    let mut signals = Signals::listen()?;
+    let stop = CancellationToken::new();
     let stopped = stop.clone();
     tokio::spawn(async move {
         signals.next().await;
@@ -172,10 +173,8 @@ impl Stage {
 
         let unguarded = Arc::new(Unguarded::new(self.instance.store().clone()));
         let first = Sale::open("Without a lock", unguarded, UNITS_PER_BUYER * demo.buyers).await?;
-        let (text, sales) = (
-            "First without a lock: buyers overwrite each other's changes, so the database shows too many units.",
-            [&first],
-        );
+        let text = "First without a lock: buyers overwrite each other's changes, so the database shows too many units.";
+        let sales = [&first];
         self.screen.say(text);
         let end = async {
             tokio::select! {
@@ -188,7 +187,7 @@ impl Stage {
         first
             .hold(demo.buyers, None, self.service.requests(), end)
             .await;
-        let without = Outcome::of(&first, &self.instance).await;
+        let without = SaleResult::of(&first, &self.instance).await;
         self.screen.say(&without.summary());
 
         if let Some(nodes) = &nodes {
@@ -209,7 +208,8 @@ impl Stage {
             ),
             None => format!("The second sale has {}. Ctrl-C ends it.", self.guard()),
         });
-        let (text, sales) = (format!("Now with {}.", self.guard()), [&first, &second]);
+        let text = format!("Now with {}.", self.guard());
+        let sales = [&first, &second];
         let end = async {
             tokio::select! {
                 () = time_up(seconds) => {}
@@ -224,7 +224,7 @@ impl Stage {
         let node_failures = nodes.map(|nodes| nodes.failures());
         Ok(Report {
             without,
-            with: Outcome::of(&second, &self.instance).await,
+            with: SaleResult::of(&second, &self.instance).await,
             node_failures,
         })
     }

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, IsTerminal as _};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::beside;
+use super::command_inventory;
 use crate::files;
 use crate::settings::Settings;
 
@@ -19,10 +19,10 @@ pub(crate) struct Export {
 }
 
 pub(crate) async fn export(settings: &Settings) -> anyhow::Result<()> {
-    if let Some(file) = beside::missing_file(settings)? {
+    if let Some(file) = command_inventory::missing_file(settings)? {
         anyhow::bail!("{} does not exist; set DATABASE_URL", file.display());
     }
-    let inventory = beside::open_to_read(settings).await?;
+    let inventory = command_inventory::open_to_read(settings).await?;
     let bar = if io::stdout().is_terminal() {
         ProgressBar::hidden()
     } else {

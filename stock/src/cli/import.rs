@@ -12,7 +12,7 @@ use clap::Args;
 use encoding_rs::Encoding;
 
 use self::screen::Screen;
-use super::beside;
+use super::command_inventory;
 use super::signals::Signals;
 use crate::files::{self, NamedColumn, NamedWarehouse, Source, StockFile, Survey};
 use crate::inventory::Inventory;
@@ -53,7 +53,7 @@ impl Import {
     pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
         let file = self.open_file().with_context(|| self.file_name())?;
         // A dry run leaves no new database behind.
-        let is_missing = !self.apply && beside::missing_file(&self.settings)?.is_some();
+        let is_missing = !self.apply && command_inventory::missing_file(&self.settings)?.is_some();
         let scratch = is_missing.then(tempfile::tempdir).transpose()?;
         let mut settings = self.settings.clone();
         if let Some(folder) = &scratch {
@@ -61,12 +61,13 @@ impl Import {
             settings.database_url = Some(Secret::from(url));
             settings.repository = RepositoryKind::RowLock;
             settings.redis_host = None;
-            (settings.migrate, settings.no_migrate) = (true, false);
+            settings.migrate = true;
+            settings.no_migrate = false;
         }
         let inventory = if self.apply || is_missing {
-            beside::open(&settings).await?
+            command_inventory::open(&settings).await?
         } else {
-            beside::open_to_read(&settings).await?
+            command_inventory::open_to_read(&settings).await?
         };
         let status = self.import(&inventory, &file).await;
         inventory.close().await;
@@ -104,7 +105,7 @@ impl Import {
                 .apply_all(inventory, &mut import, &mut screen, &mut signals)
                 .await;
             if screen.tally.resets > 0 {
-                beside::outwait_caches(&self.settings).await;
+                command_inventory::outwait_caches(&self.settings).await;
             }
             screen.sum_up_applied(&survey);
             applied?;
@@ -137,13 +138,14 @@ impl Import {
                 return Ok(());
             };
             import.apply(&mut report).await.with_context(|| {
-                let (stopped, last) = (stopped_after(done), report.last_line);
+                let stopped = stopped_after(done);
+                let last = report.last_line;
                 format!("{stopped}; some rows up to line {last} may be applied")
             })?;
             done = report.last_line;
             screen.show(&report);
             // Without this wait, a fast import would overflow the queue of messages.
-            if are_caches_told && !beside::tell_caches(inventory).await {
+            if are_caches_told && !command_inventory::tell_caches(inventory).await {
                 are_caches_told = false;
                 screen.warn(STALE_CACHES);
             }

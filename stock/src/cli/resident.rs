@@ -82,13 +82,13 @@ impl Residents {
 /// `stock reconcile`.
 pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     let instance = open(settings).await?;
-    let outcome = compare(&instance).await;
+    let comparison = compare(&instance).await;
     instance.close(LAST_STEPS).await;
-    let Outcome {
+    let Comparison {
         agree,
         disagree,
         refused,
-    } = outcome?;
+    } = comparison?;
     println!("{agree} resident records agree, {disagree} do not");
     if refused > 0 {
         println!(
@@ -105,31 +105,31 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
 
 /// How many records agree, how many do not, and how many orders the database has refused.
 #[derive(Default)]
-struct Outcome {
+struct Comparison {
     agree: u64,
     disagree: u64,
     refused: usize,
 }
 
 /// Compares all resident records, and prints what is wrong.
-async fn compare(instance: &Instance) -> anyhow::Result<Outcome> {
+async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
     let resident = resident(instance)?;
     resident.settle(LAST_STEPS).await?;
-    let mut outcome = Outcome::default();
+    let mut comparison = Comparison::default();
     for record in all_residents(instance).await? {
         // The record may have been released meanwhile.
         let Some(both) = resident.reconcile(record.key).await? else {
             continue;
         };
         if both.agrees() {
-            outcome.agree += 1;
+            comparison.agree += 1;
         } else {
-            outcome.disagree += 1;
+            comparison.disagree += 1;
             println!("{}: {}", both.key, difference(&both));
         }
     }
-    outcome.refused = print_refused(resident).await?;
-    Ok(outcome)
+    comparison.refused = print_refused(resident).await?;
+    Ok(comparison)
 }
 
 async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
@@ -218,7 +218,8 @@ async fn ensure_in_redis(resident: &Resident, keys: &[StockKey]) -> anyhow::Resu
 
 /// All resident records, as the database has them.
 async fn all_residents(instance: &Instance) -> anyhow::Result<Vec<StockRecord>> {
-    let (mut records, mut after) = (Vec::new(), None);
+    let mut records = Vec::new();
+    let mut after = None;
     loop {
         let page = instance
             .store()

@@ -13,7 +13,7 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
     if as_json {
         let settings = settings.iter().map(|shown| {
             let Shown { variable, flag, value, source } = shown;
-            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": place(shown) })
+            json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": origin(shown) })
         });
         println!(
             "{}",
@@ -27,14 +27,14 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
         .set_header(["setting", "value", "from"]);
     for shown in &settings {
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
-        table.add_row([shown.variable.clone(), value, place(shown)]);
+        table.add_row([shown.variable.clone(), value, origin(shown)]);
     }
     println!("{table}");
     Ok(())
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.
-fn place(shown: &Shown) -> String {
+fn origin(shown: &Shown) -> String {
     match shown.source {
         "flag" => format!("flag {}", shown.flag),
         "env" => format!("env {}", shown.variable),

@@ -75,7 +75,8 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
         // The command of a library user may have only those of `Settings`.
         .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
-            let (id, flag) = (arg.get_id().as_str(), arg.get_long().unwrap_or_default());
+            let id = arg.get_id().as_str();
+            let flag = arg.get_long().unwrap_or_default();
             let variable = arg
                 .get_value_names()
                 .and_then(|names| names.first())
@@ -112,7 +113,8 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
                 shown.value = Some(DEFAULT_DATABASE.to_owned());
             }
             "STOCK_MIGRATE" if matches.get_flag("no_migrate") => {
-                (shown.value, shown.source) = (Some("off".into()), "flag");
+                shown.value = Some("off".into());
+                shown.source = "flag";
             }
             _ => {}
         }

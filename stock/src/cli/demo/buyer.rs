@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Notify, watch};
 
-use super::tally::{Outcome, Tally};
+use super::tally::{Reply, Tally};
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, Request};
 use crate::repository::StockRepository;
@@ -47,8 +47,8 @@ impl Buyer {
             }
             let units = rand::random_range(1..=BASKET);
             match self.ask(Operation::Lock, units).await {
-                Outcome::Done => self.finish(units).await,
-                Outcome::Refused if units == 1 => self.sold_out.notify_waiters(),
+                Reply::Done => self.finish(units).await,
+                Reply::Refused if units == 1 => self.sold_out.notify_waiters(),
                 _ => {}
             }
         }
@@ -80,17 +80,17 @@ impl Buyer {
     async fn insist(&mut self, operation: Operation, units: u64) -> bool {
         loop {
             match self.ask(operation, units).await {
-                Outcome::Done => return true,
-                Outcome::Refused | Outcome::Unknown(_) => return false,
-                Outcome::Failed(_) if self.is_closed() => return false,
-                Outcome::Failed(_) => self.think().await,
+                Reply::Done => return true,
+                Reply::Refused | Reply::Unknown(_) => return false,
+                Reply::Failed(_) if self.is_closed() => return false,
+                Reply::Failed(_) => self.think().await,
             }
         }
     }
 
-    async fn ask(&self, operation: Operation, units: u64) -> Outcome {
+    async fn ask(&self, operation: Operation, units: u64) -> Reply {
         let Ok(quantity) = Quantity::new(units) else {
-            return Outcome::Refused;
+            return Reply::Refused;
         };
         self.tally.asked(operation, units);
         let asked = Instant::now();
@@ -99,9 +99,7 @@ impl Buyer {
             .apply(Request::one(Change::new(self.key, operation, quantity)))
             .await;
         self.requests.answered(&answer, asked.elapsed());
-        let outcome = answer
-            .as_ref()
-            .map_or_else(Outcome::from, |_| Outcome::Done);
+        let outcome = answer.as_ref().map_or_else(Reply::from, |_| Reply::Done);
         self.tally.answered(operation, units, outcome);
         outcome
     }

@@ -13,7 +13,7 @@ use crate::store::{self, StoreError};
 
 /// The outcome of a sale.
 #[derive(Debug, Clone)]
-pub(super) struct Outcome {
+pub(super) struct SaleResult {
     pub(super) figures: Figures,
     pub(super) told: Told,
     /// The state of the database after the sale, or the error of reading it.
@@ -23,13 +23,13 @@ pub(super) struct Outcome {
 /// The outcome of both sales. Shown, it is the table at the end of the demo.
 #[derive(Debug, Clone)]
 pub(super) struct Report {
-    pub(super) without: Outcome,
-    pub(super) with: Outcome,
+    pub(super) without: SaleResult,
+    pub(super) with: SaleResult,
     /// How often a lock node failed; `None` if the sale needed none.
     pub(super) node_failures: Option<u64>,
 }
 
-impl Outcome {
+impl SaleResult {
     /// Reads the outcome from the database.
     pub(super) async fn of(sale: &Sale, instance: &Instance) -> Self {
         let told = sale.tally.told();
@@ -108,7 +108,7 @@ impl Report {
 
     fn rows(&self) -> Vec<[String; 3]> {
         let sales = [&self.without, &self.with];
-        let row = |name: &str, value: &dyn Fn(&Outcome) -> String| {
+        let row = |name: &str, value: &dyn Fn(&SaleResult) -> String| {
             [name.into(), value(sales[0]), value(sales[1])]
         };
         let mut rows = vec![
@@ -153,7 +153,7 @@ impl fmt::Display for Report {
 }
 
 /// How many requests failed, and why.
-fn failures(sale: &Outcome) -> String {
+fn failures(sale: &SaleResult) -> String {
     let reasons: Vec<_> = sale
         .told
         .failed

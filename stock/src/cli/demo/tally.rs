@@ -12,7 +12,7 @@ use crate::repository::error::RepositoryError;
 
 /// The outcome of an operation, as its buyer was told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum Reply {
     /// It was done.
     Done,
     /// The levels did not allow it.
@@ -23,7 +23,7 @@ pub(super) enum Outcome {
     Unknown(&'static str),
 }
 
-impl From<&RepositoryError> for Outcome {
+impl From<&RepositoryError> for Reply {
     fn from(error: &RepositoryError) -> Self {
         match error {
             RepositoryError::Rejected(Rejection::Refused { .. }) => Self::Refused,
@@ -89,18 +89,18 @@ impl Tally {
     }
 
     /// Counts the answer to a request.
-    pub(super) fn answered(&self, operation: Operation, units: u64, outcome: Outcome) {
+    pub(super) fn answered(&self, operation: Operation, units: u64, outcome: Reply) {
         let mut told = self.0.lock();
-        if !matches!(outcome, Outcome::Unknown(_)) {
+        if !matches!(outcome, Reply::Unknown(_)) {
             *told.unsettled.entry(operation).or_default() -= units;
-            if operation == Operation::Add && outcome != Outcome::Done {
+            if operation == Operation::Add && outcome != Reply::Done {
                 told.units -= units;
             }
         }
         match outcome {
-            Outcome::Done => *told.done.entry(operation).or_default() += units,
-            Outcome::Refused => told.refused += 1,
-            Outcome::Failed(code) | Outcome::Unknown(code) => {
+            Reply::Done => *told.done.entry(operation).or_default() += units,
+            Reply::Refused => told.refused += 1,
+            Reply::Failed(code) | Reply::Unknown(code) => {
                 *told.failed.entry(code).or_default() += 1;
             }
         }
@@ -128,7 +128,8 @@ impl Told {
     }
 
     pub(super) fn figures(&self, title: &'static str) -> Figures {
-        let (units, shipped) = (self.units, self.shipped());
+        let units = self.units;
+        let shipped = self.shipped();
         // Units that may have been put back do not count as ordered.
         let put_back = self.done(Operation::Unlock) + self.unsettled(Operation::Unlock);
         let sold = self
@@ -176,7 +177,7 @@ impl fmt::Display for Figures {
 mod tests {
     use super::*;
 
-    fn tally(units: u64, steps: &[(Operation, u64, Outcome)]) -> Told {
+    fn tally(units: u64, steps: &[(Operation, u64, Reply)]) -> Told {
         let tally = Tally::new(units);
         for (operation, units, outcome) in steps {
             tally.asked(*operation, *units);
@@ -202,29 +203,29 @@ mod tests {
     #[test]
     fn the_figures_add_up() {
         let mut steps = vec![
-            (Operation::Lock, 3, Outcome::Done),
-            (Operation::Lock, 2, Outcome::Done),
-            (Operation::Lock, 9, Outcome::Refused),
-            (Operation::Lock, 1, Outcome::Done),
-            (Operation::Unlock, 2, Outcome::Done),
-            (Operation::Reserve, 3, Outcome::Done),
-            (Operation::Deduct, 3, Outcome::Done),
+            (Operation::Lock, 3, Reply::Done),
+            (Operation::Lock, 2, Reply::Done),
+            (Operation::Lock, 9, Reply::Refused),
+            (Operation::Lock, 1, Reply::Done),
+            (Operation::Unlock, 2, Reply::Done),
+            (Operation::Reserve, 3, Reply::Done),
+            (Operation::Deduct, 3, Reply::Done),
         ];
         assert_eq!(figures(&tally(10, &steps)), [10, 3, 1, 6, 0]);
-        steps.push((Operation::Add, 5, Outcome::Done));
-        steps.push((Operation::Add, 5, Outcome::Failed("store_unavailable")));
+        steps.push((Operation::Add, 5, Reply::Done));
+        steps.push((Operation::Add, 5, Reply::Failed("store_unavailable")));
         assert_eq!(figures(&tally(10, &steps)), [15, 3, 1, 11, 0]);
-        steps.push((Operation::Lock, 14, Outcome::Done));
+        steps.push((Operation::Lock, 14, Reply::Done));
         assert_eq!(figures(&tally(10, &steps)), [15, 3, 15, 0, 3]);
     }
 
     #[test]
     fn what_was_not_answered_counts_for_neither_side() {
-        let unknown = Outcome::Unknown("outcome_unknown");
+        let unknown = Reply::Unknown("outcome_unknown");
         let told = tally(
             10,
             &[
-                (Operation::Lock, 3, Outcome::Done),
+                (Operation::Lock, 3, Reply::Done),
                 (Operation::Unlock, 1, unknown),
                 (Operation::Deduct, 2, unknown),
                 (Operation::Add, 5, unknown),

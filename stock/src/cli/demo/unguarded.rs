@@ -26,7 +26,8 @@ impl Unguarded {
     }
 
     async fn overwrite(&self, change: &Change) -> Result<StockRecord, RepositoryError> {
-        let (key, before) = (change.key, self.get(change.key).await?.levels);
+        let key = change.key;
+        let before = self.get(change.key).await?.levels;
         let levels = before
             .apply(change.operation, change.quantity)
             .map_err(|error| Rejection::refused(key, error))?;

@@ -47,7 +47,8 @@ pub(super) async fn put_record(
     InPath(record): InPath<RecordPath>,
     Body(new, permit): Body<NewRecord>,
 ) -> Result<(StatusCode, Json<Record>), Problem> {
-    let (product_id, stock) = (new.product_id.id("product_id")?, new.stock.quantity()?);
+    let product_id = new.product_id.id("product_id")?;
+    let stock = new.stock.quantity()?;
     let inventory = app.inventory.clone();
     let put = async move { inventory.put(record.key(), product_id, stock).await };
     Ok(match app.finish(permit, put).await? {

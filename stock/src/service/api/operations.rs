@@ -293,12 +293,12 @@ pub(super) async fn respond(
     );
     let mut holds = None;
     if answer.replayed {
-        let places = answer.records.iter().zip(orders);
-        let places = places
+        let wanted = answer.records.iter().zip(orders);
+        let wanted = wanted
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
         holds = Some(
-            app.read(Box::pin(app.inventory.present_holds(places)))
+            app.read(Box::pin(app.inventory.present_holds(wanted)))
                 .await?,
         );
     }

@@ -82,12 +82,12 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     if request.extensions().get::<Spare>().is_some() {
         return Err(Problem::overloaded());
     }
-    let place = place(request.uri(), request.headers())?;
-    if !is_ours(guard, &place) {
+    let authority = authority(request.uri(), request.headers())?;
+    if !is_ours(guard, &authority) {
         let detail = "the host name in the Host header is unknown: add it to STOCK_HOSTS";
         return Err(Problem::new(Code::MISDIRECTED_REQUEST, detail));
     }
-    if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &place) {
+    if guard.tokens.is_empty() && !is_known_origin(guard, request.headers(), &authority) {
         let detail =
             "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
@@ -105,7 +105,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
 }
 
 /// The host and port of the request, in lower case: from the Host header, or from the address in HTTP/2.
-fn place(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
+fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     let refused = || {
         Problem::new(
             Code::MISDIRECTED_REQUEST,
@@ -121,10 +121,10 @@ fn place(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     Ok(host.to_ascii_lowercase())
 }
 
-fn is_ours(guard: &Guard, place: &str) -> bool {
-    let name = match place.rsplit_once(':') {
+fn is_ours(guard: &Guard, authority: &str) -> bool {
+    let name = match authority.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => place,
+        _ => authority,
     };
     let address = name
         .strip_prefix('[')
@@ -140,7 +140,7 @@ fn is_ours(guard: &Guard, place: &str) -> bool {
 }
 
 /// Whether the request comes from a page of this service, from an allowed origin, or from no page.
-fn is_known_origin(guard: &Guard, headers: &HeaderMap, place: &str) -> bool {
+fn is_known_origin(guard: &Guard, headers: &HeaderMap, authority: &str) -> bool {
     let mut origins = headers.get_all(ORIGIN).iter();
     let Some(origin) = origins.next() else {
         return true;
@@ -149,7 +149,7 @@ fn is_known_origin(guard: &Guard, headers: &HeaderMap, place: &str) -> bool {
     let own = text
         .strip_prefix("http://")
         .or_else(|| text.strip_prefix("https://"));
-    (own == Some(place) || guard.origins.iter().any(|allowed| allowed == text.as_str()))
+    (own == Some(authority) || guard.origins.iter().any(|allowed| allowed == text.as_str()))
         && origins.next().is_none()
 }
 

@@ -22,7 +22,7 @@ use tower_http::cors::CorsLayer;
 use tracing::{Instrument as _, Level, Span, field};
 
 use self::meters::Meters;
-use self::request_body::LentBody;
+use self::request_body::RequestBody;
 use super::guard::{self, Guard};
 use super::memory::BodyMemory;
 use crate::metrics::Counted;
@@ -89,14 +89,14 @@ pub(in crate::service) async fn serve(
     next: Next,
 ) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
-    let visit = Visit::begin(&request, &front.meters);
-    let body = LentBody::of(&mut request, &front.memory);
-    let span = visit.span.clone();
+    let log = RequestLog::begin(&request, &front.meters);
+    let body = RequestBody::of(&mut request, &front.memory);
+    let span = log.span.clone();
     let mut response = match &front.cross_origin {
         Some(cors) => Box::pin(front.admit_with(cors, request, next).instrument(span)).await,
         None => front.admit(request, next).instrument(span).await,
     };
-    visit.end(&mut response, &front.meters);
+    log.end(&mut response, &front.meters);
     let is_read = match body {
         Some(body) => body.read_rest().await,
         None => true,
@@ -111,14 +111,14 @@ pub(in crate::service) async fn serve(
 /// Answers a request that comes before the service is open.
 pub(in crate::service) async fn serve_early(request: Request, next: Next) -> Response {
     let meters = Meters::new();
-    let visit = Visit::begin(&request, &meters);
-    let mut response = next.run(request).instrument(visit.span.clone()).await;
-    visit.end(&mut response, &meters);
+    let log = RequestLog::begin(&request, &meters);
+    let mut response = next.run(request).instrument(log.span.clone()).await;
+    log.end(&mut response, &meters);
     response
 }
 
 /// What the log, the metrics and the headers of the answer need of a request.
-struct Visit {
+struct RequestLog {
     id: HeaderValue,
     span: Span,
     method: Method,
@@ -129,9 +129,10 @@ struct Visit {
     _in_flight: Counted,
 }
 
-impl Visit {
+impl RequestLog {
     fn begin(request: &Request, meters: &Meters) -> Self {
-        let (method, path) = (request.method(), request.uri().path());
+        let method = request.method();
+        let path = request.uri().path();
         let id = headers::request_id(request.headers());
         let span = tracing::error_span!(
             target: LOG_TARGET,
@@ -154,7 +155,8 @@ impl Visit {
     }
 
     fn end(self, response: &mut Response, meters: &Meters) {
-        let (status, took) = (response.status().as_u16(), self.begun.elapsed());
+        let status = response.status().as_u16();
+        let took = self.begun.elapsed();
         let code = response.extensions().get::<Code>();
         let code = code.map(|code| code.name);
         // A span formats its fields even if no line is written.

@@ -8,10 +8,10 @@ use tokio::sync::Semaphore;
 use crate::service::problem::Problem;
 
 /// The bytes that each body may take for itself. So large bodies cannot keep ordinary orders out.
-const OWN: usize = 8 * 1024;
+const BYTES_OF_EACH: usize = 8 * 1024;
 
 /// The bytes that larger bodies share.
-const SHARED: usize = 64 * 1024 * 1024;
+const BYTES_OF_ALL: usize = 64 * 1024 * 1024;
 
 /// The memory for bodies, with a permit for each byte.
 #[derive(Debug, Clone)]
@@ -30,7 +30,7 @@ struct Taken {
 impl BodyMemory {
     /// The largest body always fits, although a buffer grows to twice its length.
     pub(in crate::service) fn new(body_limit: usize) -> Self {
-        let bytes = SHARED.max(body_limit.saturating_mul(2));
+        let bytes = BYTES_OF_ALL.max(body_limit.saturating_mul(2));
         Self(Arc::new(Semaphore::new(bytes.min(Semaphore::MAX_PERMITS))))
     }
 
@@ -46,7 +46,7 @@ impl Allowance {
     /// Takes what a buffer of this size needs, or refuses the request as `overloaded`.
     pub(in crate::service) fn grow_to(&self, size: usize) -> Result<(), Problem> {
         let Taken { from, bytes } = &*self.0;
-        let more = size.saturating_sub(OWN + bytes.load(Ordering::Relaxed));
+        let more = size.saturating_sub(BYTES_OF_EACH + bytes.load(Ordering::Relaxed));
         if more > 0 {
             let permits = u32::try_from(more).ok();
             let permits = permits.and_then(|permits| from.0.try_acquire_many(permits).ok());
@@ -71,11 +71,16 @@ mod tests {
     fn large_bodies_share_their_memory_and_small_ones_always_fit() {
         let memory = BodyMemory::new(1024);
         let large = memory.allowance();
-        large.grow_to(SHARED / 2).unwrap();
-        large.grow_to(OWN + SHARED).unwrap();
-        assert!(memory.allowance().grow_to(OWN).is_ok());
-        assert!(memory.allowance().grow_to(OWN + 1).is_err());
+        large.grow_to(BYTES_OF_ALL / 2).unwrap();
+        large.grow_to(BYTES_OF_EACH + BYTES_OF_ALL).unwrap();
+        assert!(memory.allowance().grow_to(BYTES_OF_EACH).is_ok());
+        assert!(memory.allowance().grow_to(BYTES_OF_EACH + 1).is_err());
         drop(large);
-        assert!(memory.allowance().grow_to(OWN + SHARED).is_ok());
+        assert!(
+            memory
+                .allowance()
+                .grow_to(BYTES_OF_EACH + BYTES_OF_ALL)
+                .is_ok()
+        );
     }
 }

@@ -24,7 +24,8 @@ const ORDER_OPERATIONS: [&str; 6] = ["lock", "unlock", "reserve", "release", "de
 pub(in crate::service) fn check_route(scope: Scope, request: &Request) -> Result<(), Problem> {
     let route = request.extensions().get::<MatchedPath>();
     let route = route.map_or("", MatchedPath::as_str);
-    let (method, path) = (request.method(), request.uri().path());
+    let method = request.method();
+    let path = request.uri().path();
     let is_get = method == Method::GET || method == Method::HEAD;
     let is_allowed = match scope {
         Scope::Admin => true,

@@ -147,7 +147,7 @@ fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Probl
     }
 }
 
-/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further look then.
+/// False if each `[` follows a colon, as the value of a field does. Most bodies need no further check then.
 fn may_have_unnamed_list(text: &[u8]) -> bool {
     let mut before_lists = text.rsplit(|byte| *byte == b'[').skip(1);
     before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
@@ -155,8 +155,8 @@ fn may_have_unnamed_list(text: &[u8]) -> bool {
 
 /// Refuses a list in place of the body or of one of its lines. serde would fill the fields in their order.
 fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
-    let refused = |place: &str| {
-        let detail = format!("{place} is a list; expected a JSON object with named fields");
+    let refused = |part: &str| {
+        let detail = format!("{part} is a list; expected a JSON object with named fields");
         Problem::invalid(detail)
     };
     let Some(fields) = body.as_object() else {
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_list_that_is_the_value_of_a_field_needs_no_further_look() {
+    fn only_a_list_that_is_the_value_of_a_field_needs_no_further_check() {
         for named in ["{}", r#"{"lines": [{"warehouse_ids" :  [1, 2]}]}"#] {
             assert!(!may_have_unnamed_list(named.as_bytes()), "{named}");
         }

@@ -1,5 +1,5 @@
-//! A body that the handler only borrows. Its rest must be read afterwards, because the next request on the connection
-//! begins there.
+//! Keeps the body of a request while the handler reads it. Its rest must be read afterwards, because the next request
+//! on the connection begins there.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -18,7 +18,7 @@ use crate::service::server::memory::{Allowance, BodyMemory};
 const REST: Duration = Duration::from_secs(1);
 
 /// The body of a request that is being handled.
-pub(super) struct LentBody {
+pub(super) struct RequestBody {
     body: SharedBody,
     /// The memory of the body counts until the answer, because the parsed request lives as long.
     allowance: Allowance,
@@ -27,8 +27,8 @@ pub(super) struct LentBody {
 #[derive(Clone)]
 struct SharedBody(Arc<Mutex<Body>>);
 
-impl LentBody {
-    /// Lends its body to a request. `None` if it has none.
+impl RequestBody {
+    /// Takes the body of a request, and leaves a second handle to it there. `None` if it has none.
     pub(super) fn of(request: &mut Request, memory: &BodyMemory) -> Option<Self> {
         if request.body().is_end_stream() {
             return None;

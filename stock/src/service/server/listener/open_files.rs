@@ -6,9 +6,9 @@ use super::slots::SPARE;
 use crate::settings::Settings;
 
 /// The files for the runtime, SQLite, the shared Redis and the lookup of names.
-const OWN: usize = 128;
+const OTHER_FILES: usize = 128;
 
-/// The files for each lock node: locks, probes, and new connections beside broken ones.
+/// The files for each lock node: locks, checks, and new connections beside broken ones.
 const FOR_EACH_NODE: usize = 4;
 
 /// So many clients are admitted under any limit.
@@ -18,7 +18,8 @@ const FEWEST_CLIENTS: usize = 16;
 /// `STOCK_CLIENTS`.
 pub(in crate::service) fn clients_that_fit(settings: &Settings) -> usize {
     let nodes = settings.nodes().map_or(0, |nodes| nodes.len());
-    let reserved = OWN + SPARE + settings.database_connections as usize + FOR_EACH_NODE * nodes;
+    let reserved =
+        OTHER_FILES + SPARE + settings.database_connections as usize + FOR_EACH_NODE * nodes;
     let needed = settings.clients.saturating_add(reserved);
     let files = usize::try_from(raise_limit(needed as u64)).unwrap_or(usize::MAX);
     let clients = files.saturating_sub(reserved).max(FEWEST_CLIENTS);

@@ -20,7 +20,7 @@ pub(super) const FLAG_PREFIXES: &[&str] = &[
 ];
 
 /// How long to wait for the Redis of the cache.
-const PATIENCE: Duration = Duration::from_secs(10);
+const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Like [`open`], for a command that only reads: tables of an older version are refused, not migrated.
 pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventory> {
@@ -53,7 +53,7 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
 /// answer.
 pub(super) async fn tell_caches(inventory: &Inventory) -> bool {
     match inventory.instance().cache() {
-        Some(cache) => cache.flush(PATIENCE).await,
+        Some(cache) => cache.flush(CACHE_TIMEOUT).await,
         None => true,
     }
 }

@@ -4,6 +4,7 @@
 mod builder;
 mod client;
 mod database;
+mod galera;
 mod install;
 mod shared;
 
@@ -30,6 +31,8 @@ pub struct SqlServer {
     host: Host,
     // The URL, if the server belongs to the environment. Its user may not be root.
     named: Option<url::Url>,
+    // The further ports of a Galera node.
+    cluster: Option<galera::ClusterPorts>,
 }
 
 impl SqlServer {

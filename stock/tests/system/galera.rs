@@ -1,36 +1,31 @@
-//! A node of a Galera cluster.
+//! Galera clusters.
 
-use testkit::{Port, SqlServer};
+mod sale;
+mod slow_prepare;
 
+use testkit::{RedisServer, SqlServer};
+
+use self::sale::Sale;
 use crate::servers::store::server_settings::both;
 use crate::support::backends::Backend;
 use crate::support::followed::Followed;
 use crate::support::records::{self, lock};
 
+/// How often new instances sell on the cluster.
+const ROUNDS: u64 = 3;
+
 /// Refuses the entries of a session that does not wait for other nodes before it reads, updates and inserts.
 const TRIGGER: &str = "CREATE TRIGGER waits BEFORE INSERT ON product_stock_logs FOR EACH ROW
     IF @@wsrep_sync_wait & 7 <> 7 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'does not wait'; END IF";
 
-/// Starts a cluster of one node. It talks to other nodes on the port.
-async fn node() -> (Backend, Port) {
-    let port = Port::draw().unwrap();
-    let address = port.addr();
-    let builder = SqlServer::builder()
-        .arg("--wsrep-on=ON")
-        .arg("--wsrep-provider=/usr/lib/libgalera_smm.so")
-        .arg("--wsrep-cluster-address=gcomm://")
-        .arg(format!("--wsrep-node-address={address}"))
-        .arg(format!(
-            "--wsrep-provider-options=gcache.size=8M;gmcast.listen_addr=tcp://{address}"
-        ))
-        .arg("--binlog-format=ROW")
-        .arg("--innodb-autoinc-lock-mode=2");
-    (Backend::on(builder.start().await.unwrap()).await, port)
+/// Starts a cluster of one node.
+async fn node() -> Backend {
+    Backend::on(SqlServer::galera(1).await.unwrap().remove(0)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_waits_for_what_other_nodes_have_answered() {
-    let (backend, _port) = node().await;
+    let backend = node().await;
     backend.by_hand(TRIGGER).await;
     for repository in both(&backend.url).await {
         let key = records::make(repository.as_ref(), 1).await;
@@ -42,7 +37,7 @@ async fn a_change_waits_for_what_other_nodes_have_answered() {
 /// A node does not see the open transactions of other nodes.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_feed_keeps_a_gap_open_for_a_minute() {
-    let (backend, _port) = node().await;
+    let backend = node().await;
     let mut shop = Followed::open(backend).await;
     shop.under_way(1).await.rollback().await;
     shop.add(2).await;
@@ -52,4 +47,31 @@ async fn the_feed_keeps_a_gap_open_for_a_minute() {
     shop.backend.by_hand(later).await;
     assert_eq!(shop.next().await, []);
     assert_eq!(shop.path, "/v1/changes?after=4");
+}
+
+/// A node aborts a transaction when another node commits a change of its rows. MariaDB can lose
+/// this abort while it prepares a statement. What follows the abort must not be committed.
+#[tokio::test(flavor = "multi_thread")]
+async fn baskets_on_three_nodes_are_committed_whole_or_not_at_all() {
+    let mut nodes = SqlServer::galera(3).await.unwrap();
+    let lock_node = RedisServer::start().await.unwrap();
+    let backend = Backend::on(nodes.remove(0)).await;
+    let database = backend.database().name();
+    let mut urls = Vec::new();
+    for node in nodes.iter().chain([backend.server()]) {
+        let proxy = slow_prepare::start(node.addr()).await;
+        // Without a cache, the driver prepares a statement each time that it runs.
+        let options = "ssl-mode=disabled&statement-cache-capacity=0";
+        urls.push(format!("mysql://root@{proxy}/{database}?{options}"));
+    }
+
+    for round in 1..=ROUNDS {
+        println!("round {round} of {ROUNDS}");
+        let sale = Sale::run(&backend, &urls, &lock_node).await;
+        sale.assert_agreement(&backend).await;
+    }
+    let aborts = "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS
+        WHERE VARIABLE_NAME = 'WSREP_LOCAL_BF_ABORTS'";
+    let aborts = backend.by_hand(aborts).await;
+    assert!(aborts[0] > Some(0), "the nodes had no conflict");
 }

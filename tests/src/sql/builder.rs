@@ -28,12 +28,19 @@ const ALWAYS: [&str; 8] = [
 #[must_use = "a builder starts nothing by itself"]
 pub struct SqlBuilder {
     args: Vec<String>,
+    env: Vec<(String, String)>,
 }
 
 impl SqlBuilder {
     /// Adds a word to the server's command line. Default: none.
     pub fn arg(mut self, arg: impl Into<String>) -> Self {
         self.args.push(arg.into());
+        self
+    }
+
+    /// Adds a variable to the environment of a server that is a child process.
+    pub(super) fn env(mut self, name: &str, value: String) -> Self {
+        self.env.push((name.to_owned(), value));
         self
     }
 
@@ -62,11 +69,13 @@ impl SqlBuilder {
         let mut args = installation.args(folder.path(), &port);
         args.extend(ALWAYS.map(str::to_owned));
         args.extend(self.args.iter().cloned());
-        let host = LocalHost::new(installation.server().to_owned(), args, folder, port);
+        let host = LocalHost::new(installation.server().to_owned(), args, folder, port)
+            .with_env(&self.env);
         host.launch().await?;
         let server = SqlServer {
             host: Host::Local(host),
             named: None,
+            cluster: None,
         };
         server.wait_ready().await?;
         Ok(server)
@@ -99,7 +108,11 @@ impl SqlBuilder {
             })
             .await?,
         );
-        let server = SqlServer { host, named: None };
+        let server = SqlServer {
+            host,
+            named: None,
+            cluster: None,
+        };
         server.wait_ready().await?;
         Ok(server)
     }

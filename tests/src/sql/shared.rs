@@ -72,6 +72,7 @@ impl SqlServer {
         Ok(Self {
             host: Host::Elsewhere(addr),
             named: Some(url),
+            cluster: None,
         })
     }
 }

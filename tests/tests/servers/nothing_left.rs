@@ -79,7 +79,7 @@ fn after_the_owner_is_killed_while_it_starts_servers() {
 
 /// The process and the folder of a server.
 #[derive(Debug)]
-struct Traces {
+pub(crate) struct Traces {
     process: PathBuf,
     folder: PathBuf,
 }
@@ -89,13 +89,13 @@ impl Traces {
         self.process.exists() && self.folder.exists()
     }
 
-    fn are_gone(&self) -> bool {
+    pub(crate) fn are_gone(&self) -> bool {
         !self.process.exists() && !self.folder.exists()
     }
 }
 
 /// The traces of the server with this port in its arguments.
-fn serving(port: u16) -> Traces {
+pub(crate) fn serving(port: u16) -> Traces {
     let (redis, sql) = (format!(":{port}"), format!("--port={port}"));
     let processes = working_in(&std::env::temp_dir().canonicalize().unwrap());
     let ours = |process: &PathBuf| {

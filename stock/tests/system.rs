@@ -1,7 +1,7 @@
 //! Tests that need other programs, such as Python, a browser or HAProxy, or that wait for long
 //! outages.
 
-mod bench;
+pub(crate) mod bench;
 mod control_room;
 mod crowds;
 mod demo;

@@ -36,16 +36,27 @@ struct Arguments {
     /// The contenders.
     #[arg(long, value_delimiter = ',', default_values_t = Contender::value_variants().to_vec())]
     repository: Vec<Contender>,
-    /// The scenes: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-2 and hot-4 (one record,
-    /// two or four instances), alone (one client), burst (redlock and resident), burst-behind (the same, written back
-    /// afterwards), http (one record, 256 clients over HTTP), http-sold-out, http-reads, baskets (three records a
-    /// request, one of them in all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against
-    /// whole orders by SKU), baskets-2 and baskets-4 (two or four instances), baskets-cold (three of 10,000 records),
-    /// arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what is possible).
+    /// Another program `stock`, such as the build of a release. Over HTTP it gets a turn after each one of redlock and
+    /// whole-orders. A relative path begins in the folder `stock`.
+    #[arg(long, value_name = "PROGRAM", value_parser = existing_path)]
+    baseline: Option<PathBuf>,
+    /// The scenes. A deployed shop, with every server 1 ms away and 256 buyers over HTTP: shop-hot (orders of one
+    /// article), shop-mixed (of that and a cold one), shop-paid (with their payments), shop-cold (of one of 10,000
+    /// articles), shop-far (the database is 5 ms away), shop-alone (the round trips of one buyer).
+    ///
+    /// On the loopback: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-4 (one record, four
+    /// instances), alone (one client), burst (redlock and resident), burst-behind (the same, written back afterwards),
+    /// http (one record, 256 clients over HTTP), http-sold-out, http-reads, baskets (three records a request, one of them
+    /// in all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against whole orders by SKU),
+    /// baskets-cold (three of 10,000 records), arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what
+    /// is possible).
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_values = Scene::ALL.map(|(name, _)| name))]
     scene: Vec<Scene>,
+    /// The numbers of instances in the scenes of a shop, each 1 to 12. row-lock runs only with the largest.
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 2, 4, 8], value_parser = clap::value_parser!(u16).range(1..=12))]
+    instances: Vec<u16>,
     /// Measures only the change feed, in under a minute for each database. A run of all scenes includes it.
-    #[arg(long, conflicts_with_all = ["scene", "repository", "clients", "rounds", "seconds", "json"])]
+    #[arg(long, conflicts_with_all = ["scene", "repository", "baseline", "instances", "clients", "rounds", "seconds", "json"])]
     feed: bool,
     /// The number of clients over all instances, 1 to 4096, instead of the scenes' own.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=4096))]
@@ -68,6 +79,10 @@ struct Arguments {
     /// Passed by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
+}
+
+fn existing_path(path: &str) -> std::io::Result<PathBuf> {
+    std::fs::canonicalize(path)
 }
 
 /// Runs the bench, and prints the figures.
@@ -152,6 +167,8 @@ impl Arguments {
             nodes: nodes.to_vec(),
             redis,
             contenders: self.repository.clone(),
+            baseline: self.baseline.clone(),
+            instances: self.instances.iter().copied().map(usize::from).collect(),
             scenes: self.scene.clone(),
             clients: self.clients.map(usize::from),
             rounds: self.rounds.into(),

@@ -13,8 +13,6 @@ pub(crate) enum Contender {
     RowLock,
     /// The repository with shared transactions under leases.
     Redlock,
-    /// The same without leases, so that instances wait for each other in the database.
-    NoLeases,
     /// The repository that takes orders in Redis.
     Resident,
     /// `UPDATE … WHERE available_stock >= ?` and a log row, in one transaction.
@@ -25,11 +23,35 @@ pub(crate) enum Contender {
     WholeOrders,
     /// The floor of HTTP: axum reads and writes the same JSON, and does nothing else.
     BareAxum,
+    /// `redlock` in the program of `--baseline`.
+    #[value(skip)]
+    Baseline,
+    /// `whole-orders` in the program of `--baseline`.
+    #[value(skip)]
+    BaselineWholeOrders,
+}
+
+impl Contender {
+    /// The contender that does the same in the program of `--baseline`.
+    pub(super) fn baseline(self) -> Option<Self> {
+        match self {
+            Self::Redlock => Some(Self::Baseline),
+            Self::WholeOrders => Some(Self::BaselineWholeOrders),
+            _ => None,
+        }
+    }
+
+    pub(super) fn is_baseline(self) -> bool {
+        matches!(self, Self::Baseline | Self::BaselineWholeOrders)
+    }
 }
 
 impl fmt::Display for Contender {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = self.to_possible_value().ok_or(fmt::Error)?;
-        f.write_str(value.get_name())
+        match self {
+            Self::Baseline => f.write_str("baseline"),
+            Self::BaselineWholeOrders => f.write_str("baseline-whole-orders"),
+            _ => f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name()),
+        }
     }
 }

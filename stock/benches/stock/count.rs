@@ -42,9 +42,10 @@ async fn entries(database: &Database, variant: u64) -> anyhow::Result<u64> {
         .await?
         .with_context(|| format!("{key} is gone"))?;
     audit.reconcile().with_context(|| key.to_string())?;
+    let levels = audit.record.levels;
     ensure!(
-        audit.record.levels.locked() == audit.log.entries,
-        "{key}: one unit was locked by each request"
+        levels.locked() + 2 * levels.reserved() == audit.log.entries,
+        "{key}: each request has locked one unit, or paid for it"
     );
     Ok(audit.log.entries)
 }

@@ -9,12 +9,16 @@ use sqlx::{Connection, MySqlConnection, Row};
 use stock::operation::{Id, MAX_INTEGER, Quantity, StockKey};
 use stock::store::url::MySqlUrl;
 use stock::store::{self, DatabaseUrl, Store};
+use stock::{Inventory, NewRecord, RecordName};
 
 /// How many records are made or counted at once.
 pub(super) const AT_ONCE: usize = 16;
 
 /// Units of a new record: more than any turn can sell.
 pub(super) const PLENTY: u64 = 1 << 50;
+
+/// How many articles one request creates.
+const ARTICLES_AT_ONCE: usize = 1_000;
 
 /// A MySQL or MariaDB server.
 pub(super) struct Database {
@@ -89,11 +93,11 @@ impl Database {
 
     /// Creates records with unused variants, in the order of their variants.
     pub(super) async fn new_records(&self, count: u64, units: u64) -> anyhow::Result<Vec<u64>> {
-        let first = rand::random_range(0..MAX_INTEGER - count);
-        let making = futures_util::stream::iter(first..first + count)
+        let variants = unused_variants(count);
+        let making = futures_util::stream::iter(variants.clone())
             .map(|variant| self.new_record(variant, units));
         making.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
-        Ok((first..first + count).collect())
+        Ok(variants)
     }
 
     async fn new_record(&self, variant: u64, units: u64) -> anyhow::Result<()> {
@@ -110,4 +114,24 @@ impl Database {
     pub(super) async fn close(self) {
         self.store.close().await;
     }
+}
+
+/// Creates records with unused variants, each with plenty of units and the SKU `SKU-{variant}`.
+pub(super) async fn new_articles(url: &str, count: u64) -> anyhow::Result<Vec<u64>> {
+    let article = |variant: &u64| {
+        let name = RecordName::sku(format!("SKU-{variant}"));
+        NewRecord::new(name, PLENTY).variant(*variant)
+    };
+    let variants = unused_variants(count);
+    let inventory = Inventory::builder(url).open().await?;
+    for variants in variants.chunks(ARTICLES_AT_ONCE) {
+        inventory.create_all(variants.iter().map(article)).await?;
+    }
+    inventory.close().await;
+    Ok(variants)
+}
+
+fn unused_variants(count: u64) -> Vec<u64> {
+    let first = rand::random_range(0..MAX_INTEGER - count);
+    (first..first + count).collect()
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use tokio::process::Command;
 
+use super::STOCK;
 use super::database::Database;
 use super::usage::Usage;
 
@@ -38,7 +39,7 @@ impl Imported {
         let file = folder.path().join("stock.csv");
         write_file(&file, rows)?;
 
-        let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
+        let mut command = Command::new(STOCK);
         command.arg("import").arg(&file).arg("--apply");
         command.env_clear().env("DATABASE_URL", url);
         let started = Instant::now();

@@ -1,56 +1,71 @@
-//! The clients of a scene over HTTP. They share one thread, and write and read sockets directly, so that they take
-//! little of the processors from the service.
+//! The clients of a scene over HTTP. They share one thread, so that they take little of the processors from the
+//! service.
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
-use serde_json::json;
+use futures_util::future::try_join_all;
 use stock::request::RequestId;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 
-use super::contender::Contender;
-use super::database::PLENTY;
+use super::connection::Connection;
+use super::network::Network;
 use super::orders::{Orders, Record};
+use super::request;
 use super::scene::Asks;
 use super::server::Server;
 use super::usage::Usage;
 
-/// Starts the contender of `orders`, measures it, and stops it.
-pub(super) async fn measure(orders: &Orders) -> anyhow::Result<Record> {
-    let server = Server::start(orders).await?;
+/// Starts the instances of the contender, measures them, and stops them. Returns a record for each.
+pub(super) async fn measure(orders: &Orders) -> anyhow::Result<Vec<Record>> {
+    let Some(distance) = orders.scene.distance else {
+        return measure_servers(vec![Server::start(orders, None).await?], orders).await;
+    };
+    let network = Network::start(orders, distance).await?;
+    let hosts = network.hosts.iter();
+    let servers = try_join_all(hosts.map(|host| Server::start(&network.orders, Some(host))));
+    measure_servers(servers.await?, orders).await
+}
+
+async fn measure_servers(servers: Vec<Server>, orders: &Orders) -> anyhow::Result<Vec<Record>> {
     let orders = Arc::new(orders.clone());
-    let (server, record) = tokio::task::spawn_blocking(move || {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let record = runtime
-            .enable_all()
-            .build()?
-            .block_on(rush(&server, &orders));
-        anyhow::Ok((server, record?))
+    let (servers, mut records) = tokio::task::spawn_blocking(move || {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder.enable_all().build()?;
+        let records = runtime.block_on(rush(&servers, &orders))?;
+        anyhow::Ok((servers, records))
     })
     .await??;
     let since = Instant::now();
-    server.stop().await?;
-    Ok(Record {
-        drained_ms: since.elapsed().as_millis().try_into()?,
-        ..record
-    })
+    try_join_all(servers.into_iter().map(Server::stop)).await?;
+    for record in &mut records {
+        record.drained_ms = since.elapsed().as_millis().try_into()?;
+    }
+    Ok(records)
 }
 
-async fn rush(server: &Server, orders: &Arc<Orders>) -> anyhow::Result<Record> {
-    if orders.contender == Contender::WholeOrders {
-        give_skus(Connection::open(server).await?, &orders.variants).await?;
+/// Connects all clients before the warm-up begins. A late first request would count as a measured one.
+async fn rush(servers: &[Server], orders: &Arc<Orders>) -> anyhow::Result<Vec<Record>> {
+    let mut groups = Vec::new();
+    for server in servers {
+        let clients = (0..orders.clients).map(|_| Client::connect(server, orders));
+        groups.push(try_join_all(clients).await?);
     }
     let period = orders.period();
-    let mut clients = JoinSet::new();
-    for _ in 0..orders.clients {
-        let connection = Connection::open(server).await?;
-        clients.spawn(client(connection, orders.clone(), period.clone()));
-    }
+    let groups = servers.iter().zip(groups);
+    try_join_all(groups.map(|(server, clients)| run_clients(server, clients, &period))).await
+}
+
+/// Runs the clients of one instance.
+async fn run_clients(
+    server: &Server,
+    clients: Vec<Client>,
+    period: &Range<Instant>,
+) -> anyhow::Result<Record> {
+    let clients = clients.into_iter().map(|client| client.run(period.clone()));
+    let clients: JoinSet<_> = clients.collect();
     sleep_until(period.start.into()).await;
     let before = Usage::of(server.id);
     sleep_until(period.end.into()).await;
@@ -63,117 +78,65 @@ async fn rush(server: &Server, orders: &Arc<Orders>) -> anyhow::Result<Record> {
     Ok(all)
 }
 
-async fn give_skus(mut connection: Connection, variants: &[u64]) -> anyhow::Result<()> {
-    let record =
-        |variant| json!({"sku": format!("SKU-{variant}"), "variant_id": variant, "stock": PLENTY});
-    let records: Vec<_> = variants.iter().map(record).collect();
-    let request = post("stocks", &json!({"records": records}).to_string());
-    let (status, body) = connection.ask(&request).await?;
-    ensure!(status == 200, "{}", String::from_utf8_lossy(body));
-    Ok(())
-}
-
-/// Sends the next request as soon as the last one is answered.
-async fn client(
-    mut connection: Connection,
+struct Client {
+    connection: Connection,
     orders: Arc<Orders>,
-    period: Range<Instant>,
-) -> anyhow::Result<Record> {
-    let asks = orders.scene.asks;
-    let expected = if asks == Asks::SoldOut { 409 } else { 200 };
-    let mut record = Record::new();
-    while Instant::now() < period.end {
-        let (request, sent) = (request(&orders), Instant::now());
-        let (status, body) = connection.ask(&request).await?;
-        if status != expected {
-            let body = String::from_utf8_lossy(body);
-            record.unknown += u64::from(body.contains("outcome_unknown"));
-            record.failed += 1;
-            record.error.get_or_insert_with(|| body.into_owned());
-            continue;
-        }
-        record.done += u64::from(asks == Asks::Orders);
-        if sent >= period.start {
-            record.times.record(sent.elapsed());
-        }
-    }
-    Ok(record)
+    record: Record,
 }
 
-/// The next request of a client. Its id is also that of its order.
-fn request(orders: &Orders) -> String {
-    let (scene, first) = (orders.scene, orders.variants[0]);
-    if scene.asks == Asks::Reads {
-        return format!("GET /v1/stocks/{first}/0 HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    }
-    let id = RequestId::make();
-    if scene.lines == 1 {
-        let body = format!(r#"{{"quantity":1,"request_id":"{id}"}}"#);
-        return post(&format!("stocks/{first}/0/lock"), &body);
-    }
-    let lines = |line: &dyn Fn(u64) -> String| Vec::from_iter(orders.choose().map(line)).join(",");
-    if orders.contender == Contender::WholeOrders {
-        let lines = lines(&|variant| format!(r#"{{"sku":"SKU-{variant}","quantity":1}}"#));
-        let body = format!(r#"{{"request_id":"{id}","lines":[{lines}]}}"#);
-        return post(&format!("orders/{id}/lock"), &body);
-    }
-    let order = match scene.holds {
-        true => format!(r#","order_id":"{id}""#),
-        false => String::new(),
-    };
-    let lines = lines(&|variant| {
-        format!(r#"{{"variant_id":{variant},"operation":"lock","quantity":1{order}}}"#)
-    });
-    let body = format!(r#"{{"request_id":"{id}","operations":[{lines}]}}"#);
-    post("operations", &body)
+/// A request that got the expected status.
+struct Answered {
+    sent: Instant,
+    latency: Duration,
 }
 
-fn post(path: &str, body: &str) -> String {
-    format!(
-        "POST /v1/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n\
-         Content-Length: {}\r\n\r\n{body}",
-        body.len()
-    )
-}
-
-/// A connection with one request at a time.
-struct Connection {
-    stream: TcpStream,
-    answer: Vec<u8>,
-}
-
-impl Connection {
-    async fn open(server: &Server) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(server.address).await?;
-        stream.set_nodelay(true)?;
-        let answer = Vec::with_capacity(4_096);
-        Ok(Self { stream, answer })
+impl Client {
+    async fn connect(server: &Server, orders: &Arc<Orders>) -> anyhow::Result<Self> {
+        Ok(Self {
+            connection: Connection::open(server.address).await?,
+            orders: orders.clone(),
+            record: Record::new(),
+        })
     }
 
-    /// Returns the status and the body of the answer.
-    async fn ask(&mut self, request: &str) -> anyhow::Result<(u16, &[u8])> {
-        self.stream.write_all(request.as_bytes()).await?;
-        self.answer.clear();
-        loop {
-            let read = self.stream.read_buf(&mut self.answer).await?;
-            ensure!(read > 0, "the service has closed a connection");
-            if let Some((status, body)) = whole(&self.answer)? {
-                return Ok((status, &self.answer[body..]));
+    /// Sends the next request as soon as the last one is answered.
+    async fn run(mut self, period: Range<Instant>) -> anyhow::Result<Record> {
+        let pays = self.orders.scene.asks == Asks::PaidOrders;
+        while Instant::now() < period.end {
+            let id = RequestId::make();
+            let Some(order) = self.send(&request::next(&self.orders, &id)).await? else {
+                continue;
+            };
+            if order.sent >= period.start {
+                self.record.times.record(order.latency);
+            }
+            if !pays || Instant::now() >= period.end {
+                continue;
+            }
+            if let Some(payment) = self.send(&request::payment(&id)).await?
+                && payment.sent >= period.start
+            {
+                self.record.payments.record(payment.latency);
             }
         }
+        Ok(self.record)
     }
-}
 
-/// The status of an answer, and where its body begins. `None` if a part is missing.
-fn whole(answer: &[u8]) -> anyhow::Result<Option<(u16, usize)>> {
-    let mut headers = [httparse::EMPTY_HEADER; 24];
-    let mut head = httparse::Response::new(&mut headers);
-    let httparse::Status::Complete(body) = head.parse(answer)? else {
-        return Ok(None);
-    };
-    let length = head.headers.iter().find(|it| it.name == "content-length");
-    let length = length.context("an answer without a length")?;
-    let length: usize = std::str::from_utf8(length.value)?.parse()?;
-    let status = head.code.context("an answer without a status")?;
-    Ok((answer.len() >= body + length).then_some((status, body)))
+    /// Sends a request, and counts its outcome. `None` if it has failed.
+    async fn send(&mut self, request: &str) -> anyhow::Result<Option<Answered>> {
+        let asks = self.orders.scene.asks;
+        let expected = if asks == Asks::SoldOut { 409 } else { 200 };
+        let sent = Instant::now();
+        let (status, body) = self.connection.ask(request).await?;
+        if status != expected {
+            let body = String::from_utf8_lossy(body);
+            self.record.unknown += u64::from(body.contains("outcome_unknown"));
+            self.record.failed += 1;
+            self.record.error.get_or_insert_with(|| body.into_owned());
+            return Ok(None);
+        }
+        self.record.done += u64::from(matches!(asks, Asks::Orders | Asks::PaidOrders));
+        let latency = sent.elapsed();
+        Ok(Some(Answered { sent, latency }))
+    }
 }

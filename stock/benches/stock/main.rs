@@ -5,7 +5,8 @@
 //! `cargo bench -p stock -- --scene hot --rounds 3`. `--help` lists all options.
 //!
 //! `docs/benchmarks.md` describes the method. Reading order: `scene` and `contender`, `run` and `turn`, then `instance`
-//! for scenes that call the library, and `server` and `load` for those over HTTP.
+//! for scenes that call the library, and `server` and `load` for those over HTTP. `network` puts the servers
+//! of the scenes `shop-…` at a distance.
 
 #![cfg_attr(
     test,
@@ -20,17 +21,22 @@ mod arguments;
 mod bare_axum;
 mod child;
 mod conditional;
+mod connection;
 mod contender;
 mod count;
 mod database;
 pub(crate) mod feed;
 mod import;
 mod instance;
+mod link;
 mod load;
+mod measured;
+mod network;
 mod opened;
 mod orders;
 mod plan;
 mod ratio;
+mod request;
 mod run;
 mod scene;
 mod server;
@@ -44,9 +50,13 @@ pub(crate) use self::child::INSTANCE;
 pub(crate) use self::contender::Contender;
 pub(crate) use self::import::Imported;
 pub(crate) use self::instance::serve;
+pub(crate) use self::link::Link;
 pub(crate) use self::plan::Plan;
 pub(crate) use self::run::run;
 pub(crate) use self::scene::Scene;
+
+/// The path of the program that is measured.
+const STOCK: &str = env!("CARGO_BIN_EXE_stock");
 
 /// The allocator of the program `stock`, so that the floor has it too. Tests, which include this file, keep theirs.
 #[cfg(not(feature = "server-tests"))]

@@ -31,7 +31,7 @@ impl Opened {
         let url: DatabaseUrl = orders.database.parse()?;
         // The same setting as in production.
         let writers = match orders.contender {
-            Contender::Redlock | Contender::NoLeases | Contender::Resident => Writers::HoldLeases,
+            Contender::Redlock | Contender::Resident => Writers::HoldLeases,
             _ => Writers::Queue,
         };
         let access = Access {
@@ -45,7 +45,7 @@ impl Opened {
             Contender::RowLock => Self::Plain(Arc::new(RowLock::new(store))),
             Contender::ConditionalUpdate => Self::Plain(Arc::new(Conditional::new(&url, store)?)),
             Contender::UnitRows => Self::Plain(Arc::new(UnitRows::new(&url, store)?)),
-            Contender::Redlock | Contender::NoLeases => {
+            Contender::Redlock => {
                 let redlock = locks(orders).await?;
                 let repository = Redlocked::new(store, redlock.clone());
                 Self::Redlock(Arc::new(repository), redlock)
@@ -58,7 +58,10 @@ impl Opened {
                 let resident = Resident::open(store, locks(orders).await?, config).await?;
                 Self::Resident(Arc::new(resident))
             }
-            Contender::WholeOrders | Contender::BareAxum => {
+            Contender::WholeOrders
+            | Contender::BareAxum
+            | Contender::Baseline
+            | Contender::BaselineWholeOrders => {
                 bail!("{} is measured only over HTTP", orders.contender)
             }
         })

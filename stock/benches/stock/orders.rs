@@ -1,6 +1,7 @@
 //! The orders to an instance, and its result: lines of JSON.
 
 use std::ops::Range;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rand::seq::IndexedRandom as _;
@@ -16,9 +17,11 @@ use super::usage::Usage;
 pub(super) struct Orders {
     pub(super) database: String,
     pub(super) nodes: Vec<String>,
-    /// The Redis for resident records.
+    /// The Redis for resident records, or for the cache of a shop.
     pub(super) redis: String,
     pub(super) contender: Contender,
+    /// The program `stock` of the contender, in scenes over HTTP.
+    pub(super) program: PathBuf,
     pub(super) scene: Scene,
     /// How far the database may lag behind with resident records.
     pub(super) lag_ms: u64,
@@ -49,8 +52,10 @@ impl Orders {
 /// The last line that an instance writes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// The latencies of the requests that were answered during the measurement.
+    /// The latencies of the requests that were answered during the measurement, except payments.
     pub(super) times: Times,
+    /// The latencies of the payments.
+    pub(super) payments: Times,
     /// Requests that were carried out, including those before and after the measurement.
     pub(super) done: u64,
     /// Requests with an unknown outcome.
@@ -68,6 +73,7 @@ impl Record {
     pub(super) fn new() -> Self {
         Self {
             times: Times::new(),
+            payments: Times::new(),
             done: 0,
             unknown: 0,
             failed: 0,
@@ -77,9 +83,15 @@ impl Record {
         }
     }
 
+    /// The number of requests that were answered during the measurement.
+    pub(super) fn measured(&self) -> u64 {
+        self.times.count() + self.payments.count()
+    }
+
     /// Adds the figures of another client.
     pub(super) fn add(&mut self, other: Self) {
         self.times.add(&other.times);
+        self.payments.add(&other.payments);
         self.done += other.done;
         self.unknown += other.unknown;
         self.failed += other.failed;

@@ -1,5 +1,6 @@
 //! What a run measures, and on which servers.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use super::contender::Contender;
@@ -8,8 +9,20 @@ use super::scene::Scene;
 /// The warm-up before each turn.
 pub(super) const WARM_UP: Duration = Duration::from_millis(700);
 
+/// The same in a shop, whose instances must connect over the network.
+pub(super) const SHOP_WARM_UP: Duration = Duration::from_millis(1_500);
+
 /// Time limit for writing resident orders to the database.
 pub(super) const DRAIN: Duration = Duration::from_secs(120);
+
+/// The warm-up before each turn of this scene.
+pub(super) fn warm_up(scene: Scene) -> Duration {
+    if scene.distance.is_some() {
+        SHOP_WARM_UP
+    } else {
+        WARM_UP
+    }
+}
 
 /// The plan of a run.
 #[derive(Debug, Clone)]
@@ -22,6 +35,10 @@ pub(crate) struct Plan {
     pub(crate) redis: String,
     /// The contenders.
     pub(crate) contenders: Vec<Contender>,
+    /// Another program `stock`, which takes part in the scenes over HTTP.
+    pub(crate) baseline: Option<PathBuf>,
+    /// The numbers of instances of a shop.
+    pub(crate) instances: Vec<usize>,
     /// The scenes.
     pub(crate) scenes: Vec<Scene>,
     /// The number of clients over all instances, if it replaces that of the scenes.
@@ -35,6 +52,36 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
+    /// The turns of one round. Those of a shop differ in their number of instances too.
+    pub(super) fn round(&self, scene: Scene) -> Vec<(Scene, Contender)> {
+        let mut sizes = vec![scene.instances];
+        if scene.scales() {
+            sizes.clone_from(&self.instances);
+        }
+        let mut turns = Vec::new();
+        for &instances in &sizes {
+            // `row-lock` is there for comparison, so its turn with the most instances is enough.
+            let is_largest = sizes.iter().all(|other| *other <= instances);
+            for contender in self.contenders_with_baselines() {
+                if scene.has(contender) && (is_largest || contender != Contender::RowLock) {
+                    turns.push((Scene { instances, ..scene }, contender));
+                }
+            }
+        }
+        turns
+    }
+
+    fn contenders_with_baselines(&self) -> Vec<Contender> {
+        let mut contenders = Vec::new();
+        for &contender in &self.contenders {
+            contenders.push(contender);
+            if self.baseline.is_some() {
+                contenders.extend(contender.baseline());
+            }
+        }
+        contenders
+    }
+
     /// The length of a turn in this scene.
     pub(super) fn length(&self, scene: Scene) -> Duration {
         if scene.burst {

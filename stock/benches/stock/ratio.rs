@@ -1,6 +1,6 @@
 //! The ratio between the figures of two contenders.
 
-use super::turn::Measured;
+use super::measured::Measured;
 
 /// The ratios of the rounds. A disturbance in one round affects both sides of its ratio.
 #[derive(Debug, PartialEq)]

@@ -21,11 +21,7 @@ pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Sheet> {
     let mut sheet = Sheet::new(server, plan);
     for &scene in &plan.scenes {
         for round in 1..=plan.rounds {
-            for &contender in plan
-                .contenders
-                .iter()
-                .filter(|contender| scene.has(**contender))
-            {
+            for (scene, contender) in plan.round(scene) {
                 let turn = Turn {
                     plan,
                     scene,

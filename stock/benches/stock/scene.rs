@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +33,34 @@ pub(crate) struct Scene {
     pub(crate) asks: Asks,
     /// Whether each request is an order of its own, which gets holds.
     pub(crate) holds: bool,
+    /// How far away the servers are, if the scene is a deployed shop. Its clients send whole orders.
+    pub(crate) distance: Option<Distance>,
+}
+
+/// The time that the network adds to a round trip.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Distance {
+    /// To the database.
+    pub(crate) database: Duration,
+    /// To the lock nodes, to the Redis of the cache, and between instances.
+    pub(crate) others: Duration,
+}
+
+impl Distance {
+    const NEAR: Self = Self::everywhere(Duration::from_millis(1));
+    const FAR_DATABASE: Self = Self {
+        database: Duration::from_millis(5),
+        ..Self::NEAR
+    };
+    /// So far that the latency of a request is almost only its round trips.
+    const FAR: Self = Self::everywhere(Duration::from_millis(20));
+
+    const fn everywhere(round_trip: Duration) -> Self {
+        Self {
+            database: round_trip,
+            others: round_trip,
+        }
+    }
 }
 
 /// What the clients of a scene ask for.
@@ -39,6 +68,8 @@ pub(crate) struct Scene {
 pub(crate) enum Asks {
     /// Units, of which there are enough.
     Orders,
+    /// The same, and then the payment of each order in a second request.
+    PaidOrders,
     /// Units of a record that has none.
     SoldOut,
     /// The record, which the cache has.
@@ -62,6 +93,7 @@ impl Scene {
         load: 0,
         asks: Asks::Orders,
         holds: false,
+        distance: None,
     };
     /// The same with more clients.
     pub(crate) const HOT_CROWD: Self = Self {
@@ -71,11 +103,6 @@ impl Scene {
     /// 200 records, one instance.
     pub(crate) const MANY: Self = Self {
         records: 200,
-        ..Self::HOT
-    };
-    /// One record, two instances.
-    pub(crate) const HOT_TWO: Self = Self {
-        instances: 2,
         ..Self::HOT
     };
     /// One record, four instances.
@@ -133,16 +160,6 @@ impl Scene {
         holds: true,
         ..Self::BASKETS_HTTP
     };
-    /// Baskets in two instances.
-    pub(crate) const BASKETS_TWO: Self = Self {
-        instances: 2,
-        ..Self::BASKETS
-    };
-    /// The same in four instances.
-    pub(crate) const BASKETS_FOUR: Self = Self {
-        instances: 4,
-        ..Self::BASKETS
-    };
     /// Baskets of three of 10,000 records.
     pub(crate) const BASKETS_COLD: Self = Self {
         records: 10_000,
@@ -161,12 +178,52 @@ impl Scene {
         ..Self::ARRIVALS
     };
 
+    /// A deployed shop that sells one article.
+    pub(crate) const SHOP_HOT: Self = Self {
+        holds: true,
+        distance: Some(Distance::NEAR),
+        ..Self::HTTP
+    };
+    /// Each order also has one of 1,000 other articles.
+    pub(crate) const SHOP_MIXED: Self = Self {
+        records: 1_001,
+        lines: 2,
+        has_hot: true,
+        ..Self::SHOP_HOT
+    };
+    /// Each order of the one article is paid.
+    pub(crate) const SHOP_PAID: Self = Self {
+        asks: Asks::PaidOrders,
+        ..Self::SHOP_HOT
+    };
+    /// Each order has one of 10,000 articles.
+    pub(crate) const SHOP_COLD: Self = Self {
+        records: 10_000,
+        ..Self::SHOP_HOT
+    };
+    /// One article, with a distant database. The processors limit this scene less.
+    pub(crate) const SHOP_FAR: Self = Self {
+        distance: Some(Distance::FAR_DATABASE),
+        ..Self::SHOP_HOT
+    };
+    /// One buyer who orders and pays. Its latencies give the number of round trips.
+    pub(crate) const SHOP_ALONE: Self = Self {
+        clients: 1,
+        distance: Some(Distance::FAR),
+        ..Self::SHOP_PAID
+    };
+
     /// Every scene, with its name on the command line.
-    pub(crate) const ALL: [(&str, Self); 19] = [
+    pub(crate) const ALL: [(&str, Self); 22] = [
+        ("shop-hot", Self::SHOP_HOT),
+        ("shop-mixed", Self::SHOP_MIXED),
+        ("shop-paid", Self::SHOP_PAID),
+        ("shop-cold", Self::SHOP_COLD),
+        ("shop-far", Self::SHOP_FAR),
+        ("shop-alone", Self::SHOP_ALONE),
         ("hot", Self::HOT),
         ("hot-512", Self::HOT_CROWD),
         ("many", Self::MANY),
-        ("hot-2", Self::HOT_TWO),
         ("hot-4", Self::HOT_FOUR),
         ("alone", Self::ALONE),
         ("burst", Self::BURST),
@@ -177,8 +234,6 @@ impl Scene {
         ("baskets", Self::BASKETS),
         ("baskets-http", Self::BASKETS_HTTP),
         ("orders-http", Self::ORDERS_HTTP),
-        ("baskets-2", Self::BASKETS_TWO),
-        ("baskets-4", Self::BASKETS_FOUR),
         ("baskets-cold", Self::BASKETS_COLD),
         ("arrivals-50", Self::ARRIVALS),
         ("arrivals-90", Self::ARRIVALS_MANY),
@@ -190,8 +245,23 @@ impl Scene {
         (clients / self.instances).max(1)
     }
 
+    /// Whether the scene runs with each number of instances of the plan.
+    pub(super) fn scales(self) -> bool {
+        self.distance.is_some() && self.clients > 1
+    }
+
+    /// Whether this contender gets whole orders by SKU.
+    pub(super) fn has_whole_orders(self, contender: Contender) -> bool {
+        let whole_orders = [Contender::WholeOrders, Contender::BaselineWholeOrders];
+        self.distance.is_some() || whole_orders.contains(&contender)
+    }
+
     /// Whether this contender takes part in the scene.
     pub(super) fn has(self, contender: Contender) -> bool {
+        if self.distance.is_some() {
+            let contenders = [Contender::Redlock, Contender::Baseline, Contender::RowLock];
+            return contenders.contains(&contender);
+        }
         let orders_one_record = self.lines == 1 && self.asks == Asks::Orders;
         let is_closed_loop = self.load == 0 && !self.burst;
         let is_plain = orders_one_record && is_closed_loop && !self.http && self != Self::HOT_CROWD;
@@ -201,9 +271,10 @@ impl Scene {
             Contender::Resident => {
                 is_plain || self.burst || [Self::HTTP, Self::HTTP_SOLD_OUT].contains(&self)
             }
-            Contender::NoLeases | Contender::ConditionalUpdate => is_plain,
+            Contender::ConditionalUpdate => is_plain,
             Contender::UnitRows => self == Self::HOT,
-            Contender::WholeOrders => self.holds,
+            Contender::WholeOrders | Contender::BaselineWholeOrders => self.holds,
+            Contender::Baseline => self.http,
             Contender::BareAxum => [Self::HTTP, Self::HTTP_READS].contains(&self),
         }
     }
@@ -211,7 +282,9 @@ impl Scene {
 
 impl fmt::Display for Scene {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.lines > 1 {
+        if self.distance.is_some() {
+            write!(f, "orders of {}, ", self.lines)?;
+        } else if self.lines > 1 {
             write!(f, "baskets of {}, ", self.lines)?;
         }
         match self.records {
@@ -227,14 +300,16 @@ impl fmt::Display for Scene {
         if self.behind {
             f.write_str(", written back afterwards")?;
         }
-        if self.holds {
-            f.write_str(", with holds")?;
-        }
-        if self.http {
+        if let Some(distance) = self.distance {
+            write!(f, ", {distance}")?;
+        } else if self.holds {
+            f.write_str(", with holds, over HTTP")?;
+        } else if self.http {
             f.write_str(", over HTTP")?;
         }
         match self.asks {
             Asks::Orders => {}
+            Asks::PaidOrders => f.write_str(", with payments")?,
             Asks::SoldOut => f.write_str(", sold out")?,
             Asks::Reads => f.write_str(", reads")?,
         }
@@ -248,6 +323,16 @@ impl fmt::Display for Scene {
             CLIENTS => Ok(()),
             1 => f.write_str(", one client"),
             clients => write!(f, ", {clients} clients"),
+        }
+    }
+}
+
+impl fmt::Display for Distance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.database == self.others {
+            write!(f, "servers {:?} away", self.others)
+        } else {
+            write!(f, "database {:?} away", self.database)
         }
     }
 }

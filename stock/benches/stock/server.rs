@@ -12,6 +12,7 @@ use url::Url;
 
 use super::child::{Instance, PATIENCE};
 use super::contender::Contender;
+use super::network::Host;
 use super::orders::Orders;
 use super::plan::DRAIN;
 
@@ -28,8 +29,8 @@ enum Process {
 }
 
 impl Server {
-    /// Starts the contender of `orders`, and returns when it listens.
-    pub(super) async fn start(orders: &Orders) -> anyhow::Result<Self> {
+    /// Starts the contender of `orders`, and returns when it listens. An instance of a shop has a `host`.
+    pub(super) async fn start(orders: &Orders, host: Option<&Host>) -> anyhow::Result<Self> {
         if orders.contender == Contender::BareAxum {
             let (instance, address) = Instance::start(orders).await?;
             return Ok(Self {
@@ -38,7 +39,9 @@ impl Server {
                 process: Process::BareAxum(Box::new(instance)),
             });
         }
-        let mut child = command(orders)?.spawn()?;
+        let spawned = command(orders, host)?.spawn();
+        let mut child =
+            spawned.with_context(|| format!("cannot start {}", orders.program.display()))?;
         let output = child.stdout.take().context("a service without output")?;
         let mut lines = BufReader::new(output).lines();
         let line = timeout(PATIENCE, lines.next_line()).await??;
@@ -67,8 +70,8 @@ impl Server {
     }
 }
 
-fn command(orders: &Orders) -> anyhow::Result<Command> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_stock"));
+fn command(orders: &Orders, host: Option<&Host>) -> anyhow::Result<Command> {
+    let mut command = Command::new(&orders.program);
     command
         .arg("serve")
         .env_clear()
@@ -84,11 +87,18 @@ fn command(orders: &Orders) -> anyhow::Result<Command> {
         command.env("STOCK_REPOSITORY", "row-lock");
     }
     if orders.contender == Contender::Resident {
+        command.env("STOCK_REPOSITORY", "resident");
+    }
+    if orders.contender == Contender::Resident || host.is_some() {
         let redis = Url::parse(&orders.redis)?;
         command
-            .env("STOCK_REPOSITORY", "resident")
             .env("REDIS_HOST", redis.host_str().unwrap_or_default())
             .env("REDIS_PORT", redis.port().unwrap_or(6379).to_string());
+    }
+    if let Some(host) = host {
+        command
+            .env("STOCK_BIND", host.bind().to_string())
+            .env("STOCK_ADVERTISE", host.advertise().to_string());
     }
     Ok(command)
 }

@@ -7,10 +7,10 @@ use comfy_table::{CellAlignment, Table, presets};
 use serde::Serialize;
 
 use super::contender::Contender;
-use super::plan::{Plan, WARM_UP};
+use super::measured::Measured;
+use super::plan::{Plan, SHOP_WARM_UP, WARM_UP};
 use super::ratio::{Ratio, median};
 use super::scene::{CLIENTS, Scene};
-use super::turn::Measured;
 
 /// The figures of a run.
 #[derive(Debug, Serialize)]
@@ -108,7 +108,7 @@ impl Sheet {
         table
     }
 
-    /// Compares `redlock` with each other contender of the same scene. Those that build on it come first.
+    /// Compares the contenders of each scene, and the numbers of instances of a shop.
     fn ratios(&self) -> Table {
         let mut table = table([
             "",
@@ -118,29 +118,71 @@ impl Sheet {
             "p99",
             "processor",
         ]);
-        let redlock = Contender::Redlock;
-        for other in self.rows.iter().filter(|row| row.contender != redlock) {
-            let [ours, theirs] = match other.contender {
-                Contender::WholeOrders | Contender::Resident => [other.contender, redlock],
-                _ => [redlock, other.contender],
-            };
-            let [of, to] = [ours, theirs].map(|contender| self.rounds_of(other.scene, contender));
-            let rate = Ratio::new(of, to, |one| Some(one.rate));
-            let p99 = Ratio::new(of, to, |one| Some(one.p99));
-            let processor = Ratio::new(of, to, |one| one.processor);
-            let Some((rate, p99)) = rate.zip(p99) else {
+        for row in &self.rows {
+            let Some([ours, theirs]) = compared(row.contender) else {
                 continue;
             };
-            table.add_row([
-                other.scene.to_string(),
-                format!("{ours} / {theirs}"),
-                format!("{:.2}", rate.median),
-                format!("{:.2} … {:.2}", rate.least, rate.most),
-                format!("{:.2}", p99.median),
-                processor.map_or_else(String::new, |ratio| format!("{:.2}", ratio.median)),
-            ]);
+            let of = self.rounds_of(row.scene, ours);
+            let to = self.rounds_of(row.scene, theirs);
+            add_ratio(&mut table, row.scene, format!("{ours} / {theirs}"), of, to);
+        }
+        let is_scaled = |row: &&Row| row.scene.scales() && row.scene.instances > 1;
+        for row in self.rows.iter().filter(is_scaled) {
+            let one_instance = Scene {
+                instances: 1,
+                ..row.scene
+            };
+            let to = self.rounds_of(one_instance, row.contender);
+            let name = format!("{}: {} instances / 1", row.contender, row.scene.instances);
+            add_ratio(&mut table, one_instance, name, &row.rounds, to);
         }
         table
+    }
+
+    /// The round trips of the lone buyer. Empty without that scene.
+    fn round_trips(&self) -> Table {
+        let mut table = table(["", "", "round trips of an order", "of its payment"]);
+        for row in &self.rows {
+            let rounds = row.rounds.iter().filter_map(|one| one.round_trips);
+            let orders: Vec<_> = rounds.clone().map(|trips| trips.order).collect();
+            let payments: Vec<_> = rounds.map(|trips| trips.payment).collect();
+            if !orders.is_empty() {
+                table.add_row([
+                    row.scene.to_string(),
+                    row.contender.to_string(),
+                    format!("{:.1}", median(orders)),
+                    format!("{:.1}", median(payments)),
+                ]);
+            }
+        }
+        table
+    }
+}
+
+/// The two sides of a contender's ratio. `redlock` comes first, unless the contender builds on it.
+fn compared(contender: Contender) -> Option<[Contender; 2]> {
+    match contender {
+        Contender::Redlock => None,
+        Contender::WholeOrders | Contender::Resident => Some([contender, Contender::Redlock]),
+        Contender::BaselineWholeOrders => Some([Contender::WholeOrders, contender]),
+        _ => Some([Contender::Redlock, contender]),
+    }
+}
+
+/// Adds a row of ratios, if both sides were measured.
+fn add_ratio(table: &mut Table, scene: Scene, name: String, of: &[Measured], to: &[Measured]) {
+    let rate = Ratio::new(of, to, |one| Some(one.rate));
+    let p99 = Ratio::new(of, to, |one| Some(one.p99));
+    let processor = Ratio::new(of, to, |one| one.processor);
+    if let Some((rate, p99)) = rate.zip(p99) {
+        table.add_row([
+            scene.to_string(),
+            name,
+            format!("{:.2}", rate.median),
+            format!("{:.2} … {:.2}", rate.least, rate.most),
+            format!("{:.2}", p99.median),
+            processor.map_or_else(String::new, |ratio| format!("{:.2}", ratio.median)),
+        ]);
     }
 }
 
@@ -159,9 +201,14 @@ impl fmt::Display for Sheet {
         writeln!(
             f,
             "{server}, innodb_flush_log_at_trx_commit = 1; {clients}, {rounds} interleaved rounds, each turn \
-             {measured:?} after {WARM_UP:?} to warm up; medians over the rounds.\n"
+             {measured:?} after {WARM_UP:?} to warm up ({SHOP_WARM_UP:?} in a shop); medians over the rounds.\n"
         )?;
-        writeln!(f, "{}\n\n{}", self.figures(), self.ratios())
+        for table in [self.figures(), self.ratios(), self.round_trips()] {
+            if !table.is_empty() {
+                writeln!(f, "{table}\n")?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -190,6 +237,7 @@ mod tests {
             sustained,
             processor: None,
             memory: None,
+            round_trips: None,
             failed: 0,
             error: None,
         }
@@ -221,6 +269,24 @@ mod tests {
         assert_eq!(
             cells[2..6],
             ["redlock / row-lock", "15.00", "9.00 … 99.00", "0.10"]
+        );
+    }
+
+    #[test]
+    fn the_instances_of_a_shop_are_compared_with_one() {
+        let mut sheet = sheet([1.0; 3]);
+        let eight = Scene {
+            instances: 8,
+            ..Scene::SHOP_HOT
+        };
+        sheet.add(Scene::SHOP_HOT, Contender::Redlock, measured(5_000.0, 60.0));
+        sheet.add(eight, Contender::Redlock, measured(1_250.0, 300.0));
+        let table = sheet.ratios().to_string();
+        let row = table.lines().last().unwrap();
+        let cells: Vec<_> = row.split('|').map(str::trim).collect();
+        assert_eq!(
+            cells[2..6],
+            ["redlock: 8 instances / 1", "0.25", "0.25 … 0.25", "5.00"]
         );
     }
 

@@ -1,5 +1,6 @@
 //! Runs every scene of the bench briefly with every contender, and checks that no process remains.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -9,10 +10,11 @@ use testkit::{RedisServer, SqlServer};
 use tokio::process::Command;
 
 use crate::support::backends::Backend;
+use crate::support::program::STOCK;
 use program::{Contender, INSTANCE, Imported, Plan, Scene};
 
 #[path = "../../benches/stock/main.rs"]
-mod program;
+pub(crate) mod program;
 
 fn plan(database: &str, scenes: &[&str]) -> Plan {
     Plan {
@@ -20,6 +22,8 @@ fn plan(database: &str, scenes: &[&str]) -> Plan {
         nodes: Vec::new(),
         redis: String::new(),
         contenders: Contender::value_variants().to_vec(),
+        baseline: None,
+        instances: vec![1, 2],
         scenes: scenes
             .iter()
             .map(|name| name.parse::<Scene>().unwrap())
@@ -33,6 +37,11 @@ fn plan(database: &str, scenes: &[&str]) -> Plan {
 
 /// Runs these scenes for a moment with all contenders. Returns the printed text.
 async fn measure(scenes: &[&str], rows: usize) -> String {
+    measure_with(scenes, rows, |_| {}).await
+}
+
+/// The same with a changed plan.
+async fn measure_with(scenes: &[&str], rows: usize, change: impl FnOnce(&mut Plan)) -> String {
     let (nodes, levels, backend) = tokio::join!(
         RedisServer::fleet(3),
         RedisServer::start(),
@@ -40,11 +49,12 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
     );
     let (nodes, levels) = (nodes.unwrap(), levels.unwrap());
     let nodes = nodes.iter().map(RedisServer::url).collect();
-    let plan = Plan {
+    let mut plan = Plan {
         nodes,
         redis: levels.url(),
         ..plan(&backend.url, scenes)
     };
+    change(&mut plan);
     let mut sheet = program::run(&plan).await.unwrap();
     let mut figures = serde_json::to_value(&sheet).unwrap();
     let rounds = || {
@@ -80,11 +90,10 @@ async fn measure(scenes: &[&str], rows: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_contender_is_measured_and_counted() {
-    let said = measure(&["hot", "many", "hot-2", "hot-4"], 6 + 3 * 5).await;
+    let said = measure(&["hot", "many", "hot-4"], 5 + 2 * 4).await;
     for part in [
         "| one record",
         "| 200 records",
-        "2 instances",
         "4 instances",
         "row-lock",
         "redlock",
@@ -92,15 +101,15 @@ async fn every_contender_is_measured_and_counted() {
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
-    for part in ["resident", "no-leases", "conditional-update", "unit-rows"] {
+    for part in ["resident", "conditional-update", "unit-rows"] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scenes_of_some_contenders_are_measured_too() {
-    // Five contenders in `alone`, and two in the bursts.
-    let said = measure(&["alone", "burst", "burst-behind"], 5 + 2 + 2).await;
+    // Four contenders in `alone`, and two in the bursts.
+    let said = measure(&["alone", "burst", "burst-behind"], 4 + 2 + 2).await;
     for part in ["one client", "a burst", "written back afterwards"] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
@@ -117,7 +126,7 @@ async fn the_service_is_measured_beside_its_floor() {
     assert!(processor.trim().parse::<f64>().unwrap() > 0.0, "{said}");
 }
 
-/// Scenes with four instances or 10,000 records take too long for a test.
+/// Scenes with 10,000 records take too long for a test.
 #[tokio::test(flavor = "multi_thread")]
 async fn baskets_and_arrivals_are_measured() {
     let said = measure(
@@ -132,7 +141,74 @@ async fn baskets_and_arrivals_are_measured() {
     ] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
-    assert_eq!(Scene::ALL.len(), 4 + 3 + 3 + 9, "a new scene needs a test");
+    assert_eq!(
+        Scene::ALL.len(),
+        3 + 3 + 3 + 7 + 6,
+        "a new scene needs a test"
+    );
+}
+
+/// The cells behind this one in a printed row, as numbers.
+fn figures_after(said: &str, cell: &str) -> Vec<f64> {
+    let (_, rest) = said
+        .split_once(cell)
+        .unwrap_or_else(|| panic!("{cell} is missing in {said}"));
+    let cells = rest.lines().next().unwrap().split('|');
+    cells.filter_map(|cell| cell.trim().parse().ok()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_is_measured_with_each_number_of_instances() {
+    // `redlock` in one and in two instances, and `row-lock` in two.
+    let said = measure(&["shop-hot", "shop-mixed", "shop-paid", "shop-far"], 4 * 3).await;
+    for part in [
+        "servers 1ms away",
+        "database 5ms away",
+        "orders of 2",
+        "with payments",
+    ] {
+        assert!(said.contains(part), "{part} is missing in {said}");
+    }
+    for ratio in ["redlock: 2 instances / 1", "redlock / row-lock"] {
+        assert_eq!(said.matches(ratio).count(), 4, "{said}");
+        assert!(figures_after(&said, ratio)[0] > 0.0, "{said}");
+    }
+}
+
+/// A change needs at least a round trip to read, and one to commit.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_round_trips_of_a_lone_buyer_are_reported() {
+    let long_enough = |plan: &mut Plan| plan.measured = Duration::from_secs(3);
+    let said = measure_with(&["shop-alone"], 2, long_enough).await;
+    let (_, table) = said.split_once("round trips of an order").unwrap();
+    let [order, payment] = figures_after(table, "redlock")[..] else {
+        panic!("{said}");
+    };
+    assert!(order >= 2.0 && payment >= 2.0, "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_program_takes_turns_with_this_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let baseline = folder.path().join("stock");
+    let script = format!("#!/bin/sh\necho >> \"$0.starts\"\nexec '{STOCK}' \"$@\"\n");
+    std::fs::write(&baseline, script).unwrap();
+    std::fs::set_permissions(&baseline, std::fs::Permissions::from_mode(0o755)).unwrap();
+
+    let scenes = ["http", "baskets-http", "orders-http", "shop-hot"];
+    let said = measure_with(&scenes, 2 + 2 + 4 + 4, |plan| {
+        plan.contenders = vec![Contender::Redlock, Contender::WholeOrders];
+        plan.baseline = Some(baseline);
+    });
+    let said = said.await;
+    assert_eq!(said.matches("redlock / baseline").count(), 5, "{said}");
+    assert!(
+        said.contains("whole-orders / baseline-whole-orders"),
+        "{said}"
+    );
+    // Seven processes in each run. A busy machine needs a second run.
+    let starts = std::fs::read(folder.path().join("stock.starts")).unwrap();
+    assert!([7, 14].contains(&starts.len()), "{} starts", starts.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,6 +12,10 @@
 )]
 mod support;
 
+#[cfg_attr(
+    not(feature = "server-tests"),
+    allow(dead_code, reason = "the other tiers use the rest")
+)]
 mod checks;
 
 #[cfg(feature = "server-tests")]

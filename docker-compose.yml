@@ -7,8 +7,8 @@
 #                                                    the servers alone, for an instance or a demo on the host
 #
 # With Compose 1.29, write `docker-compose` and leave out --wait. The first build of the service's image takes some
-# minutes. STOCK_BUILD_TARGET=host uses the program that `cargo build --release -p stock` has built. Instances are healthy
-# when the lock nodes vote. Freshly started nodes vote after about 11 seconds.
+# minutes. STOCK_BUILD_TARGET=host uses the program that `cargo build --release -p stock` has built. Freshly started lock
+# nodes vote after about 11 seconds. Until then, instances write under row locks.
 #
 # Ports are published on the loopback address only. The variable beside each port changes it. 0 chooses a free port, which
 # `docker compose port stock-1 8080` shows.

@@ -13,7 +13,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no quorum of lock nodes, and refuses changes"
+          summary: "{{ $labels.instance }} has no quorum of lock nodes, and sells hot records slowly"
       - alert: StockLockNodeMissing
         expr: max by (node) (redlock_node_votes) == 0
         for: 2m

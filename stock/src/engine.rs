@@ -22,6 +22,8 @@ use redlock::Redlock;
 
 use self::commit_loop::Queue;
 pub(crate) use self::job::Job;
+#[cfg(feature = "service")]
+pub(crate) use self::job::{Fence, Leasing, Role, WRITER};
 use self::transaction::{Outcome, Runner};
 pub(crate) use self::verdict::{Failure, Verdict};
 use crate::metrics::Meters;
@@ -36,8 +38,8 @@ const WAIT: Duration = Duration::from_secs(15);
 pub(crate) enum Transactions {
     /// Each job has its own, and waits for its rows.
     OnePerJob,
-    /// Waiting jobs share one. A change of a single record needs the lease of the record.
-    Shared { locks: Redlock },
+    /// Waiting jobs share one. With a lock manager, they use leases.
+    Shared { locks: Option<Redlock> },
 }
 
 /// Changes records on a store. Clones share everything.

@@ -33,13 +33,12 @@ use crate::store::{self, Access, Store, Writers};
 /// An instance. Its parts may be used concurrently. [`close`](Self::close) ends it.
 #[derive(Debug)]
 pub struct Instance {
-    kind: RepositoryKind,
+    config: Config,
     store: Arc<Store>,
     repository: Arc<dyn StockRepository>,
     uncached: Uncached,
     cache: Option<Cached>,
     locks: Locks,
-    request_timeout: Duration,
     background: Option<JoinHandle<()>>,
 }
 
@@ -99,13 +98,12 @@ impl Instance {
             .has_background_jobs
             .then(|| background::start(repository.clone(), config.retention));
         Ok(Self {
-            kind: config.repository,
+            config: config.clone(),
             store,
             repository,
             uncached,
             cache,
             locks,
-            request_timeout: config.request_timeout,
             background,
         })
     }
@@ -129,7 +127,7 @@ impl Instance {
 
     /// The kind of the repository.
     pub fn kind(&self) -> RepositoryKind {
-        self.kind
+        self.config.repository
     }
 
     /// The lock manager and its nodes.
@@ -150,9 +148,15 @@ impl Instance {
         }
     }
 
-    /// How long a request may take.
-    pub(crate) fn request_timeout(&self) -> Duration {
-        self.request_timeout
+    /// What the instance was opened with.
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// The repository behind the cache.
+    #[cfg(feature = "service")]
+    pub(crate) fn uncached(&self) -> Arc<dyn StockRepository> {
+        self.uncached.repository()
     }
 
     /// Shuts the instance down: finishes and answers requests, writes orders of resident records to the database,

@@ -67,9 +67,13 @@ mod failpoint;
 #[cfg(feature = "service")]
 mod files;
 mod finish_on_drop;
+#[cfg(feature = "service")]
+mod forwarding;
 pub mod instance;
 pub mod inventory;
 pub mod metrics;
+#[cfg(feature = "service")]
+mod pinned_tls;
 mod redis;
 pub mod redis_address;
 pub mod repository;

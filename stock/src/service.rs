@@ -1,11 +1,12 @@
 //! The HTTP service.
 //!
-//! Reading order: `server` (connections, layers, tokens), `api` (handlers), `app` (their shared state), `problem`
+//! Reading order: `server` (connections, layers, tokens), `api` and `internal` (handlers), `app` (their shared state), `problem`
 //! (errors), `readiness`, `control_room`, `pages`.
 
 mod api;
 mod app;
 mod control_room;
+mod internal;
 mod pages;
 mod problem;
 mod readiness;
@@ -29,9 +30,12 @@ pub use self::control_room::Requests;
 use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
 use self::server::listener::{self, Listener};
+use crate::forwarding::Forwarding;
+use crate::forwarding::advertise::Advertised;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
-use crate::settings::{ServiceSettings, Settings, Token, Tokens};
+use crate::pinned_tls;
+use crate::settings::{Advertise, ServiceSettings, Settings, Token, Tokens};
 
 /// A bound address. The service does not answer there yet.
 pub struct BoundListener {
@@ -40,6 +44,8 @@ pub struct BoundListener {
     url: String,
     settings: ServiceSettings,
     tokens: Vec<Token>,
+    /// `None` if forwarding is off.
+    advertised: Option<Advertised>,
 }
 
 impl fmt::Debug for BoundListener {
@@ -91,6 +97,7 @@ impl BoundListener {
         let scheme = if tls.is_some() { "https" } else { "http" };
         settings.base.clients = listener::clients_that_fit(&settings.base);
         Ok(Self {
+            advertised: advertised(&settings, address)?,
             listener: Listener::new(socket, tls, &settings.base),
             address,
             url: format!("{scheme}://{address}"),
@@ -114,8 +121,18 @@ impl BoundListener {
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
         let closing = self.listener.closing.clone();
         let grace = self.settings.base.shutdown_timeout;
-        let room = ControlRoom::open(instance.clone(), mode, closing.clone());
-        let app = Arc::new(Shared::new(instance, self.settings, room, closing));
+        let forwarding = self
+            .advertised
+            .and_then(|it| Forwarding::start(&instance, it))
+            .map(Arc::new);
+        let room = ControlRoom::open(instance.clone(), forwarding.clone(), mode, closing.clone());
+        let app = Arc::new(Shared::new(
+            instance,
+            forwarding,
+            self.settings,
+            room,
+            closing,
+        ));
         let upkeep = app
             .closing
             .clone()
@@ -214,9 +231,24 @@ impl Service {
     }
 }
 
+/// What other instances need to know of a service at this address. `None` if forwarding is off.
+fn advertised(settings: &ServiceSettings, bound: SocketAddr) -> anyhow::Result<Option<Advertised>> {
+    let address = match &settings.advertise {
+        Some(Advertise::Off) => return Ok(None),
+        Some(Advertise::At(address)) => Some(address.clone()),
+        None => None,
+    };
+    let files = settings.base.tls()?;
+    Ok(Some(Advertised {
+        address,
+        bound,
+        certificate: files.as_ref().map(pinned_tls::fingerprint).transpose()?,
+    }))
+}
+
 /// The routes inside their layer.
 fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
-    let routes = api::router(mode, !tokens.is_empty());
+    let routes = api::router(mode, !tokens.is_empty()).merge(internal::router());
     let front = Arc::new(Front::new(app.clone(), tokens));
     routes
         .layer(from_fn_with_state(front, layers::serve))

@@ -25,6 +25,8 @@ use http::HeaderValue;
 pub use self::environment::{Shown, shown, without_unusable_variables};
 pub use self::error::SettingsError;
 pub use self::kinds::{LogFormat, RepositoryKind};
+#[cfg(feature = "service")]
+pub(crate) use self::service::Advertise;
 pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
@@ -68,8 +70,8 @@ pub struct Settings {
     /// Do not create or update the tables, like STOCK_MIGRATE=off
     #[arg(long, conflicts_with = "migrate")]
     pub no_migrate: bool,
-    /// URLs of the lock nodes, separated by commas: redis://, rediss:// (TLS) or unix:// [default: in-process nodes, with SQLite
-    /// only]
+    /// URLs of the lock nodes, separated by commas: redis://, rediss:// (TLS) or unix:// [default: none; with SQLite,
+    /// in-process nodes]
     #[arg(long, env = "REDLOCK_NODES", hide_env_values = true)]
     pub redlock_nodes: Option<Secret>,
     /// How long a restarted lock node does not vote: max-ttl, off, or 1 to 86400 seconds
@@ -197,7 +199,7 @@ impl Settings {
         })
     }
 
-    /// The URLs of the lock nodes. Empty for in-process nodes.
+    /// The URLs of the lock nodes. Empty if none are set.
     pub fn nodes(&self) -> Result<Vec<String>, SettingsError> {
         let Some(urls) = self.redlock_nodes.as_ref().map(Secret::reveal) else {
             return Ok(Vec::new());

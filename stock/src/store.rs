@@ -17,6 +17,8 @@ mod creation;
 mod db;
 pub mod error;
 mod holds;
+#[cfg(feature = "service")]
+pub(crate) mod instances;
 pub mod lock_nodes;
 mod log;
 pub mod page;

@@ -5,6 +5,7 @@ pub(crate) mod cache;
 mod compatibility;
 mod expiry;
 mod feed;
+mod forwarding;
 pub(crate) mod inventory;
 mod program;
 pub(crate) mod repository;

@@ -326,6 +326,10 @@ impl StockRepository for Cached {
         Box::pin(FinishOnDrop::new(self.clone().run_together_and_keep(jobs)))
     }
 
+    fn needs_fence(&self, key: StockKey) -> bool {
+        self.inner.needs_fence(key)
+    }
+
     fn create(
         &self,
         product_id: Id,

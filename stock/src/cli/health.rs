@@ -1,7 +1,5 @@
 //! `stock health`: checks the instance on this machine, for process managers that restart it.
 
-mod own;
-
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -11,10 +9,10 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Request, header};
 use clap::Args;
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
 /// The longest answer that is read.
@@ -77,9 +75,9 @@ async fn ask(
     match tls {
         None => speak(stream, address, path).await,
         Some(files) => {
-            let name = ServerName::IpAddress(address.ip().into());
+            let fingerprint = pinned_tls::fingerprint(files)?;
             speak(
-                own::connector(files)?.connect(name, stream).await?,
+                pinned_tls::connect(stream, &fingerprint).await?,
                 address,
                 path,
             )

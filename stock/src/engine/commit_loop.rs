@@ -21,9 +21,11 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::queue::Queue;
 use self::queued::Queued;
 use super::error::RepositoryError;
-use super::leases::{LeaseKeeper, LeaseResponse};
+use super::leases::{Admission, LeaseKeeper, Response};
 use super::stuck_rows::{RowWaiter, StuckRows, Versions};
 use super::transaction::{Leases, Outcome, Runner};
+use super::verdict::{Failure, Verdict};
+use crate::domain::code::Code;
 use crate::failpoint;
 use crate::store::LockWait;
 use crate::store::conflict::Cause;
@@ -75,7 +77,11 @@ struct CommitLoop {
 }
 
 impl CommitLoop {
-    fn new(runner: Arc<Runner>, locks: Redlock, arrivals: mpsc::UnboundedReceiver<Queued>) -> Self {
+    fn new(
+        runner: Arc<Runner>,
+        locks: Option<Redlock>,
+        arrivals: mpsc::UnboundedReceiver<Queued>,
+    ) -> Self {
         Self {
             leases: LeaseKeeper::new(runner.store.clone(), locks, runner.meters.clone()),
             row_waiter: RowWaiter::new(runner.store.clone()),
@@ -120,13 +126,18 @@ impl CommitLoop {
         self.close().await;
     }
 
-    fn receive(&mut self, queued: Queued) {
+    fn receive(&mut self, mut queued: Queued) {
         if self.waiting.len() >= MAX_WAITING {
             self.runner.meters.overloaded.increment(1);
             return queued.finish(Err(RepositoryError::Overloaded.into()));
         }
-        if let Some(key) = queued.job.lease {
-            self.leases.table.want(key, queued.until);
+        if !self.leases.takes_leases() {
+            queued.job.lease = None;
+        }
+        if let Some(leasing) = &queued.job.lease {
+            self.leases
+                .table
+                .want(leasing, queued.until, Instant::now());
         }
         self.waiting.push(queued);
     }
@@ -143,7 +154,15 @@ impl CommitLoop {
     fn refuse_late(&mut self) {
         let now = Instant::now();
         for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
-            late.finish(Err(Cause::NotBegunInTime.into()));
+            let key = late.job.guarded_key();
+            let lacks_lease = key.is_some_and(|key| !self.leases.table.holds(key));
+            let failure = if lacks_lease && late.job.copy_ends().is_some() {
+                // Another process may have the lease, for which the sender has to wait.
+                Failure::OtherLease { token: None }
+            } else {
+                Cause::NotBegunInTime.into()
+            };
+            late.finish(Err(failure));
         }
     }
 
@@ -190,9 +209,10 @@ impl CommitLoop {
         self.last_size = selection.jobs.len();
         let is_needed = |key| {
             let mut waiting = self.waiting.iter();
-            self.stuck_rows.contains(key) && waiting.any(|queued| queued.job.lease == Some(key))
+            self.stuck_rows.contains(key)
+                && waiting.any(|queued| queued.job.guarded_key() == Some(key))
         };
-        drop(self.leases.table.take_unused(now, is_needed));
+        self.leases.table.release_unused(now, is_needed);
         selection
     }
 
@@ -209,14 +229,21 @@ impl CommitLoop {
             let is_full = changes > 0 && changes + more > CHANGES_PER_TRANSACTION;
             let mut keys = queued.job.keys.iter();
             let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
-            if is_full
-                || is_stuck != (rows == Rows::Stuck)
-                || !self.has_lease(&queued, &mut leases, now)
-            {
-                self.waiting.push(queued);
+            let admission = if is_stuck && queued.job.copy_ends().is_some() {
+                // Its wait would delay the other requests of its message.
+                Admission::Fails(Cause::RowsLocked.into())
+            } else if is_full || is_stuck != (rows == Rows::Stuck) {
+                Admission::Waits
             } else {
-                changes += more;
-                jobs.push(queued);
+                self.admit(&queued, &mut leases, now)
+            };
+            match admission {
+                Admission::Waits => self.waiting.push(queued),
+                Admission::Fails(failure) => queued.finish(Err(failure)),
+                Admission::Under(_) | Admission::WithoutLease => {
+                    changes += more;
+                    jobs.push(queued);
+                }
             }
         }
         Selection {
@@ -226,16 +253,16 @@ impl CommitLoop {
         }
     }
 
-    /// Whether the job has the lease that it needs.
-    fn has_lease(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> bool {
-        let Some(key) = queued.job.lease else {
-            return true;
+    /// Decides whether a job may begin, and adds its lease to those of the transaction.
+    fn admit(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> Admission {
+        let Some(leasing) = &queued.job.lease else {
+            return Admission::WithoutLease;
         };
-        if !leases.contains_key(&key) {
-            let lease = self.leases.table.use_lease(key, queued.until, now);
-            leases.extend(lease.map(|lease| (key, lease)));
+        let admission = self.leases.table.admit(leasing, queued.until, now);
+        if let Admission::Under(lease) = &admission {
+            leases.entry(leasing.key).or_insert_with(|| lease.clone());
         }
-        leases.contains_key(&key)
+        admission
     }
 
     /// Hands out the verdicts of a transaction. Jobs that could not begin go back to the front of the queue.
@@ -249,7 +276,17 @@ impl CommitLoop {
                 tried.extend(&queued.job.keys);
             }
             match outcome {
-                Outcome::Decided(verdict) => queued.finish(verdict),
+                Outcome::Decided(verdict) => {
+                    if let Some(leasing) = queued
+                        .job
+                        .lease
+                        .as_ref()
+                        .filter(|_| cannot_commit(&verdict))
+                    {
+                        self.leases.table.give_up(leasing.key);
+                    }
+                    queued.finish(verdict);
+                }
                 Outcome::NeedsLease { fence_floor, error } => {
                     if self.replace_lease(&mut queued, fence_floor) {
                         again.push(queued);
@@ -284,27 +321,25 @@ impl CommitLoop {
         if queued.lost_leases >= LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
             return false;
         }
-        if let Some(key) = queued.job.lease {
-            self.leases.table.replace(key, fence_floor, queued.until);
+        if let Some(leasing) = &queued.job.lease {
+            self.leases
+                .table
+                .replace(leasing, fence_floor, queued.until);
         }
         true
     }
 
-    /// A lease was granted or refused. The jobs for a refused one fail, unless they can wait for its holder.
-    fn take_lease(&mut self, LeaseResponse { key, lease }: LeaseResponse) {
-        let now = Instant::now();
-        let error = match lease {
-            Ok(guard) => {
-                let is_contended = guard.was_contended();
-                return self.leases.table.grant(key, guard, is_contended, now);
-            }
-            Err(error) => error,
+    /// A request for a lease has ended. The jobs for a refused one fail, unless they can wait for its holder.
+    fn take_lease(&mut self, response: Response) {
+        let (key, _) = response;
+        let Err(error) = self.leases.accept(response) else {
+            return;
         };
-        self.leases.table.refuse(key);
+        let now = Instant::now();
         let is_contended = matches!(error, RepositoryError::LockContended { .. });
         let fails = |queued: &mut Queued| {
             let waits_longer = is_contended && now < queued.until;
-            queued.job.lease == Some(key) && !waits_longer
+            queued.job.guarded_key() == Some(key) && !waits_longer
         };
         for queued in self.waiting.extract_if(.., fails) {
             queued.finish(Err(error.clone().into()));
@@ -319,6 +354,17 @@ impl CommitLoop {
             queued.finish(Err(RepositoryError::Overloaded.into()));
         }
     }
+}
+
+/// Whether a verdict shows that this instance cannot write to the database.
+fn cannot_commit(verdict: &Verdict) -> bool {
+    let codes = [
+        Code::StoreUnavailable,
+        Code::StoreReadOnly,
+        Code::StoreFull,
+        Code::OutcomeUnknown,
+    ];
+    matches!(verdict, Err(Failure::Error(error)) if codes.contains(&error.code()))
 }
 
 /// How long a transaction with these jobs waits for locked rows.

@@ -114,7 +114,7 @@ impl Batch<'_, '_> {
     /// One transaction. Returns the verdicts of the jobs that are still members.
     async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
         let mut transaction = steps_in_use::begin(self).await?;
-        let (verdicts, entries) = match self.write(&mut transaction).await {
+        let (mut verdicts, entries) = match self.write(&mut transaction).await {
             Ok((verdicts, Some(entries))) => (verdicts, entries),
             refused_or_failed => {
                 transaction.rollback().await;
@@ -132,6 +132,12 @@ impl Batch<'_, '_> {
                 self.meters.settled.increment(1);
                 if !was_committed {
                     return Err(Cause::CommitLost.into());
+                }
+                // Twins of the requests may have made the entries, so the log does not prove a fence.
+                for (job, verdict) in self.jobs().zip(&mut verdicts) {
+                    if verdict.is_err() && !job.fences.is_empty() {
+                        *verdict = unknown(job, &error);
+                    }
                 }
             }
             Err(error) => return Err(error),
@@ -151,11 +157,12 @@ impl Batch<'_, '_> {
         let any_row = locked.rows.first().copied();
         let (verdicts, mut changeset) = self.decide(locked);
         if changeset.rows.is_empty() {
-            if verdicts.iter().all(Result::is_err) {
+            let has_fences = self.jobs().any(|job| !job.fences.is_empty());
+            if verdicts.iter().all(Result::is_err) && !has_fences {
                 return Ok((verdicts, None));
             }
             // Other sessions can see a commit a moment before it is on disk. A commit of this transaction reaches the
-            // disk after that one, so the response to a retry is durable too.
+            // disk after that one, so the response to a retry is durable too, and so is a fence.
             changeset
                 .rows
                 .extend(any_row.map(|row| RowWrite::new(&row, row)));
@@ -173,6 +180,9 @@ impl Batch<'_, '_> {
             let token = lease.map(|lease| lease.fence().get());
             // A smaller token than the stored one is that of a stale lease.
             work.put_row(row, token.filter(|token| *token >= row.fence));
+        }
+        for fence in self.jobs().flat_map(|job| &job.fences) {
+            work.raise_fence(fence.key, fence.token + 1);
         }
         for hold in locked.holds {
             work.put_hold(hold);

@@ -35,12 +35,24 @@ pub(crate) struct Config {
 /// Where leases come from.
 #[derive(Debug, Clone)]
 pub(crate) enum LockSource {
+    /// Nowhere: changes rely on row locks alone.
+    None,
     /// Lock nodes in this process.
     InProcess,
     /// The Redis servers with these URLs, which may contain passwords.
     Servers(Vec<Secret>),
     /// The lock manager of a program that uses this library.
     Caller(Redlock),
+}
+
+impl LockSource {
+    /// Lock nodes in this process are no use on a database server, which may have instances on other machines.
+    pub(crate) fn without_nodes(database: &DatabaseUrl, mode: Mode) -> Self {
+        match (database, mode) {
+            (DatabaseUrl::MySql(_), Mode::Service) => Self::None,
+            _ => Self::InProcess,
+        }
+    }
 }
 
 impl Default for Config {
@@ -69,17 +81,18 @@ impl Config {
     pub(crate) fn of(settings: &Settings, mode: Mode) -> Result<Self, SettingsError> {
         let database = settings.database()?;
         let nodes = settings.nodes()?;
+        let locks = if nodes.is_empty() {
+            LockSource::without_nodes(&database, mode)
+        } else {
+            LockSource::Servers(nodes.into_iter().map(Secret::from).collect())
+        };
         let config = Self {
             mode,
             database,
             connections: settings.database_connections,
             migrates: settings.migrates(),
             repository: settings.repository,
-            locks: if nodes.is_empty() {
-                LockSource::InProcess
-            } else {
-                LockSource::Servers(nodes.into_iter().map(Secret::from).collect())
-            },
+            locks,
             restart_guard: settings.redlock_restart_guard,
             redis: settings.redis()?,
             resident_lag: settings.resident_lag,
@@ -93,7 +106,8 @@ impl Config {
             return Err(no_redis());
         }
         if config.lacks_lock_nodes() {
-            let reason = "the service uses in-process nodes with SQLite only; list Redis nodes, or use STOCK_REPOSITORY=row-lock";
+            let reason =
+                "resident records need lock nodes, and those in the process are for SQLite only";
             return Err(SettingsError::NotSet {
                 variable: "REDLOCK_NODES",
                 reason: reason.into(),
@@ -107,19 +121,16 @@ impl Config {
         self.repository == RepositoryKind::Resident && self.redis.is_none()
     }
 
-    /// Whether lock nodes in this process are not enough. A database server may have instances on other machines.
+    /// Whether resident records have no lock nodes.
     pub(crate) fn lacks_lock_nodes(&self) -> bool {
-        self.mode == Mode::Service
-            && self.repository != RepositoryKind::RowLock
-            && matches!(self.database, DatabaseUrl::MySql(_))
-            && matches!(self.locks, LockSource::InProcess)
+        self.repository == RepositoryKind::Resident && matches!(self.locks, LockSource::None)
     }
 
     /// The URLs of the lock nodes. Empty for nodes in this process, and for those of a caller.
     pub(super) fn node_urls(&self) -> Vec<String> {
         match &self.locks {
             LockSource::Servers(urls) => urls.iter().map(|url| url.reveal().to_owned()).collect(),
-            LockSource::InProcess | LockSource::Caller(_) => Vec::new(),
+            LockSource::None | LockSource::InProcess | LockSource::Caller(_) => Vec::new(),
         }
     }
 }

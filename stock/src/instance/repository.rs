@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::config::{Config, no_redis};
+use super::config::{Config, LockSource, no_redis};
 use super::lock_nodes::Locks;
 use crate::repository::resident::ResidentConfig;
 use crate::repository::{Redlocked, Resident, RowLock, StockRepository};
@@ -34,9 +34,10 @@ impl Uncached {
                 let wait = timeout
                     .saturating_sub(Duration::from_secs(1))
                     .max(timeout / 2);
-                Self::Redlocked(Arc::new(
-                    Redlocked::new(store.clone(), locks.redlock.clone()).wait(wait),
-                ))
+                let takes_leases = !matches!(config.locks, LockSource::None);
+                let locks = takes_leases.then(|| locks.redlock.clone());
+                let repository = Redlocked::with_locks(store.clone(), locks);
+                Self::Redlocked(Arc::new(repository.wait(wait)))
             }
             (RepositoryKind::Resident, Some(address)) => {
                 let config = ResidentConfig {

@@ -22,12 +22,25 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         return Ok(());
     }
     warn_of_forgetfulness(store, database).await;
-    // Row locks need no lock nodes, and those of a caller's lock manager are unknown.
-    if config.repository == RepositoryKind::RowLock || matches!(config.locks, LockSource::Caller(_))
-    {
-        return Ok(());
+    match (config.repository, &config.locks) {
+        // Row locks need no lock nodes, and those of a caller's lock manager are unknown.
+        (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
+        (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
+        _ => agree(&config.node_urls(), store, database).await,
     }
-    agree(&config.node_urls(), store, database).await
+}
+
+/// Logs a warning if other instances take leases, which this one ignores.
+async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
+    let agreed = store.agreed_lock_nodes().await;
+    let agreed = agreed.with_context(|| format!("cannot query {database}"))?;
+    if agreed.is_some_and(|agreed| agreed != lock_nodes(&[])) {
+        tracing::warn!(
+            %database,
+            "other instances use lock nodes, and this one has none (REDLOCK_NODES): the stock stays correct, but hot records sell slower"
+        );
+    }
+    Ok(())
 }
 
 /// Refuses lock nodes that differ from those of the other instances.

@@ -33,8 +33,8 @@ impl InventoryBuilder {
         }
     }
 
-    /// Takes leases from this lock manager, and lets concurrent requests share transactions. All processes on the
-    /// database should use the same lock nodes. The default is the row locks of the database alone.
+    /// Takes leases from this lock manager, so that processes take turns at a record and the log has fencing tokens. All
+    /// processes on the database should use the same lock nodes. The default is the row locks of the database alone.
     ///
     /// The lock manager stays open when the inventory is closed.
     pub fn locks(mut self, redlock: Redlock) -> Self {
@@ -49,10 +49,10 @@ impl InventoryBuilder {
         self
     }
 
-    /// Sets how writers are ordered. The default is `Redlock` with [`locks`](Self::locks), and `RowLock` without.
+    /// Sets how writers are ordered. The default is `Redlock`: concurrent requests share transactions.
     ///
-    /// `Resident` keeps its records in the Redis of [`cache`](Self::cache). On SQLite, `Redlock` and `Resident` use
-    /// lock nodes in this process unless `locks` is set.
+    /// `Resident` keeps its records in the Redis of [`cache`](Self::cache). On SQLite, naming `Redlock` or `Resident`
+    /// starts lock nodes in this process unless `locks` is set.
     pub fn repository(mut self, kind: RepositoryKind) -> Self {
         self.repository = Some(kind);
         self
@@ -93,19 +93,20 @@ impl InventoryBuilder {
     /// The configuration, or an error in the words of this builder.
     fn checked(self) -> Result<Config, String> {
         let database = self.database_url.reveal().parse::<DatabaseUrl>();
+        let database = database.map_err(|error| error.to_string())?;
+        let locks = match (self.config.locks, self.repository) {
+            (locks @ LockSource::Caller(_), _) => locks,
+            (_, Some(_)) => LockSource::without_nodes(&database, self.config.mode),
+            (_, None) => LockSource::None,
+        };
         let config = Config {
-            database: database.map_err(|error| error.to_string())?,
-            repository: self.repository.unwrap_or(match self.config.locks {
-                LockSource::Caller(_) => RepositoryKind::Redlock,
-                _ => RepositoryKind::RowLock,
-            }),
+            database,
+            locks,
+            repository: self.repository.unwrap_or_default(),
             ..self.config
         };
         if config.lacks_lock_nodes() {
-            let kind = config.repository;
-            return Err(format!(
-                "the repository `{kind}` needs `locks` on a database server"
-            ));
+            return Err("the repository `resident` needs `locks` on a database server".into());
         }
         if config.lacks_redis() {
             return Err("the repository `resident` needs the Redis of `cache`".into());

@@ -108,7 +108,7 @@ impl Inventory {
         let search = Search {
             filter: &filter,
             warehouse_id,
-            until: Some(Instant::now() + self.instance.request_timeout() / 2),
+            until: Some(Instant::now() + self.instance.config().request_timeout / 2),
         };
         let page = self.store().search(&search, cursor, size);
         self.read_stored(Awaited::Nothing, page).await

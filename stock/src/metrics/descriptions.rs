@@ -89,6 +89,12 @@ const METRICS: &[Metric] = &[
         help: "requests refused because too many waited already",
     },
     Metric {
+        name: "stock_forwarded_total",
+        kind: Kind::Counter,
+        labels: "`direction`: `sent`, `received`",
+        help: "requests forwarded to the writer of their record",
+    },
+    Metric {
         name: "stock_cache_reads_total",
         kind: Kind::Counter,
         labels: "`level`: `local`, `redis`, `database`",

@@ -2,7 +2,7 @@
 //!
 //! A change of one record needs the Redlock lease of the record, which keeps the changes of different processes in
 //! order. A request over several records, a *basket*, takes no lease. Each transaction locks its rows in the database,
-//! so the stock is correct even if leases fail.
+//! so the stock is correct even if leases fail. While the lock nodes have no quorum, changes go on without leases.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,12 @@ impl Redlocked {
     /// Outside of a tokio runtime.
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
-        let engine = Engine::new(store, Transactions::Shared { locks: redlock });
+        Self::with_locks(store, Some(redlock))
+    }
+
+    /// Without a lock manager, requests share transactions and take no leases.
+    pub(crate) fn with_locks(store: Arc<Store>, locks: Option<Redlock>) -> Self {
+        let engine = Engine::new(store, Transactions::Shared { locks });
         Self { engine }
     }
 

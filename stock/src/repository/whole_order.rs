@@ -8,7 +8,6 @@ use crate::domain::operation::StockKey;
 use crate::domain::order::OrderRequest;
 use crate::domain::request::Step;
 use crate::engine::{Failure, Job, Verdict};
-use crate::store::Store;
 
 /// How often a request is tried while other requests change the records of its order.
 const ATTEMPTS: u32 = 8;
@@ -22,7 +21,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     if let Some(step) = request.step() {
         // Redis may have locks of the order, of any record.
         repository.write_back(&[]).await?;
-        let keys = records_to_move(repository.store(), &order, step).await?;
+        let keys = records_to_move(repository, &order, step).await?;
         request.lock_also(keys);
     }
     let mut job = Job::new(request);
@@ -35,12 +34,14 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository.run(job).await
 }
 
-/// The records whose holds the step would move now, or those of the first answer. Never empty.
-async fn records_to_move(
-    store: &Store,
+/// The records whose holds the step would move now, those of the first answer, or those that its refusal must fence.
+/// Never empty.
+async fn records_to_move<R: StockRepository + ?Sized>(
+    repository: &R,
     order: &OrderRequest,
     step: &Step,
 ) -> Result<Vec<StockKey>, RepositoryError> {
+    let store = repository.store();
     let holds = store.all_holds(&order.order_id).await?;
     let refusal = match step.changes(&order.order_id, &holds.iter().collect::<Vec<_>>()) {
         Ok(changes) => return Ok(changes.iter().map(|change| change.key).collect()),
@@ -50,8 +51,13 @@ async fn records_to_move(
     let logged = store
         .find_requests(std::slice::from_ref(&order.request_id))
         .await?;
-    if logged.is_empty() {
+    if !logged.is_empty() {
+        return Ok(logged.iter().map(|entry| entry.key).collect());
+    }
+    let mut unfenced = holds.iter().map(|hold| hold.key).collect::<Vec<_>>();
+    unfenced.retain(|key| repository.needs_fence(*key));
+    if unfenced.is_empty() {
         return Err(refusal.into());
     }
-    Ok(logged.iter().map(|entry| entry.key).collect())
+    Ok(unfenced)
 }

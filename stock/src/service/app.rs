@@ -18,6 +18,7 @@ use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::failpoint;
 use crate::finish_on_drop::FinishOnDrop;
+use crate::forwarding::Forwarding;
 use crate::instance::Instance;
 use crate::inventory::{Error, Inventory};
 use crate::settings::ServiceSettings;
@@ -32,6 +33,8 @@ pub(super) type App = Arc<Shared>;
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) inventory: Inventory,
+    /// `None` if the instance neither sends nor takes forwarded requests.
+    pub(super) forwarding: Option<Arc<Forwarding>>,
     pub(super) settings: ServiceSettings,
     pub(super) readiness: Readiness,
     pub(super) room: ControlRoom,
@@ -51,6 +54,7 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(
         instance: Arc<Instance>,
+        forwarding: Option<Arc<Forwarding>>,
         settings: ServiceSettings,
         room: ControlRoom,
         closing: CancellationToken,
@@ -60,9 +64,14 @@ impl Shared {
             .base
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
+        let mut inventory = Inventory::from(instance.clone());
+        if let Some(forwarding) = &forwarding {
+            inventory = inventory.through(forwarding.repository.clone());
+        }
         Self {
-            readiness: Readiness::new(instance.clone()),
-            inventory: instance.into(),
+            readiness: Readiness::new(instance),
+            inventory,
+            forwarding,
             room,
             closing,
             tasks: TaskTracker::new(),
@@ -74,8 +83,11 @@ impl Shared {
         }
     }
 
-    /// Announces the shutdown to load balancers.
+    /// Announces the shutdown to load balancers, and to the instances that forward requests here.
     pub(super) fn leave(&self) {
+        if let Some(forwarding) = &self.forwarding {
+            forwarding.leave();
+        }
         self.is_leaving.store(true, Ordering::Relaxed);
     }
 

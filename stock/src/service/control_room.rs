@@ -18,8 +18,9 @@ use tokio_util::sync::CancellationToken;
 use self::nodes::NodeChecks;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
-use self::snapshot::{Batches, Cache, Lease, Operations};
+use self::snapshot::{Batches, Cache, Lease, Operations, Writer};
 use super::record::Record;
+use crate::forwarding::Forwarding;
 use crate::instance::{Instance, LocalNode, Mode};
 use crate::metrics::Figures;
 use crate::repository::Level;
@@ -56,9 +57,14 @@ pub(super) struct ControlRoom {
 
 impl ControlRoom {
     /// Starts the updates. They end with `closing`.
-    pub(super) fn open(instance: Arc<Instance>, mode: Mode, closing: CancellationToken) -> Self {
+    pub(super) fn open(
+        instance: Arc<Instance>,
+        forwarding: Option<Arc<Forwarding>>,
+        mode: Mode,
+        closing: CancellationToken,
+    ) -> Self {
         let requests = Arc::new(Requests::new());
-        let mut observer = Observer::new(instance.clone(), requests.clone(), mode);
+        let mut observer = Observer::new(instance.clone(), forwarding, requests.clone(), mode);
         let (sender, snapshots) = watch::channel(Arc::new(observer.snapshot(Value::Null)));
         let (demo, mut demo_changes) = watch::channel(Value::Null);
         let watching = async move {
@@ -95,6 +101,7 @@ impl ControlRoom {
 /// Observes the instance, and keeps the figures of the last seconds.
 struct Observer {
     instance: Arc<Instance>,
+    forwarding: Option<Arc<Forwarding>>,
     requests: Arc<Requests>,
     mode: Mode,
     started: Instant,
@@ -105,10 +112,16 @@ struct Observer {
 }
 
 impl Observer {
-    fn new(instance: Arc<Instance>, requests: Arc<Requests>, mode: Mode) -> Self {
+    fn new(
+        instance: Arc<Instance>,
+        forwarding: Option<Arc<Forwarding>>,
+        requests: Arc<Requests>,
+        mode: Mode,
+    ) -> Self {
         let nodes = NodeChecks::new(instance.locks());
         Self {
             instance,
+            forwarding,
             requests,
             mode,
             started: Instant::now(),
@@ -151,6 +164,7 @@ impl Observer {
             nodes: self.nodes.states(),
             leases,
             leases_held: held,
+            writers: self.writers(),
             operations: self.operations(),
             history: self.charts.iter().copied().collect(),
             demo,
@@ -189,6 +203,16 @@ impl Observer {
             p50_ms: now.quantile(then, "stock_request_seconds", 0.5) * 1_000.0,
             p99_ms: now.quantile(then, "stock_request_seconds", 0.99) * 1_000.0,
         }
+    }
+
+    /// The first records that other instances write for this one.
+    fn writers(&self) -> Vec<Writer> {
+        let writers = self.forwarding.iter().flat_map(|it| it.writers());
+        let shown = writers.take(SHOWN).map(|writer| Writer {
+            resource: writer.key.lock_key(),
+            address: writer.address,
+        });
+        shown.collect()
     }
 
     /// The leases that end first, and the number of all leases.

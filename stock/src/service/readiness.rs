@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::domain::code::Code;
-use crate::instance::Instance;
+use crate::instance::{Instance, LockSource};
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
 
@@ -19,9 +19,6 @@ const TIME_LIMIT: Duration = Duration::from_millis(800);
 /// How long a result is reused.
 const FRESH: Duration = Duration::from_millis(250);
 
-/// How long a new instance stays unready while no quorum of lock nodes has voted.
-const FIRST_VOTE: Duration = Duration::from_secs(30);
-
 /// Locked for a moment, to check whether the lock nodes grant locks.
 const TRIAL_LOCK: &str = "lock:product_stock:readiness";
 
@@ -29,7 +26,6 @@ const TRIAL_LOCK: &str = "lock:product_stock:readiness";
 #[derive(Debug)]
 pub(super) struct Readiness {
     instance: Arc<Instance>,
-    opened: Instant,
     last: Mutex<Option<(Instant, Condition)>>,
 }
 
@@ -38,8 +34,6 @@ pub(super) struct Readiness {
 pub(super) struct Condition {
     /// How many lock nodes vote, and how many are needed.
     pub(super) votes: Option<(usize, usize)>,
-    /// Whether a quorum has voted now or before.
-    has_voted: bool,
     /// Whether a newer version has migrated the database.
     pub(super) is_schema_newer: bool,
     pub(super) faults: Vec<Fault>,
@@ -53,15 +47,23 @@ pub(super) struct Fault {
     /// The full cause, for the log.
     cause: String,
     pub(super) retry_after: Duration,
-    /// Whether requests should go to other instances. If not, only writes do not work.
-    pub(super) is_fatal: bool,
+    pub(super) effect: Effect,
+}
+
+/// What a fault means for clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Effect {
+    /// Requests should go to other instances.
+    Fatal,
+    NoWrites,
+    /// Changes go on under row locks.
+    NoLeases,
 }
 
 impl Readiness {
     pub(super) fn new(instance: Arc<Instance>) -> Self {
         Self {
             instance,
-            opened: Instant::now(),
             last: Mutex::default(),
         }
     }
@@ -74,23 +76,15 @@ impl Readiness {
         {
             return condition.clone();
         }
-        let (had_voted, had_faults) = last.as_ref().map_or((false, 0), |(_, condition)| {
-            (condition.has_voted, condition.faults.len())
-        });
-        let condition = check_parts(
-            &self.instance,
-            had_voted,
-            self.opened.elapsed() < FIRST_VOTE,
-        )
-        .await;
+        let had_faults = last
+            .as_ref()
+            .map_or(0, |(_, condition)| condition.faults.len());
+        let condition = check_parts(&self.instance).await;
         if condition.faults.len() > had_faults {
-            for Fault {
-                cause, is_fatal, ..
-            } in &condition.faults
-            {
+            for Fault { cause, effect, .. } in &condition.faults {
                 tracing::warn!(
                     cause,
-                    is_ready = !is_fatal,
+                    is_ready = *effect != Effect::Fatal,
                     "a part of the service does not work"
                 );
             }
@@ -101,7 +95,7 @@ impl Readiness {
 }
 
 /// Checks all parts at the same time.
-async fn check_parts(instance: &Instance, had_voted: bool, is_new: bool) -> Condition {
+async fn check_parts(instance: &Instance) -> Condition {
     let mut is_schema_newer = false;
     let schema = async {
         is_schema_newer = instance.store().check_schema().await?;
@@ -110,15 +104,9 @@ async fn check_parts(instance: &Instance, had_voted: bool, is_new: bool) -> Cond
     let database = answers("database", instance.store().url(), schema);
     let (database, levels, locks) = tokio::join!(database, levels(instance), locks(instance));
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
-    let has_voted = had_voted || missing.is_none();
-    let missing = missing.map(|fault| Fault {
-        is_fatal: is_new && !has_voted,
-        ..fault
-    });
     let faults = database.into_iter().chain(levels).chain(missing).collect();
     Condition {
         votes,
-        has_voted,
         is_schema_newer,
         faults,
     }
@@ -139,7 +127,7 @@ async fn levels(instance: &Instance) -> Option<Fault> {
         why: "levels: Redis is full".to_owned(),
         cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
         retry_after: Duration::from_secs(1),
-        is_fatal: false,
+        effect: Effect::NoWrites,
     });
     silent.or(full)
 }
@@ -166,13 +154,19 @@ async fn answers(
         why: format!("{part}: {state}"),
         cause,
         retry_after: Duration::from_secs(1),
-        is_fatal,
+        effect: if is_fatal {
+            Effect::Fatal
+        } else {
+            Effect::NoWrites
+        },
     })
 }
 
 /// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no lock is needed.
 async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
-    if instance.kind() != RepositoryKind::Redlock {
+    if instance.kind() != RepositoryKind::Redlock
+        || matches!(instance.config().locks, LockSource::None)
+    {
         return None;
     }
     let redlock = &instance.locks().redlock;
@@ -248,7 +242,7 @@ impl Fault {
             cause: why.clone(),
             why,
             retry_after: wait.unwrap_or(Duration::from_secs(1)),
-            is_fatal: false,
+            effect: Effect::NoLeases,
         }
     }
 }

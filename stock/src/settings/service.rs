@@ -1,5 +1,9 @@
 //! The settings that the service works with.
 
+use std::num::NonZeroU16;
+
+use url::Host;
+
 use super::tokens::{Scope, Token, Tokens, refused};
 use super::{SHORTEST_TOKEN, Settings, SettingsError};
 
@@ -14,12 +18,28 @@ pub(crate) struct ServiceSettings {
     pub(crate) base: Settings,
     #[command(flatten)]
     tokens: Tokens,
+    /// HOST:PORT at which other instances reach this one, to forward requests for a hot record. With off, it neither sends
+    /// nor takes them [default: the bound address; for 0.0.0.0 and ::, the local address that leads to the database]
+    #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
+    pub(crate) advertise: Option<Advertise>,
+}
+
+/// A value of `STOCK_ADVERTISE`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Advertise {
+    Off,
+    /// `HOST:PORT`.
+    At(String),
 }
 
 impl ServiceSettings {
     /// The settings from the public types.
     pub(crate) fn new(base: Settings, tokens: Tokens) -> Self {
-        Self { base, tokens }
+        Self {
+            base,
+            tokens,
+            advertise: None,
+        }
     }
 
     /// All tokens that the service accepts: those of `STOCK_TOKENS`, and `STOCK_API_TOKEN` with the scope `admin`.
@@ -60,5 +80,53 @@ impl ServiceSettings {
             }
         }
         Ok(())
+    }
+}
+
+/// Parses `HOST:PORT` or `off`.
+fn advertise(text: &str) -> Result<Advertise, String> {
+    let text = text.trim();
+    if text == "off" {
+        return Ok(Advertise::Off);
+    }
+    let is_reachable = |(host, port): (&str, &str)| {
+        let is_host = match Host::parse(host) {
+            Ok(Host::Domain(_)) => host.is_ascii() && host.len() <= 253,
+            Ok(Host::Ipv4(ip)) => !ip.is_unspecified(),
+            Ok(Host::Ipv6(ip)) => !ip.is_unspecified(),
+            Err(_) => false,
+        };
+        is_host && port.parse::<NonZeroU16>().is_ok()
+    };
+    if text.rsplit_once(':').is_some_and(is_reachable) {
+        return Ok(Advertise::At(text.to_owned()));
+    }
+    Err("expected off, or HOST:PORT as other instances reach it, such as 10.0.0.7:8080, stock-1:8080 or [fd00::7]:8080".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_advertised_address_has_a_host_and_a_port() {
+        assert_eq!(advertise("off\r"), Ok(Advertise::Off));
+        for good in ["10.0.0.7:8080", "stock-1.shop.svc:443", "[fd00::7]:8080"] {
+            assert_eq!(advertise(good), Ok(Advertise::At(good.to_owned())));
+        }
+        for bad in [
+            "on",
+            "stock-1",
+            ":8080",
+            "a:0",
+            "a:65536",
+            "0.0.0.0:8080",
+            "[::]:80",
+            "fd00::7:80",
+            "http://a:80",
+            "a b:80",
+        ] {
+            assert!(advertise(bad).is_err(), "{bad}");
+        }
     }
 }

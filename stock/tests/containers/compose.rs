@@ -413,6 +413,20 @@ async fn compose_brings_up_a_system_that_works() {
     );
     assert_eq!(second.get("/v1/stocks/1/0").await["locked_stock"], 3);
 
+    // Both instances meet the record at once, so one of them sends its requests to the other.
+    eventually(SOON, async || {
+        let too_many = || Some(json!({"quantity": 99, "request_id": "too-many"}));
+        let path = "/v1/stocks/1/0/lock";
+        let (one, other) = tokio::join!(
+            first.ask(Method::POST, path, too_many()),
+            second.ask(Method::POST, path, too_many())
+        );
+        assert_eq!((one.0, other.0), (409, 409));
+        let rooms = [first.get("/v1/room").await, second.get("/v1/room").await];
+        rooms.iter().any(|room| room["writers"] != json!([]))
+    })
+    .await;
+
     let demo = project.demo().await;
     assert!(demo.contains("With locks, nothing was oversold"), "{demo}");
 

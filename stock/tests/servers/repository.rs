@@ -6,5 +6,6 @@ mod connection_loss;
 mod lock_nodes;
 pub(crate) mod lost_commits;
 mod repeats;
+mod round_trips;
 pub(crate) mod stale_writers;
 pub(crate) mod stuck_rows;

@@ -20,7 +20,7 @@ async fn settings_that_cannot_work_are_named_as_in_the_builder() {
             Inventory::builder("postgres://shop:secret@localhost/shop"),
             "`postgres`",
         ),
-        (server().repository(RepositoryKind::Redlock), "`locks`"),
+        (server().repository(RepositoryKind::Resident), "`locks`"),
         (
             server()
                 .locks(sim_locks())

@@ -4,6 +4,7 @@ use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use testkit::SilentHost;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -16,7 +17,7 @@ pub(crate) const STOCK: &str = env!("CARGO_BIN_EXE_stock");
 
 /// A running `stock serve`. It is killed when dropped.
 pub(crate) struct Service {
-    _child: Child,
+    child: Child,
     _folder: TempDir,
     url: String,
     said: Arc<Mutex<String>>,
@@ -69,7 +70,7 @@ impl Service {
             .unwrap_or_else(|| panic!("{line}"))
             .to_owned();
         Self {
-            _child: child,
+            child,
             _folder: folder,
             url,
             said,
@@ -79,6 +80,12 @@ impl Service {
     /// Its log so far.
     pub(crate) fn said(&self) -> String {
         self.said.lock().unwrap().clone()
+    }
+
+    /// Begins a graceful shutdown.
+    pub(crate) fn terminate(&self) {
+        let id = i32::try_from(self.child.id().unwrap()).unwrap();
+        kill_process(Pid::from_raw(id).unwrap(), Signal::TERM).unwrap();
     }
 
     pub(crate) fn url(&self) -> &str {

@@ -1,5 +1,6 @@
 //! A service in this process, and a client that checks every answer.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -138,6 +139,18 @@ impl Client {
             http: http_client(),
             url: url.to_owned(),
             token: None,
+        }
+    }
+
+    /// A client of a service with TLS, which it knows by this host name and certificate.
+    pub(crate) fn secure(url: &str, host: &str, certificate: &str) -> Self {
+        let address: SocketAddr = url.trim_start_matches("https://").parse().unwrap();
+        let plain = Self::new(&format!("https://{host}:{}", address.port()));
+        let certificate = reqwest::Certificate::from_pem(certificate.as_bytes()).unwrap();
+        let http = reqwest::Client::builder().no_proxy().resolve(host, address);
+        Self {
+            http: http.tls_certs_only([certificate]).build().unwrap(),
+            ..plain
         }
     }
 

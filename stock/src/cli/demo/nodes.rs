@@ -116,7 +116,7 @@ impl<'a> Nodes<'a> {
             let effect = if voting > now.len() / 2 {
                 "selling goes on"
             } else {
-                "selling stops"
+                "selling goes on under row locks"
             };
             for ((name, was), (_, is)) in seen
                 .iter()

@@ -27,7 +27,7 @@ pub(in crate::engine) struct Queue {
 
 impl Queue {
     /// Starts a commit loop.
-    pub(in crate::engine) fn start(runner: Arc<Runner>, locks: Redlock) -> Self {
+    pub(in crate::engine) fn start(runner: Arc<Runner>, locks: Option<Redlock>) -> Self {
         let (jobs, arrivals) = mpsc::unbounded_channel();
         let closing = CancellationToken::new();
         tokio::spawn(CommitLoop::new(runner, locks, arrivals).run(closing.clone()));

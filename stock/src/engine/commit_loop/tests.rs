@@ -25,7 +25,7 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
     let meters = Meters::new("test");
     let runner = Arc::new(Runner { store, meters });
     let (_, arrivals) = mpsc::unbounded_channel();
-    (CommitLoop::new(runner, redlock, arrivals), folder)
+    (CommitLoop::new(runner, Some(redlock), arrivals), folder)
 }
 
 fn key(variant: u64) -> StockKey {

@@ -1,4 +1,4 @@
-//! The leases for single changes: which record has one, and which needs one. No I/O.
+//! Which record has a lease, and which job may begin. No I/O.
 //!
 //! A process keeps the lease of a record while it has changes for it, but only for its turn. Then it releases the lease
 //! and asks again, so that other processes get their turns.
@@ -7,66 +7,67 @@
 mod tests;
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use redlock::{Guard, Lease};
 
+use super::held::HeldLease;
 use crate::domain::operation::StockKey;
+use crate::engine::job::{Leasing, Role};
+use crate::engine::verdict::Failure;
 use crate::failpoint;
 use crate::metrics::Meters;
 
-/// How long a process keeps a lease.
-#[derive(Debug, Clone, Copy)]
-struct Terms {
-    /// After this time it releases the lease, and asks again.
-    turn: Duration,
-    /// How long the lease may be unused.
-    linger: Duration,
-}
+/// How long the news that another instance writes a record waits for a job. It may arrive during a long transaction.
+const WRITER_KNOWN: Duration = Duration::from_secs(1);
 
-/// The terms while no other process wants the record.
-const UNCONTENDED: Terms = Terms {
-    turn: Duration::from_millis(250),
-    linger: Duration::from_millis(200),
-};
-
-/// The terms while other processes want the record. Their requests wait for the turns of all others. Nothing is written
-/// while a lease changes hands, which takes about as long as a transaction, so a much shorter turn costs rate.
-const CONTENDED: Terms = Terms {
-    turn: Duration::from_millis(10),
-    linger: Duration::from_millis(2),
-};
+/// The pause between two requests to lock nodes without a quorum.
+const QUORUM_RETRY: Duration = Duration::from_millis(500);
 
 /// The leases of all records.
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseTable {
     meters: Meters,
-    /// `None` while a lease is requested.
-    records: HashMap<StockKey, Option<HeldLease>>,
+    records: HashMap<StockKey, State>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
+    /// Set while the lock nodes have no quorum: when they are asked again.
+    no_quorum_until: Option<Instant>,
+}
+
+#[derive(Debug)]
+enum State {
+    Requested,
+    Held(HeldLease),
+    /// Another instance has the lease, and takes forwarded requests.
+    WrittenBy {
+        owner: Arc<str>,
+        until: Instant,
+    },
 }
 
 /// A lease that has to be requested.
 #[derive(Debug)]
 pub(super) struct WantedLease {
     pub(super) key: StockKey,
+    /// See [`Leasing::writer`].
+    pub(super) writer: Option<Arc<str>>,
     /// Its fencing token has to be larger than this.
     pub(super) fence_floor: u64,
-    /// When the first request that needs it gives up.
+    /// When the first job that needs it gives up.
     pub(super) until: Instant,
     /// The lease whose turn is over. It has to be released first.
     pub(super) previous: Option<Guard>,
 }
 
+/// Whether a job may be in the next transaction.
 #[derive(Debug)]
-struct HeldLease {
-    guard: Guard,
-    turn_ends: Instant,
-    last_used: Instant,
-    /// How long the lease may be unused.
-    linger: Duration,
-    was_used: bool,
+pub(in crate::engine) enum Admission {
+    Under(Lease),
+    WithoutLease,
+    Waits,
+    Fails(Failure),
 }
 
 impl LeaseTable {
@@ -75,6 +76,7 @@ impl LeaseTable {
             meters,
             records: HashMap::new(),
             wanted: Vec::new(),
+            no_quorum_until: None,
         }
     }
 
@@ -82,119 +84,174 @@ impl LeaseTable {
         self.records.is_empty()
     }
 
+    pub(in crate::engine) fn holds(&self, key: StockKey) -> bool {
+        matches!(self.records.get(&key), Some(State::Held(_)))
+    }
+
     /// The leases that have to be requested now.
     pub(super) fn take_wanted(&mut self) -> Vec<WantedLease> {
         std::mem::take(&mut self.wanted)
     }
 
-    /// Requests a lease if there is none.
-    pub(in crate::engine) fn want(&mut self, key: StockKey, until: Instant) {
-        if !self.records.contains_key(&key) {
-            self.request(key, 0, until);
+    /// Requests the lease of a job, unless its holder is known. A forwarded copy makes no instance a writer.
+    pub(in crate::engine) fn want(&mut self, leasing: &Leasing, until: Instant, now: Instant) {
+        let is_known = match self.records.get(&leasing.key) {
+            None => false,
+            Some(State::WrittenBy { until, .. }) => leasing.writer.is_some() && now <= *until,
+            Some(State::Requested | State::Held(_)) => true,
+        };
+        let is_pausing = self.no_quorum_until.is_some_and(|until| now < until);
+        if is_known || is_pausing || matches!(leasing.role, Role::Copy { .. }) {
+            return;
+        }
+        self.no_quorum_until = self.no_quorum_until.map(|_| now + QUORUM_RETRY);
+        self.request(leasing, 0, until);
+    }
+
+    /// Decides about a job. All jobs of a transaction must get the same `now`, and no other transaction may be under way:
+    /// a lease whose turn is over is released.
+    pub(in crate::engine) fn admit(
+        &mut self,
+        leasing: &Leasing,
+        until: Instant,
+        now: Instant,
+    ) -> Admission {
+        self.want(leasing, until, now);
+        if let Some(lease) = self.use_lease(leasing, until, now) {
+            let own = lease.fence().get();
+            return match leasing.role {
+                Role::Copy { token, .. } if token != own => {
+                    Admission::Fails(Failure::OtherLease { token: Some(own) })
+                }
+                _ => Admission::Under(lease),
+            };
+        }
+        let has_quorum = self.no_quorum_until.is_none();
+        match (self.records.get_mut(&leasing.key), leasing.role) {
+            (Some(State::Requested), Role::Waiter | Role::Copy { .. }) if has_quorum => {
+                Admission::Waits
+            }
+            (_, Role::Copy { .. }) => Admission::Fails(Failure::OtherLease { token: None }),
+            (Some(State::WrittenBy { owner, until }), _) if leasing.writer.is_some() => {
+                // The callers remember it. One that comes back has found it outdated.
+                *until = now;
+                Admission::Fails(Failure::WrittenBy(owner.clone()))
+            }
+            _ => Admission::WithoutLease,
         }
     }
 
-    /// Returns the lease of a record for the next batch. If there is none, or its turn is over, another one is requested.
-    /// No other batch may be under way: the lease may be released.
-    pub(in crate::engine) fn use_lease(
-        &mut self,
-        key: StockKey,
-        until: Instant,
-        now: Instant,
-    ) -> Option<Lease> {
-        self.want(key, until);
-        let held = self.records.get_mut(&key)?.as_mut()?;
-        let is_valid = held.guard.is_valid();
-        // A lease may arrive during a transaction that outlasts its turn. The next batch still uses it.
-        if is_valid && (now < held.turn_ends || !held.was_used) {
-            held.last_used = now;
-            if std::mem::replace(&mut held.was_used, true) {
+    /// Returns the lease of a record. If its turn is over, another one is requested instead.
+    fn use_lease(&mut self, leasing: &Leasing, until: Instant, now: Instant) -> Option<Lease> {
+        let Some(State::Held(held)) = self.records.get_mut(&leasing.key) else {
+            return None;
+        };
+        held.serves_others |= matches!(leasing.role, Role::Copy { .. });
+        if held.used_at != Some(now) {
+            let ended = if !held.guard.is_valid() {
+                Some(&self.meters.lost)
+            } else {
+                held.is_turn_over(now).then_some(&self.meters.yielded)
+            };
+            if let Some(ended) = ended {
+                ended.increment(1);
+                self.request(leasing, 0, until);
+                return None;
+            }
+            if held.used_at.replace(now).is_some() {
                 self.meters.handovers.increment(1);
                 failpoint::reached("redlocked-next-batch");
             }
-            return Some(Lease::clone(&held.guard));
         }
-        if is_valid {
-            self.meters.yielded.increment(1);
-        } else {
-            self.meters.lost.increment(1);
-        }
-        self.request(key, 0, until);
-        None
+        Some(Lease::clone(&held.guard))
     }
 
     /// Requests another lease for a record whose lease is lost, or stale: then the next token has to be above
     /// `fence_floor`. Does nothing if that has been done already.
-    pub(in crate::engine) fn replace(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
-        if !matches!(self.records.get(&key), Some(None)) {
+    pub(in crate::engine) fn replace(
+        &mut self,
+        leasing: &Leasing,
+        fence_floor: u64,
+        until: Instant,
+    ) {
+        if !matches!(self.records.get(&leasing.key), Some(State::Requested)) {
             if fence_floor > 0 {
                 self.meters.stale.increment(1);
             } else {
                 self.meters.lost.increment(1);
             }
-            self.request(key, fence_floor, until);
+            self.request(leasing, fence_floor, until);
         }
     }
 
-    fn request(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
-        let previous = self
-            .records
-            .insert(key, None)
-            .flatten()
-            .map(|held| held.guard);
+    fn request(&mut self, leasing: &Leasing, fence_floor: u64, until: Instant) {
+        let previous = self.records.insert(leasing.key, State::Requested);
         self.wanted.push(WantedLease {
-            key,
+            key: leasing.key,
+            writer: leasing.writer.clone(),
             fence_floor,
             until,
-            previous,
+            previous: previous.and_then(State::into_guard),
         });
     }
 
     /// A requested lease was granted. It is contended if other processes want it.
-    pub(in crate::engine) fn grant(
-        &mut self,
-        key: StockKey,
-        guard: Guard,
-        is_contended: bool,
-        now: Instant,
-    ) {
-        let Terms { turn, linger } = if is_contended { CONTENDED } else { UNCONTENDED };
-        let held = HeldLease {
-            guard,
-            turn_ends: now + turn,
-            last_used: now,
-            linger,
-            was_used: false,
-        };
-        self.records.insert(key, Some(held));
+    pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
+        let held = HeldLease::new(guard, is_contended, now);
+        self.records.insert(key, State::Held(held));
+    }
+
+    /// A request has found that another instance is the writer of its record.
+    pub(super) fn found_writer(&mut self, key: StockKey, owner: Arc<str>, now: Instant) {
+        let until = now + WRITER_KNOWN;
+        self.records.insert(key, State::WrittenBy { owner, until });
     }
 
     /// A requested lease was refused.
-    pub(in crate::engine) fn refuse(&mut self, key: StockKey) {
+    pub(super) fn refuse(&mut self, key: StockKey) {
         self.records.remove(&key);
     }
 
-    /// Removes the leases that no batch has used for a while. Keeps a new lease if a request needs it.
-    /// No batch may be under way.
-    pub(in crate::engine) fn take_unused(
+    /// Notes whether the lock nodes have a quorum. Returns whether that is news.
+    pub(super) fn set_quorum(&mut self, has_quorum: bool, now: Instant) -> bool {
+        let had_quorum = self.no_quorum_until.is_none();
+        self.no_quorum_until = (!has_quorum).then_some(now + QUORUM_RETRY);
+        had_quorum != has_quorum
+    }
+
+    /// Releases the lease of a record, so that another instance can become its writer.
+    pub(in crate::engine) fn give_up(&mut self, key: StockKey) {
+        if self.holds(key) {
+            self.records.remove(&key);
+        }
+    }
+
+    /// Releases the leases that no transaction has used for a while. Keeps a new lease if a job needs it. No transaction
+    /// may be under way.
+    pub(in crate::engine) fn release_unused(
         &mut self,
         now: Instant,
         is_needed: impl Fn(StockKey) -> bool,
-    ) -> Vec<Guard> {
-        let is_idle =
-            |held: &HeldLease| now.saturating_duration_since(held.last_used) >= held.linger;
-        let is_unused = |key, held: &HeldLease| is_idle(held) && (held.was_used || !is_needed(key));
-        let unused = self
-            .records
-            .extract_if(|key, held| held.as_ref().is_some_and(|held| is_unused(*key, held)));
-        unused.filter_map(|(_, held)| Some(held?.guard)).collect()
+    ) {
+        self.records.retain(|key, state| match state {
+            State::Requested => true,
+            State::Held(held) => !held.is_idle(now) || (held.used_at.is_none() && is_needed(*key)),
+            State::WrittenBy { until, .. } => now < *until,
+        });
     }
 
     /// Removes all leases.
     pub(super) fn take_all(&mut self) -> Vec<Guard> {
-        self.records
-            .extract_if(|_, held| held.is_some())
-            .filter_map(|(_, held)| Some(held?.guard))
-            .collect()
+        let states = self.records.drain().map(|(_, state)| state);
+        states.filter_map(State::into_guard).collect()
+    }
+}
+
+impl State {
+    fn into_guard(self) -> Option<Guard> {
+        match self {
+            Self::Held(held) => Some(held.guard),
+            Self::Requested | Self::WrittenBy { .. } => None,
+        }
     }
 }

@@ -72,7 +72,7 @@ fn remove_stale(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
     let leases = batch.leases;
     let rows = by_key(rows);
     batch.remove(|job| {
-        let key = job.lease?;
+        let key = job.guarded_key()?;
         let fence = leases.get(&key)?.fence().get();
         let stored = rows.get(&key)?.fence;
         (stored > fence).then_some(Outcome::NeedsLease {
@@ -96,7 +96,7 @@ pub(super) async fn save(
 pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
     let leases = batch.leases;
     let has_lost_leases = batch.remove(|job| {
-        let key = job.lease?;
+        let key = job.guarded_key()?;
         let is_lost = !leases.get(&key)?.is_valid();
         is_lost.then_some(Outcome::NeedsLease {
             fence_floor: 0,

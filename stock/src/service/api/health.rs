@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 
 use crate::service::app::App;
 use crate::service::problem::{Code, Problem};
-use crate::service::readiness::{Condition, Fault};
+use crate::service::readiness::{Condition, Effect, Fault};
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -62,7 +62,7 @@ async fn is_alive() -> Json<Alive> {
 /// Readiness
 ///
 /// Checks the database and, if needed, the lock nodes, for a second at most. Without a quorum of lock nodes the
-/// instance can still answer reads. So it stays ready, and reports that writes do not work. It also reports if a newer
+/// instance sells under row locks. So it stays ready, and reports `degraded`. It also reports if a newer
 /// version has migrated the database.
 #[utoipa::path(get, path = "/readyz", tag = "service", security(()),
     responses(
@@ -85,15 +85,13 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
         faults,
         ..
     } = app.readiness.check().await;
-    let problem = |Fault { why, is_fatal, .. }: &Fault| {
-        if *is_fatal {
-            why.clone()
-        } else {
-            format!("writes do not work: {why}")
-        }
+    let problem = |Fault { why, effect, .. }: &Fault| match effect {
+        Effect::Fatal => why.clone(),
+        Effect::NoWrites => format!("writes do not work: {why}"),
+        Effect::NoLeases => format!("changes take no leases: {why}"),
     };
     let mut problems: Vec<_> = faults.iter().map(problem).collect();
-    if faults.iter().any(|fault| fault.is_fatal) {
+    if faults.iter().any(|fault| fault.effect == Effect::Fatal) {
         let retry_after = faults
             .iter()
             .map(|fault| fault.retry_after)

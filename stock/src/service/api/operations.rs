@@ -297,10 +297,11 @@ pub(super) async fn respond(
         let wanted = wanted
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
-        holds = Some(
-            app.read(Box::pin(app.inventory.present_holds(wanted)))
-                .await?,
-        );
+        let present = app.read(Box::pin(app.inventory.present_holds(wanted)));
+        // Other errors would say that nothing has changed.
+        let detail = "the change was made, but its holds cannot be read; repeat the request";
+        let unknown = |_| Problem::unknown(&answer.request_id, detail);
+        holds = Some(present.await.map_err(unknown)?);
     }
     let records = Records::new(answer.records, |record| skus.of(record.key).cloned(), holds);
     Ok((headers, records))

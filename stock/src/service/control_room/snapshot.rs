@@ -30,6 +30,8 @@ pub(in crate::service) struct Snapshot {
     pub(super) leases: Vec<Lease>,
     /// The number of all leases.
     pub(super) leases_held: usize,
+    /// The records whose requests this instance forwards.
+    pub(super) writers: Vec<Writer>,
     pub(super) operations: Operations,
     /// The last two minutes, by second: requests carried out, refused, and failed; median and p99 in milliseconds.
     #[schema(value_type = Vec<Vec<f64>>)]
@@ -52,6 +54,16 @@ pub(in crate::service) struct Lease {
     /// Its fencing token.
     pub(super) fence: u64,
     pub(super) remaining_ms: u64,
+}
+
+/// Another instance that has the lease of a record, and writes it for this one.
+#[derive(Debug, Serialize, ToSchema)]
+pub(in crate::service) struct Writer {
+    /// The locked key.
+    pub(super) resource: String,
+    /// Where the instance listens.
+    #[schema(example = "10.0.0.7:8080")]
+    pub(super) address: String,
 }
 
 /// Rates and latencies of the last five seconds.

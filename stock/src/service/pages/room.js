@@ -84,7 +84,7 @@ function nodes(room) {
   const [voting, all, needed] = votes(room);
   $("locks").hidden = room.repository === "row-lock";
   show($("nodes-kind"), room.nodes_are_in_process ? "In-process lock nodes" : "Lock nodes");
-  show($("quorum"), `${voting} of ${all} vote${voting < needed ? `, ${needed} are needed: nothing can be changed` : ""}`);
+  show($("quorum"), `${voting} of ${all} vote${voting < needed ? `, ${needed} are needed: changes go on under row locks` : ""}`);
   $("quorum").className = voting < needed ? "bad" : "";
   room.nodes.forEach((node, index) => card(node, index, room.nodes_can_be_hurt));
   while ($("nodes").children.length > all) $("nodes").lastChild.remove();
@@ -247,13 +247,16 @@ function records(seen) {
   show($("records"), ...sorted.map(row));
 }
 
-function leases({ leases: seen, leases_held }) {
+function leases({ leases: seen, leases_held, writers = [] }) {
   show($("held"), `${number(leases_held)} held by this instance${leases_held > seen.length ? `, ${seen.length} shown` : ""}`);
-  if (seen.length === 0) return show($("leases"), empty(3, "No lock is held now."));
+  if (seen.length + writers.length === 0) return show($("leases"), empty(4, "No lock is held now."));
   const row = ({ resource, fence, remaining_ms }) => el("tr", {}, el("td", { class: "whole name" }, resource),
+    el("td", { "data-name": "writer" }, "this instance"),
     el("td", { class: "number", "data-name": "fencing token" }, String(fence)),
     el("td", { class: "number", "data-name": "lease ends in" }, millis(remaining_ms)));
-  show($("leases"), ...seen.map(row));
+  const forwarded = ({ resource, address }) => el("tr", {}, el("td", { class: "whole name" }, resource),
+    el("td", { colspan: "3", "data-name": "writer" }, address));
+  show($("leases"), ...seen.map(row), ...writers.map(forwarded));
 }
 
 function empty(columns, text) {

@@ -12,6 +12,7 @@ use subtle::ConstantTimeEq as _;
 use tower_http::cors::CorsLayer;
 
 use super::scope;
+use crate::forwarding;
 use crate::service::pages;
 use crate::service::problem::{Code, Problem};
 use crate::settings::{Scope, Settings, Token};
@@ -81,6 +82,10 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     }
     if request.extensions().get::<Spare>().is_some() {
         return Err(Problem::overloaded());
+    }
+    // Other instances use any host name, and these routes check their credentials themselves.
+    if path.starts_with(forwarding::PREFIX) {
+        return Ok(None);
     }
     let authority = authority(request.uri(), request.headers())?;
     if !is_ours(guard, &authority) {

@@ -25,6 +25,7 @@ use self::meters::Meters;
 use self::request_body::RequestBody;
 use super::guard::{self, Guard};
 use super::memory::BodyMemory;
+use crate::forwarding;
 use crate::metrics::Counted;
 use crate::service::app::App;
 use crate::service::problem::Code;
@@ -82,13 +83,14 @@ impl Front {
 /// Answers a request to the open service.
 ///
 /// If the rest of its body does not arrive in time, or the service is about to end, the answer says that the connection
-/// is closed. So a load balancer does not reuse it.
+/// is closed. So a load balancer does not reuse it. Other instances keep theirs, and hear that this one is no writer.
 pub(in crate::service) async fn serve(
     State(front): State<Arc<Front>>,
     mut request: Request,
     next: Next,
 ) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
+    let is_of_client = !request.uri().path().starts_with(forwarding::PREFIX);
     let log = RequestLog::begin(&request, &front.meters);
     let body = RequestBody::of(&mut request, &front.memory);
     let span = log.span.clone();
@@ -101,7 +103,7 @@ pub(in crate::service) async fn serve(
         Some(body) => body.read_rest().await,
         None => true,
     };
-    if is_http1 && (!is_read || front.app.is_leaving()) {
+    if is_http1 && (!is_read || (is_of_client && front.app.is_leaving())) {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);
     }

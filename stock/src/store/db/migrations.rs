@@ -36,6 +36,7 @@ const ALL: &[Files] = &[
     files!("0008_product_stocks_warehouse"),
     files!("0009_stock_holds_open"),
     files!("0010_stock_feed"),
+    files!("0011_stock_instances"),
 ];
 
 pub(in crate::store) static MYSQL: LazyLock<Migrator> =

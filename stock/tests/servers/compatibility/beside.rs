@@ -71,6 +71,36 @@ async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Re
     Ok(())
 }
 
+/// Two present instances forward to each other, and take turns with the release.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn no_version_starves_at_a_hot_record() -> anyhow::Result<()> {
+    const UNITS: u64 = 6_000;
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    let instances = [old, new, site.serve(stock(), &[]).await?];
+    instances[0].expect(&create("1/0", 1, UNITS)).await?;
+    let buy = async |buyer: usize| {
+        for bought in 0_u64.. {
+            let id = format!("{buyer}-{bought}");
+            let answer = instances[buyer % 3]
+                .ask(&order(&id, "1/0/lock", 1, &id))
+                .await?;
+            if answer["status"] != 200 {
+                assert_eq!(answer["body"]["code"], "insufficient_stock", "{answer}");
+                return anyhow::Ok(bought);
+            }
+        }
+        unreachable!("the record sells out")
+    };
+    let bought = try_join_all((0..24).map(buy)).await?;
+    let sold = [0, 1, 2].map(|instance| bought.iter().skip(instance).step_by(3).sum::<u64>());
+    println!("sold by the release and by the two present instances: {sold:?}");
+    assert_eq!(sold.iter().sum::<u64>(), UNITS);
+    assert!(sold.iter().all(|sold| *sold >= UNITS / 20), "{sold:?}");
+    Ok(())
+}
+
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn each_version_pays_and_expires_the_holds_of_the_other() -> anyhow::Result<()> {

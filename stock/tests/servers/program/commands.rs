@@ -146,6 +146,7 @@ async fn health_is_asked_where_the_instance_listens() {
         ("REDLOCK_NODES", &*url),
         ("REDLOCK_RESTART_GUARD", "off"),
         ("STOCK_API_TOKEN", "hush"),
+        ("STOCK_DRAIN", "5"),
     ];
     nodes[0].kill().await.unwrap();
     let program = Program::start(&folder, &variables).await;
@@ -159,8 +160,8 @@ async fn health_is_asked_where_the_instance_listens() {
     let here = format!("127.0.0.1:{port}");
     let (status, [out, err]) = ask(&here, &[]).await;
     assert!(
-        status == Some(1) && out.is_empty() && err.contains("not_ready"),
-        "no lock node has voted yet: {err}"
+        status == Some(0) && out.contains("degraded"),
+        "no lock node has voted yet: {out} {err}"
     );
     nodes[0].restart(Restart::Empty).await.unwrap();
     // In a container, the service listens on every address.
@@ -187,6 +188,11 @@ async fn health_is_asked_where_the_instance_listens() {
     );
     program.signal(Signal::CONT);
     program.signal(Signal::TERM);
+    let is_not_ready = async || {
+        let (status, [out, err]) = ask(&here, &[]).await;
+        status == Some(1) && out.is_empty() && err.contains("not_ready")
+    };
+    testkit::eventually(Duration::from_secs(10), is_not_ready).await;
     assert_eq!(program.ended().await, Some(0));
     let (status, [_, err]) = ask(&here, &[]).await;
     assert!(

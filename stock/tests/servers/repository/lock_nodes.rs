@@ -1,4 +1,4 @@
-//! Failures of lock nodes: an outage and a lost lease change nothing.
+//! Failures of lock nodes: the sale goes on under row locks.
 
 use std::time::Duration;
 
@@ -6,56 +6,41 @@ use redlock::{Redlock, RestartGuard};
 use stock::operation::Operation;
 use stock::repository::{Redlocked, StockRepository};
 use stock::request::{Change, Request, RequestId};
-use testkit::RedisServer;
+use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::backends::{Backend, locks};
 use crate::support::figures::figure;
 use crate::support::own_process::own_process;
 use crate::support::records;
 
+const SOON: Duration = Duration::from_secs(30);
+
 #[tokio::test(flavor = "multi_thread")]
-async fn lock_nodes_that_are_down_are_no_contention() {
+async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::sqlite());
     let nodes = nodes.unwrap();
     let repository = Redlocked::new(backend.leased.clone(), locks(&nodes));
     let key = records::make(&repository, 1_000_000).await;
-    repository
-        .change(Change::new(key, Operation::Lock, records::quantity(1)))
-        .await
-        .unwrap();
-
-    nodes[0].kill().await.unwrap();
-    let after = repository
-        .change(Change::new(key, Operation::Lock, records::quantity(1)))
-        .await
-        .unwrap();
-    assert_eq!(after.version, 2, "a minority may be down");
-
-    nodes[1].kill().await.unwrap();
-    // The rest of a lease may still be used, but not for long.
-    let mut version = 2;
-    let refused = async {
-        loop {
-            match repository
-                .change(Change::new(key, Operation::Lock, records::quantity(1)))
-                .await
-            {
-                Ok(after) => version = after.version,
-                Err(error) => break error,
-            }
-        }
+    let has_lease = async || {
+        let request = Request::one(records::lock(key, 1));
+        let id = repository.apply(request).await.unwrap().request_id;
+        let entries = backend.store.find_requests(&[id]).await.unwrap();
+        entries[0].fence.is_some()
     };
-    let error = tokio::time::timeout(Duration::from_secs(10), refused)
-        .await
-        .expect("the lease is not used for ever");
-    assert_eq!(error.code(), "locks_unavailable", "{error:?}");
-    assert_eq!(repository.get(key).await.unwrap().version, version);
+    nodes[0].kill().await.unwrap();
+    eventually(SOON, has_lease).await;
+    nodes[1].kill().await.unwrap();
+    // The rest of a lease may still be used.
+    eventually(SOON, async || !has_lease().await).await;
+    nodes[1].restart(Restart::Empty).await.unwrap();
+    eventually(SOON, has_lease).await;
+    records::explained(&backend.store, key).await;
 }
 
 /// Another writer delays the log entry for longer than the lease. The nodes are down, so the lease is neither renewed
 /// nor replaced.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lease_that_ran_out_before_the_commit_writes_nothing() {
+async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
     own_process!();
     stock::metrics::install();
     let (nodes, backend) = tokio::join!(RedisServer::fleet(3), Backend::mariadb());
@@ -100,17 +85,14 @@ async fn a_lease_that_ran_out_before_the_commit_writes_nothing() {
     tokio::time::sleep(Duration::from_secs(1)).await;
     holder.rollback().await;
 
-    let error = waiting.await.unwrap().unwrap_err();
-    assert_eq!(error.code(), "locks_unavailable", "{error:?}");
+    let id = waiting.await.unwrap().unwrap().request_id;
     assert!(
         figure("stock_leases_total{repository=\"redlock\",end=\"lost\"}") > 0,
         "the lease was never lost"
     );
-    assert_eq!(
-        repository.get(key).await.unwrap().version,
-        0,
-        "nothing was written"
-    );
+    let entries = backend.store.find_requests(&[id]).await.unwrap();
+    let logged: Vec<_> = entries.iter().map(|it| (it.version, it.fence)).collect();
+    assert_eq!(logged, [(1, None)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

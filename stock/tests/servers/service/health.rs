@@ -22,14 +22,14 @@ pub(crate) async fn start_with_nodes(nodes: &[RedisServer], restart_guard: &str)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_do_not_work() {
+async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_it_takes_no_leases() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
     assert_eq!(client.until_readyz_contains(READY).await.ok()["quorum"], 2);
     nodes[0].pause().await.unwrap();
     client.until_readyz_contains(r#""voting":2"#).await;
     nodes[1].kill().await.unwrap();
-    let problem = r#""problems":["writes do not work: 1 of 3 lock nodes vote, the quorum is 2"#;
+    let problem = r#""problems":["changes take no leases: 1 of 3 lock nodes vote, the quorum is 2"#;
     assert_eq!(
         client.until_readyz_contains(problem).await.ok()["status"],
         "degraded"
@@ -40,7 +40,7 @@ async fn an_instance_that_loses_its_lock_nodes_stays_ready_and_says_that_writes_
 
 /// The only node that answers has the key of another instance's readiness check.
 #[tokio::test(flavor = "multi_thread")]
-async fn contention_on_one_lock_node_of_three_does_not_make_an_instance_ready() {
+async fn contention_on_one_lock_node_of_three_does_not_look_like_a_quorum() {
     let nodes = RedisServer::fleet(3).await.unwrap();
     nodes[0].pause().await.unwrap();
     nodes[1].kill().await.unwrap();
@@ -55,21 +55,17 @@ async fn contention_on_one_lock_node_of_three_does_not_make_an_instance_ready() 
         .await
         .unwrap();
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
-    client.get("/readyz").await.is_problem(503, "not_ready");
+    assert_eq!(client.get("/readyz").await.ok()["status"], "degraded");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_in_quarantine_keep_it_from_being_ready_and_it_says_for_how_long() {
+async fn an_instance_sells_while_its_nodes_are_in_quarantine_and_says_for_how_long() {
     let nodes = RedisServer::fleet(3).await.unwrap();
-    let Running { client, .. } = &start_with_nodes(&nodes, "max-ttl").await;
-    let unready = client.until_readyz_contains("enough will vote in").await;
-    unready.is_problem(503, "not_ready");
-    let after: u64 = unready.headers["retry-after"]
-        .to_str()
-        .unwrap()
-        .parse()
-        .unwrap();
-    assert!((2..=12).contains(&after), "{after}");
+    let Running { client, .. } = &start_with_nodes(&nodes, "3600").await;
+    let degraded = client.until_readyz_contains("enough will vote in").await;
+    assert_eq!(degraded.ok()["status"], "degraded");
+    client.make(1, 1).await;
+    client.change(1, "lock", json!({"quantity": 1})).await.ok();
 }
 
 /// The nodes answer, and refuse every lock.
@@ -85,15 +81,15 @@ async fn lock_nodes_without_memory_do_not_look_healthy() {
     };
     limit_memory("1").await;
     let Running { client, .. } = &start_with_nodes(&nodes, "off").await;
-    let unready = client
+    let degraded = client
         .until_readyz_contains("1 of 3 lock nodes vote, the quorum is 2; without an answer: 0")
         .await;
-    unready.is_problem(503, "not_ready");
+    assert_eq!(degraded.ok()["status"], "degraded");
     limit_memory("0").await;
     client.until_readyz_contains(READY).await;
     limit_memory("1").await;
     let degraded = client
-        .until_readyz_contains(r#""problems":["writes do not work: 1 of 3 lock nodes vote"#)
+        .until_readyz_contains(r#""problems":["changes take no leases: 1 of 3 lock nodes vote"#)
         .await;
     assert_eq!(degraded.ok()["status"], "degraded");
 }
@@ -129,7 +125,7 @@ async fn readiness_names_parts_and_states_and_nothing_else() {
     server.kill().await.unwrap();
     nodes[0].kill().await.unwrap();
     let locks =
-        "; writes do not work: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";
+        "; changes take no leases: 0 of 1 lock nodes vote, the quorum is 1; without an answer: 1";
     // The error for a dead server depends on whether a connection was open.
     let expected =
         ["store_unavailable", "no answer"].map(|state| json!(format!("database: {state}{locks}")));

@@ -111,10 +111,10 @@ async fn what_cannot_be_served_is_named() {
             &["STOCK_REPOSITORY", "hope", "row-lock, redlock or resident"],
         ),
         (
-            &["serve"],
+            &["serve", "--repository", "resident", "--redis-host", "h"],
             &[("DATABASE_URL", "mysql://me:hush@h/d")],
             2,
-            &["REDLOCK_NODES", "in-process"],
+            &["REDLOCK_NODES", "SQLite only"],
         ),
         (
             &["serve", "--no-migrate"],

@@ -28,7 +28,7 @@ async fn row_locks_keep_from_overselling_too() {
 
 /// If visitors stop lock nodes, they stay stopped, and nothing is oversold.
 #[tokio::test]
-async fn without_a_quorum_the_sale_stops_until_visitors_let_nodes_answer_again() {
+async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again() {
     let (mut playing, client) = (Playing::start(), http_client());
     let url = playing.says("Control room: ").await;
     let page = client.get(&url).send().await.unwrap().text().await.unwrap();
@@ -65,10 +65,20 @@ async fn without_a_quorum_the_sale_stops_until_visitors_let_nodes_answer_again()
         (0..3).all(|node| room["nodes"][node]["state"] == state)
     };
     act("freeze").await;
-    playing.says("selling stops").await;
-    testkit::eventually(soon, async || are("hung").await && !sells().await).await;
+    playing.says("selling goes on under row locks").await;
+    let figure = async |name: &str| -> f64 {
+        let page = client.get(format!("{url}/metrics")).send().await.unwrap();
+        let page = page.text().await.unwrap();
+        let value = page.lines().find_map(|line| line.strip_prefix(name));
+        value.unwrap().trim().parse().unwrap()
+    };
+    let has_no_lease = async || are("hung").await && figure("redlock_leases ").await == 0.0;
+    testkit::eventually(soon, has_no_lease).await;
+    let done = async || figure(r#"stock_requests_total{outcome="done"}"#).await;
+    let before = done().await;
+    testkit::eventually(soon, async || done().await > before + 100.0).await;
     act("unfreeze").await;
-    testkit::eventually(soon, sells).await;
+    testkit::eventually(soon, async || are("up").await && sells().await).await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
 }

@@ -87,12 +87,7 @@ async fn ask_at_random(
             Ok(Ok(_)) => Some(true),
             Ok(Err(RepositoryError::OutcomeUnknown { .. })) => None,
             Ok(Err(error)) => {
-                let codes = [
-                    "lock_contended",
-                    "locks_unavailable",
-                    "lease_lost",
-                    "store_conflict",
-                ];
+                let codes = ["lock_contended", "lease_lost", "store_conflict"];
                 assert!(codes.iter().any(|code| error.code() == *code), "{error:?}");
                 Some(false)
             }

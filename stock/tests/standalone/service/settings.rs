@@ -39,8 +39,12 @@ async fn an_instance_with_other_lock_nodes_is_refused() {
 async fn settings_that_do_not_go_together_are_refused() {
     for (settings, parts) in [
         (
-            &[("DATABASE_URL", "mysql://h/d")][..],
-            &["REDLOCK_NODES", "in-process"][..],
+            &[
+                ("DATABASE_URL", "mysql://h/d"),
+                ("STOCK_REPOSITORY", "resident"),
+                ("REDIS_HOST", "h"),
+            ][..],
+            &["REDLOCK_NODES", "SQLite only"][..],
         ),
         (
             &[("STOCK_REPOSITORY", "resident")],

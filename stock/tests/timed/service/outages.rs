@@ -27,7 +27,7 @@ async fn lost_lock_nodes_hold_up_writes_for_two_seconds_and_reads_not_at_all() {
         ("REDLOCK_NODES", &*urls.join(",")),
         ("REDLOCK_RESTART_GUARD", "off"),
         ("STOCK_BIND", "127.0.0.1:0"),
-        // Waiting writes fill the queue within a second.
+        // Writes wait until the outage is noticed, and fill the queue within that second.
         ("STOCK_QUEUE", "128"),
     ];
     let (service, _instance) = open(&config(&settings), Mode::Service).await;
@@ -43,6 +43,7 @@ async fn lost_lock_nodes_hold_up_writes_for_two_seconds_and_reads_not_at_all() {
     nodes[0].pause().await.unwrap();
     nodes[1].pause().await.unwrap();
 
+    let outage = Instant::now();
     let mut writes = tokio::task::JoinSet::new();
     let mut ticks = tokio::time::interval(Duration::from_millis(10));
     for variant in (0..300).cycle().take(1_200) {
@@ -60,30 +61,28 @@ async fn lost_lock_nodes_hold_up_writes_for_two_seconds_and_reads_not_at_all() {
         let client = client.clone();
         writes.spawn(async move {
             let asked = Instant::now();
-            (
-                client.change(variant, "lock", json!({"quantity": 1})).await,
-                asked.elapsed(),
-            )
+            let answer = client.change(variant, "lock", json!({"quantity": 1})).await;
+            (answer, asked, asked.elapsed())
         });
     }
     let mut refused = 0;
-    for (answer, took) in writes.join_all().await {
-        let is_refused = answer.body["code"] == "overloaded";
-        answer.is_problem(
-            503,
-            if is_refused {
-                "overloaded"
-            } else {
-                "locks_unavailable"
-            },
-        );
+    let mut late = 0;
+    for (answer, asked, took) in writes.join_all().await {
         assert!(took < Duration::from_millis(2_500), "{took:?}");
-        refused += u32::from(is_refused);
+        if asked > outage + Duration::from_millis(2_500) {
+            assert!(
+                took < Duration::from_millis(500),
+                "it has waited for a lease: {took:?}"
+            );
+            late += 1;
+            answer.ok();
+        } else if answer.status != 200 {
+            answer.is_problem(503, "overloaded");
+            refused += 1;
+        }
     }
-    assert!(
-        refused > 200,
-        "the queue was full for a part of the time only: {refused} writes were refused"
-    );
+    assert!(refused > 0, "the queue was never full");
+    assert!(late > 0, "all writes came before the outage was noticed");
 }
 
 /// Orders that wait for a row must not take all database connections.

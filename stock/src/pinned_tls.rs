@@ -1,4 +1,4 @@
-//! Trusts only the instance's own certificate. The check uses an address, which no certificate names.
+//! TLS to an instance whose certificate is known. The connection uses an address, which no certificate names.
 
 use std::sync::Arc;
 
@@ -8,40 +8,58 @@ use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use sha2::{Digest as _, Sha256};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::settings::TlsFiles;
 
-/// A connector that trusts the certificate in these files.
-pub(super) fn connector(files: &TlsFiles) -> anyhow::Result<TlsConnector> {
+/// The fingerprint of the certificate in these files.
+pub(crate) fn fingerprint(files: &TlsFiles) -> anyhow::Result<String> {
     let path = &files.certificates;
     let certificate =
         CertificateDer::from_pem_file(path).with_context(|| path.display().to_string())?;
+    Ok(fingerprint_of(&certificate))
+}
+
+/// Encrypts a connection. Trusts only the certificate with this fingerprint.
+pub(crate) async fn connect(
+    stream: TcpStream,
+    fingerprint: &str,
+) -> anyhow::Result<TlsStream<TcpStream>> {
     #[allow(
         deprecated,
         reason = "ring lacks post-quantum key exchange, but builds quickly"
     )]
     let provider = Arc::new(ring::default_provider());
-    let own = Arc::new(Own {
-        certificate,
+    let pinned = Arc::new(Pinned {
+        fingerprint: fingerprint.to_owned(),
         provider: provider.clone(),
     });
     let config =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let config = config
         .dangerous()
-        .with_custom_certificate_verifier(own)
+        .with_custom_certificate_verifier(pinned)
         .with_no_client_auth();
-    Ok(Arc::new(config).into())
+    let name = ServerName::IpAddress(stream.peer_addr()?.ip().into());
+    Ok(TlsConnector::from(Arc::new(config))
+        .connect(name, stream)
+        .await?)
+}
+
+fn fingerprint_of(certificate: &CertificateDer<'_>) -> String {
+    hex::encode(Sha256::digest(certificate))
 }
 
 #[derive(Debug)]
-struct Own {
-    certificate: CertificateDer<'static>,
+struct Pinned {
+    fingerprint: String,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Own {
+impl ServerCertVerifier for Pinned {
     fn verify_server_cert(
         &self,
         shown: &CertificateDer<'_>,
@@ -50,7 +68,7 @@ impl ServerCertVerifier for Own {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if *shown == self.certificate {
+        if fingerprint_of(shown) == self.fingerprint {
             return Ok(ServerCertVerified::assertion());
         }
         Err(Error::InvalidCertificate(

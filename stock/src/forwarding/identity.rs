@@ -1,0 +1,95 @@
+//! How an instance proves who it is.
+//!
+//! Each start makes a key pair. The public key is the name of the instance, in its leases and in the database. A signature
+//! by a registered key shows that its maker may write to the database. A reader of the database learns no secret.
+
+use std::sync::Arc;
+
+use ring::rand::SystemRandom;
+use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
+
+use crate::engine::WRITER;
+
+/// The key pair of this instance.
+pub(super) struct Identity {
+    keys: Ed25519KeyPair,
+    /// The owner of the leases that it takes as a writer.
+    pub(super) owner: Arc<str>,
+}
+
+/// What an instance signs. A signature of one kind is worthless as another.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Assertion<'a> {
+    /// The sender asks who answers at an address. Any program there may see this signature.
+    Hello { writer: &'a str, challenge: &'a str },
+    /// The writer says that it is there.
+    Here { challenge: &'a str },
+    /// The sender forwards to this writer, which alone sees this signature.
+    Forward { writer: &'a str },
+}
+
+impl Identity {
+    /// `None` if the system has no random numbers.
+    pub(super) fn new() -> Option<Self> {
+        let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).ok()?;
+        let keys = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok()?;
+        let owner = format!("{WRITER}{}", hex::encode(keys.public_key())).into();
+        Some(Self { keys, owner })
+    }
+
+    /// The public key, in hexadecimal digits.
+    pub(super) fn name(&self) -> &str {
+        &self.owner[WRITER.len()..]
+    }
+
+    /// Returns `NAME.SIGNATURE`.
+    pub(super) fn sign(&self, assertion: Assertion<'_>) -> String {
+        let signature = self.keys.sign(assertion.text().as_bytes());
+        format!("{}.{}", self.name(), hex::encode(signature))
+    }
+}
+
+impl Assertion<'_> {
+    /// The name of the instance that has [signed](Identity::sign) this assertion, if the signature is valid.
+    pub(super) fn signer(self, signed: &str) -> Option<&str> {
+        let (name, signature) = signed.split_once('.')?;
+        let key = UnparsedPublicKey::new(&ED25519, hex::decode(name).ok()?);
+        let signature = hex::decode(signature).ok()?;
+        key.verify(self.text().as_bytes(), &signature).ok()?;
+        Some(name)
+    }
+
+    fn text(self) -> String {
+        match self {
+            Self::Hello { writer, challenge } => format!("hello {writer} {challenge}"),
+            Self::Here { challenge } => format!("here {challenge}"),
+            Self::Forward { writer } => format!("forward {writer}"),
+        }
+    }
+}
+
+impl std::fmt::Debug for Identity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Identity").field(&self.name()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_proves_only_its_own_assertion_by_its_own_instance() {
+        let sender = Identity::new().unwrap();
+        let other = Identity::new().unwrap();
+        let forward = Assertion::Forward { writer: "a" };
+        let signed = sender.sign(forward);
+        assert_eq!(forward.signer(&signed), Some(sender.name()));
+        assert_eq!(Assertion::Forward { writer: "b" }.signer(&signed), None);
+        assert_eq!(Assertion::Here { challenge: "a" }.signer(&signed), None);
+        assert_eq!(
+            forward.signer(&signed.replace(sender.name(), other.name())),
+            None
+        );
+    }
+}

@@ -1,0 +1,219 @@
+//! The messages between instances, as JSON: a list of copies, and a list with a reply to each.
+//!
+//! NOTE: instances of different versions meet during an upgrade. A change of these types needs a new version in the paths.
+
+mod request;
+
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::request::WireRequest;
+use crate::domain::code::Code;
+use crate::domain::hold::Refusal;
+use crate::domain::levels::{LevelsError, StockLevels};
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::record::StockRecord;
+use crate::domain::request::RequestId;
+use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::engine::{Failure, Verdict};
+
+/// How all paths between instances begin. They need no token of the service.
+pub(crate) const PREFIX: &str = "/internal/";
+
+/// Asks who answers. The body is a challenge.
+pub(crate) const HELLO: &str = "/internal/v1/hello";
+
+/// Takes a list of copies.
+pub(crate) const JOBS: &str = "/internal/v1/jobs";
+
+/// The most bytes of a message. The largest one that a sender makes has about half as many.
+pub(crate) const MAX_MESSAGE: usize = 4 << 20;
+
+/// A variant and a warehouse.
+pub(super) type Key = [u64; 2];
+
+/// The copy of a request, for the writer of a record.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct WireCopy {
+    pub(super) key: Key,
+    /// The token of the only lease that may apply it.
+    pub(super) token: u64,
+    /// It must begin within so many milliseconds.
+    pub(super) millis: u64,
+    /// Whether the request was sent before, and has been counted.
+    pub(super) again: bool,
+    pub(super) request: WireRequest,
+}
+
+/// What the writer has made of a copy. Except after `Unknown`, the copy can no longer take effect.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Reply {
+    Done {
+        records: Vec<Record>,
+        replayed: bool,
+    },
+    Short {
+        key: Key,
+        shortage: Shortage,
+        line: Option<usize>,
+        records: Vec<Record>,
+    },
+    /// The writer has the lease with this token, or none.
+    OtherLease(Option<u64>),
+    /// The sender has to run the request itself. So rare refusals and errors need no format here.
+    Returned,
+    /// The response to the writer's COMMIT was lost.
+    Unknown,
+}
+
+/// The refusals that the buyers of a sold-out article get.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Shortage {
+    Stock {
+        available: u64,
+        quantity: u64,
+    },
+    Kept {
+        available: u64,
+        quantity: u64,
+        keep: u64,
+    },
+    NoWarehouse {
+        quantity: u64,
+        most: u64,
+    },
+}
+
+/// Number, product, key, the available, locked and reserved units, and the version.
+pub(super) type Record = (u64, u64, Key, [u64; 3], u64);
+
+impl From<Verdict> for Reply {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Ok(answer) => Self::Done {
+                records: answer.records.iter().map(of_record).collect(),
+                replayed: answer.replayed,
+            },
+            Err(Failure::Refused {
+                rejection: Rejection::Refused { key, reason },
+                line,
+                records,
+            }) => Shortage::of(&reason).map_or(Self::Returned, |shortage| Self::Short {
+                key: of_key(key),
+                shortage,
+                line,
+                records: records.iter().map(of_record).collect(),
+            }),
+            Err(Failure::OtherLease { token }) => Self::OtherLease(token),
+            Err(Failure::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
+            Err(Failure::Error(error)) if error.code() == Code::LockContended => {
+                Self::OtherLease(None)
+            }
+            Err(_) => Self::Returned,
+        }
+    }
+}
+
+impl Reply {
+    /// The verdict of the request with this id. `None` if the writer has not decided it, or the reply is damaged.
+    pub(super) fn verdict(self, request_id: &RequestId) -> Option<Verdict> {
+        let parsed =
+            |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();
+        match self {
+            Self::Done { records, replayed } => Some(Ok(Answer {
+                request_id: request_id.clone(),
+                records: parsed(records)?,
+                replayed,
+            })),
+            Self::Short {
+                key: refused,
+                shortage,
+                line,
+                records,
+            } => Some(Err(Failure::Refused {
+                rejection: Rejection::refused(key(refused)?, shortage.refusal()),
+                line,
+                records: parsed(records)?,
+            })),
+            Self::OtherLease(_) | Self::Returned | Self::Unknown => None,
+        }
+    }
+}
+
+impl Shortage {
+    fn of(refusal: &Refusal) -> Option<Self> {
+        match *refusal {
+            Refusal::Levels(LevelsError::InsufficientStock {
+                available,
+                quantity,
+            }) => Some(Self::Stock {
+                available,
+                quantity,
+            }),
+            Refusal::Kept {
+                available,
+                quantity,
+                keep,
+            } => Some(Self::Kept {
+                available,
+                quantity,
+                keep,
+            }),
+            Refusal::NoWarehouse { quantity, most } => Some(Self::NoWarehouse { quantity, most }),
+            _ => None,
+        }
+    }
+
+    fn refusal(self) -> Refusal {
+        match self {
+            Self::Stock {
+                available,
+                quantity,
+            } => LevelsError::InsufficientStock {
+                available,
+                quantity,
+            }
+            .into(),
+            Self::Kept {
+                available,
+                quantity,
+                keep,
+            } => Refusal::Kept {
+                available,
+                quantity,
+                keep,
+            },
+            Self::NoWarehouse { quantity, most } => Refusal::NoWarehouse { quantity, most },
+        }
+    }
+}
+
+pub(super) fn of_key(key: StockKey) -> Key {
+    [key.variant_id.get(), key.warehouse_id.get()]
+}
+
+pub(super) fn key([variant, warehouse]: Key) -> Option<StockKey> {
+    StockKey::new(variant, warehouse).ok()
+}
+
+fn of_record(record: &StockRecord) -> Record {
+    let levels = record.levels;
+    (
+        record.id,
+        record.product_id.get(),
+        of_key(record.key),
+        [levels.available(), levels.locked(), levels.reserved()],
+        record.version,
+    )
+}
+
+fn record(
+    (id, product, of, [available, locked, reserved], version): Record,
+) -> Option<StockRecord> {
+    Some(StockRecord {
+        id,
+        product_id: Id::new(product).ok()?,
+        key: key(of)?,
+        levels: StockLevels::new(available, locked, reserved).ok()?,
+        version,
+    })
+}

@@ -1,0 +1,60 @@
+//! The table `stock_instances`: where the instances listen that take forwarded requests.
+
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
+use super::{Store, StoreError};
+
+const FIND: Sql =
+    Sql::same("SELECT address, certificate FROM stock_instances WHERE public_key = ?");
+
+const RENEW: Sql = Sql {
+    mysql: "INSERT INTO stock_instances (public_key, address, certificate, renewed_at) VALUES (?, ?, ?, UTC_TIMESTAMP(6))
+        ON DUPLICATE KEY UPDATE renewed_at = UTC_TIMESTAMP(6)",
+    sqlite: "REPLACE INTO stock_instances (public_key, address, certificate, renewed_at)
+        VALUES (?, ?, ?, strftime('%Y-%m-%d %H:%M:%f', 'now'))",
+};
+
+const FORGET: Sql = Sql {
+    mysql: "DELETE FROM stock_instances WHERE renewed_at < UTC_TIMESTAMP(6) - INTERVAL 10 MINUTE",
+    sqlite: "DELETE FROM stock_instances WHERE renewed_at < strftime('%Y-%m-%d %H:%M:%f', 'now', '-10 minutes')",
+};
+
+/// How an instance is reached.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Endpoint {
+    /// `HOST:PORT`.
+    pub(crate) address: String,
+    /// The fingerprint of its TLS certificate. `None` for plain HTTP.
+    pub(crate) certificate: Option<String>,
+}
+
+impl Store {
+    /// The endpoint of the instance with this public key, if it is registered.
+    pub(crate) async fn find_instance(
+        &self,
+        public_key: &str,
+    ) -> Result<Option<Endpoint>, StoreError> {
+        let statement = Statement::new(&FIND, [public_key.into()]);
+        Ok(self.find(statement, endpoint).await?.pop())
+    }
+
+    /// Adds or renews the row of an instance, and deletes those that were not renewed for ten minutes.
+    pub(crate) async fn register_instance(
+        &self,
+        public_key: &str,
+        endpoint: &Endpoint,
+    ) -> Result<(), StoreError> {
+        let renew = Statement::new(&RENEW, [public_key.into()])
+            .bind(endpoint.address.as_str())
+            .bind(endpoint.certificate.as_deref());
+        self.execute(renew).await?;
+        self.execute(Statement::new(&FORGET, [])).await.map(drop)
+    }
+}
+
+fn endpoint(row: &Row) -> Result<Endpoint, StoreError> {
+    Ok(Endpoint {
+        address: row.string("address")?,
+        certificate: row.text("certificate")?,
+    })
+}

@@ -1,0 +1,8 @@
+//! Instances that forward requests to the writer of a record.
+
+mod baskets;
+mod failures;
+mod intruders;
+mod responses;
+mod setups;
+mod shop;

@@ -1,0 +1,77 @@
+//! How often a request waits for the database.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use stock::order::{OrderRequest, Verb};
+use stock::repository::{Redlocked, StockRepository as _};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::backends::{Backend, leased, sim_locks};
+use crate::support::records::{fresh_order, lock_lines, make_many};
+
+/// The commands of MySQL's protocol that send a text, and that execute a prepared statement.
+const STATEMENTS: [u8; 2] = [0x03, 0x17];
+
+/// Starts a proxy that counts the packets with statements. Returns its address.
+async fn counting_proxy(server: SocketAddr, count: Arc<AtomicU32>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(pass_on(client, server, count.clone()));
+        }
+    });
+    address
+}
+
+async fn pass_on(
+    client: TcpStream,
+    server: SocketAddr,
+    count: Arc<AtomicU32>,
+) -> std::io::Result<()> {
+    let (mut requests, mut to_client) = client.into_split();
+    let (mut responses, mut to_server) = TcpStream::connect(server).await?.into_split();
+    tokio::spawn(async move { tokio::io::copy(&mut responses, &mut to_client).await });
+    loop {
+        // Three bytes of length, and the number of the packet in its exchange.
+        let header = requests.read_u32_le().await?;
+        let mut body = vec![0; (header & 0xff_ffff) as usize];
+        requests.read_exact(&mut body).await?;
+        // Each new connection sets up its session.
+        let is_setup = body[1..].starts_with(b"SET ");
+        if header >> 24 == 0 && STATEMENTS.contains(&body[0]) && !is_setup {
+            count.fetch_add(1, Ordering::SeqCst);
+        }
+        to_server
+            .write_all(&[&header.to_le_bytes()[..], &body].concat())
+            .await?;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_takes_three_round_trips_and_its_payment_four() {
+    let backend = Backend::mariadb().await;
+    let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
+    let count = Arc::new(AtomicU32::new(0));
+    let proxy = counting_proxy(backend.database().server().addr(), count.clone()).await;
+    let url = format!(
+        "mysql://root@{proxy}/{}?ssl-mode=DISABLED",
+        backend.database().name()
+    );
+    let repository = Redlocked::new(leased(&url).await, sim_locks());
+    let order_id = fresh_order();
+    let round_trips = async |verb: Verb| {
+        count.store(0, Ordering::SeqCst);
+        let order = OrderRequest::new(order_id.clone(), verb);
+        repository.apply_order(order).await.unwrap();
+        count.load(Ordering::SeqCst)
+    };
+    assert_eq!(
+        round_trips(lock_lines(&[(keys[0], 1), (keys[1], 2)])).await,
+        3
+    );
+    assert_eq!(round_trips(Verb::Reserve).await, 4);
+}

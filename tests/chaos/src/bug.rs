@@ -1,9 +1,10 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 23] = [
+pub const BUGS: [&str; 24] = [
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
+    "forwarding-fence-skipped",
     "hand-over-repeats-token",
     "heal-before-quorum",
     "holds-kept-when-over",

@@ -22,6 +22,8 @@ pub(crate) enum How {
     KillAndReturn,
     /// It is killed, and comes back without its data.
     KillAndForget,
+    /// Its keys are deleted while it runs.
+    Flush,
     /// It hangs (SIGSTOP; a container is paused).
     Stop,
     /// Its container is disconnected from the network.
@@ -43,6 +45,7 @@ impl Fault for NodeFault {
         let what = match self.how {
             How::KillAndReturn => "dead",
             How::KillAndForget => FORGOTTEN,
+            How::Flush => "flushed",
             How::Stop => "hung",
             How::Disconnect => "off the network",
         };
@@ -53,6 +56,7 @@ impl Fault for NodeFault {
         Box::pin(async {
             match self.how {
                 How::KillAndReturn | How::KillAndForget => self.node.server.kill().await?,
+                How::Flush => drop(self.node.server.command(&["FLUSHALL"]).await?),
                 How::Stop => self.node.server.pause().await?,
                 How::Disconnect => self.node.server.disconnect().await?,
             }
@@ -65,6 +69,7 @@ impl Fault for NodeFault {
             match self.how {
                 How::KillAndReturn => self.node.server.restart(Restart::WithData).await?,
                 How::KillAndForget => self.node.server.restart(Restart::Empty).await?,
+                How::Flush => {}
                 How::Stop => self.node.server.resume().await?,
                 How::Disconnect => self.node.server.connect().await?,
             }

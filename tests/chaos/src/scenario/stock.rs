@@ -4,8 +4,10 @@ mod buyer;
 mod counter;
 mod follower;
 mod retry;
+mod sale;
 mod shop;
 mod twins;
+pub(crate) mod writer;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -24,6 +26,7 @@ use self::buyer::Buyer;
 pub(crate) use self::counter::{Counter, Http};
 use self::counter::{Lines, Service};
 use self::shop::Shop;
+use self::writer::Linked;
 use super::Settings;
 use super::locks::{TTL, finish};
 use super::world::{Nodes, Servers, urls_of};
@@ -65,12 +68,15 @@ pub(crate) enum Work {
     Orders,
     /// Whole orders from several warehouses, removals and transfers. Each request goes to two instances at once.
     WholeOrders,
+    /// Whole orders of the first record, alone or with another one, and their payments. The first buyers send
+    /// [`Self::WholeOrders`].
+    Sale,
 }
 
 impl Work {
     /// The number of warehouses that have each variant.
     fn warehouses(self) -> u64 {
-        if self == Self::WholeOrders {
+        if matches!(self, Self::WholeOrders | Self::Sale) {
             shop::WAREHOUSES
         } else {
             1
@@ -87,6 +93,8 @@ pub(crate) enum Instance {
     Service(&'static str),
     /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
     Moving,
+    /// `stock serve` whose connections from other instances and to the database can fail.
+    Linked,
 }
 
 /// The processes and the faults.
@@ -125,6 +133,11 @@ pub(crate) struct StockWorld {
     /// The Redis for resident records.
     pub(crate) levels: Option<Arc<Node>>,
     pub(crate) instances: Vec<Arc<Member>>,
+    /// The links of each instance, if all are [`Instance::Linked`].
+    pub(crate) linked: Vec<Arc<Linked>>,
+    /// The client of each instance.
+    pub(crate) counters: Arc<[Counter]>,
+    pub(crate) record: Arc<Record>,
 }
 
 pub(super) async fn run(
@@ -143,8 +156,17 @@ pub(super) async fn run(
     let mut buyers = JoinSet::new();
     for number in 0..stage.buyers {
         let (counters, record, over) = (counters.clone(), record.clone(), over.clone());
-        if stage.work == Work::WholeOrders {
+        if stage.work == Work::WholeOrders || (stage.work == Work::Sale && number < sale::SHOPS) {
             buyers.spawn(Shop::new(number, stage, settings.seed, counters, record).rush(over));
+        } else if stage.work == Work::Sale {
+            buyers.spawn(sale::rush(
+                number,
+                stage.records,
+                settings.seed,
+                counters,
+                record,
+                over,
+            ));
         } else {
             buyers.spawn(Buyer::new(number, stage, settings.seed, counters, record, over).rush());
         }
@@ -237,7 +259,7 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
     let has_service = counters
         .iter()
         .any(|counter| matches!(counter, Counter::Http(_)));
-    if has_service && matches!(stage.work, Work::Orders | Work::WholeOrders) {
+    if has_service && matches!(stage.work, Work::Orders | Work::WholeOrders | Work::Sale) {
         while !world
             .database
             .query(DATABASE, OVERDUE)
@@ -268,7 +290,7 @@ pub(super) async fn build(
     settings: &Settings,
     record: &Arc<Record>,
 ) -> anyhow::Result<(StockWorld, Arc<[Counter]>)> {
-    let mut world = servers(stage).await?;
+    let mut world = servers(stage, record).await?;
     let urls = if stage.node_links {
         urls_of(&world.node_links)
     } else {
@@ -311,6 +333,19 @@ pub(super) async fn build(
                 };
                 starting.push(tokio::spawn(serve(service, record)));
             }
+            Instance::Linked => {
+                let linked = Linked::new(&name, &world.database).await?;
+                let mut variables = variables(stage, settings, &world, &urls);
+                variables.extend(linked.settings());
+                world.linked.push(Arc::new(linked));
+                let service = Service {
+                    name,
+                    program: settings.service(),
+                    settings: variables,
+                    later: Vec::new(),
+                };
+                starting.push(tokio::spawn(serve(service, record)));
+            }
             Instance::Moving => {
                 let (old, new) = urls.split_at(urls.len() / 2);
                 let mut variables = variables(stage, settings, &world, old);
@@ -331,11 +366,13 @@ pub(super) async fn build(
         world.instances.push(member);
         counters.push(counter);
     }
-    Ok((world, counters.into()))
+    world.counters = counters.into();
+    let counters = world.counters.clone();
+    Ok((world, counters))
 }
 
 /// Starts the servers.
-async fn servers(stage: &StockStage) -> anyhow::Result<StockWorld> {
+async fn servers(stage: &StockStage, record: &Arc<Record>) -> anyhow::Result<StockWorld> {
     let nodes = Nodes::start(stage.nodes, stage.servers).await?;
     let node_links = if stage.node_links {
         nodes.links("instances").await
@@ -370,6 +407,9 @@ async fn servers(stage: &StockStage) -> anyhow::Result<StockWorld> {
         node_links,
         levels,
         instances,
+        linked: Vec::new(),
+        counters: Arc::new([]),
+        record: record.clone(),
     })
 }
 

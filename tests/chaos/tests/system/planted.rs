@@ -48,6 +48,14 @@ async fn a_fence_that_is_not_compared_lets_stale_writes_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_forwarded_copy_that_is_not_fenced_applies_a_refused_request() {
+    let invariant = "every answered operation logged exactly once";
+    let report = caught("forwarding-fence-skipped", "stock-writer", invariant).await;
+    let mut violations = report.violations();
+    assert!(violations.any(|it| it.contains("refused (insufficient_stock), and in the log")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn units_that_are_not_there_go_below_zero() {
     caught("levels-oversold", "stock-nodes", "nothing negative").await;
 }

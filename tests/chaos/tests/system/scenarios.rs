@@ -29,6 +29,7 @@ scenarios! {
     stock_resident: "stock-resident",
     stock_forgetful: "stock-forgetful",
     stock_new_nodes: "stock-new-nodes",
+    stock_writer: "stock-writer",
     stock_paused: "stock-paused",
     stock_stale: "stock-stale",
     stock_mixed: "stock-mixed",

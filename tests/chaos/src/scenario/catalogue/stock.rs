@@ -2,6 +2,7 @@
 
 mod new_nodes;
 mod plans;
+mod writer;
 
 use std::time::Duration;
 
@@ -285,6 +286,23 @@ pub(super) fn all() -> Vec<Scenario> {
                 ..services(new_nodes::plan)
             },
         ),
+        Scenario {
+            holds: WHOLE,
+            ..scenario(
+                "stock-writer",
+                "four `stock serve` forward a hot record to its writer, which is cut off, frozen, shut down and killed, while the \
+                 record sells out and is restocked, and lock nodes fail and are flushed",
+                45,
+                StockStage {
+                    servers: Servers::Forgetful,
+                    instances: &[Instance::Linked; 4],
+                    buyers: 20,
+                    records: 8,
+                    work: Work::Sale,
+                    ..services(writer::plan)
+                },
+            )
+        },
         scenario(
             "stock-paused",
             "instances stop at the worst moments for longer than a lease, and die",

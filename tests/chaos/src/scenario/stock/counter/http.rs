@@ -156,16 +156,18 @@ impl Http {
         Ok(child)
     }
 
-    /// Waits until the service is ready.
+    /// Waits until the service is ready, and its lock nodes vote.
     pub(crate) async fn ready(&self) -> anyhow::Result<()> {
         let until = Instant::now() + READY_WITHIN;
         loop {
             let asked = self.get("/readyz").timeout(FIGURES_WITHIN).send().await;
             let why = match asked {
-                Ok(response) if response.status() == StatusCode::OK => return Ok(()),
                 Ok(response) => response.text().await.unwrap_or_default(),
                 Err(error) => error.to_string(),
             };
+            if why.contains(r#""status":"ready""#) {
+                return Ok(());
+            }
             ensure!(
                 Instant::now() < until,
                 "it is not ready after {READY_WITHIN:?}: {why}"

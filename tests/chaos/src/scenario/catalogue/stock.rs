@@ -298,6 +298,7 @@ pub(super) fn all() -> Vec<Scenario> {
                     instances: &[Instance::Linked; 4],
                     buyers: 20,
                     records: 8,
+                    opening: 10,
                     work: Work::Sale,
                     ..services(writer::plan)
                 },

@@ -22,8 +22,8 @@ const ELECTION: Duration = Duration::from_secs(30);
 /// How long a lock node may take to name the holder, and a delivery to be booked before its fault ends.
 const MOMENT: Duration = Duration::from_millis(700);
 
-/// The units of a delivery. They sell out within a second or two.
-const DELIVERY: u64 = 60;
+/// The units of a delivery. They sell out before the next fault.
+const DELIVERY: u64 = 20;
 
 /// The connections of an instance that can fail.
 #[derive(Debug)]

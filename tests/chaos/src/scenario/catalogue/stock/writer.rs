@@ -17,7 +17,7 @@ const WRITER: [(u32, How, Restock); 8] = [
     (20, How::CutOffFromInstances, Restock::AtTheEnd),
     (25, How::Frozen, Restock::AtTheEnd),
     (30, How::ShutDown, Restock::Before),
-    (35, How::CutOffFromDatabase, Restock::Before),
+    (35, How::CutOffFromDatabase, Restock::AtTheEnd),
     (40, How::Killed, Restock::Before),
 ];
 

@@ -37,6 +37,10 @@ const ALL: &[Files] = &[
     files!("0009_stock_holds_open"),
     files!("0010_stock_feed"),
     files!("0011_stock_instances"),
+    files!("0012_stock_holds_totals"),
+    files!("0013_stock_holds_live"),
+    files!("0014_stock_customer_orders"),
+    files!("0015_product_stock_logs_lost_lines"),
 ];
 
 pub(in crate::store) static MYSQL: LazyLock<Migrator> =

@@ -2,7 +2,7 @@
 
 /// Makes a statement that reads holds, from what follows the columns. It calls the table `h`.
 macro_rules! select {
-    ($mysql:literal, $sqlite:literal) => {
+    ($mysql:expr, $sqlite:expr) => {
         Sql {
             mysql: concat!(select!(), micros!(mysql, "h.expires_at"), " AS expires_at ", $mysql),
             sqlite: concat!(select!(), micros!(sqlite, "h.expires_at"), " AS expires_at ", $sqlite),
@@ -19,37 +19,51 @@ mod pruning;
 pub(super) mod writes;
 
 use super::db::row::{Row, damaged};
-use super::db::statement::{Sql, Statement, micros};
+use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
 use crate::domain::operation::StockKey;
 use crate::domain::request::OrderId;
 
 const OF_ORDERS: Sql = select!(
-    "FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]')) AS k
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON order_id = k.o",
-    "FROM json_each(?) AS k CROSS JOIN stock_holds AS h ON order_id = k.value ->> 0"
+    concat!(
+        "FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON order_id = ",
+        unhex!(ascii, "k.o")
+    ),
+    concat!(
+        "FROM json_each(?) AS k CROSS JOIN stock_holds AS h ON order_id = ",
+        unhex!(sqlite, "k.value ->> 0")
+    )
 );
 
 /// Holds by their order and the key of their record.
 const BY_KEYS: Sql = select!(
-    "FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]',
+    concat!("FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
             v BIGINT PATH '$[1]', w BIGINT PATH '$[2]')) AS k
         STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = k.v AND s.warehouse_id = k.w
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON order_id = k.o AND stock_id = s.id",
-    "FROM (SELECT value ->> 0 AS o, value ->> 1 AS v, value ->> 2 AS w FROM json_each(?)) AS k
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
+            ON stock_id = s.id AND order_id = ", unhex!(ascii, "k.o")),
+    concat!("FROM (SELECT value ->> 0 AS o, value ->> 1 AS v, value ->> 2 AS w FROM json_each(?)) AS k
         CROSS JOIN product_stocks AS s ON s.variant_id = v AND s.warehouse_id = w
-        CROSS JOIN stock_holds AS h ON order_id = o AND stock_id = s.id"
+        CROSS JOIN stock_holds AS h ON stock_id = s.id AND order_id = ", unhex!(sqlite, "o"))
 );
 
 /// Holds by their order and the number of their record.
 const BY_NUMBERS: Sql = select!(
-    "FROM (SELECT o, s FROM JSON_TABLE(?, '$[*]' COLUMNS (
-            o VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]', s BIGINT PATH '$[1]')) AS listed
+    concat!(
+        "FROM (SELECT o, s FROM JSON_TABLE(?, '$[*]' COLUMNS (
+            o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', s BIGINT PATH '$[1]')) AS listed
             ORDER BY o, s LIMIT 1000000) AS k
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON order_id = k.o AND stock_id = k.s",
-    "FROM (SELECT value ->> 0 AS o, value ->> 1 AS s FROM json_each(?)) AS k
-        CROSS JOIN stock_holds AS h ON order_id = o AND stock_id = s"
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
+            ON stock_id = k.s AND order_id = ",
+        unhex!(ascii, "k.o")
+    ),
+    concat!(
+        "FROM (SELECT value ->> 0 AS o, value ->> 1 AS s FROM json_each(?)) AS k
+        CROSS JOIN stock_holds AS h ON stock_id = s AND order_id = ",
+        unhex!(sqlite, "o")
+    )
 );
 
 /// The units of all holds of a record. In MySQL a sum of integers is a decimal, hence the casts.
@@ -88,20 +102,25 @@ impl Transaction {
 
 /// A statement that finds all holds of these orders, also closed ones.
 pub(super) fn of_orders(orders: &[&OrderId]) -> Statement<'static> {
-    Statement::new(&OF_ORDERS, []).rows(orders.iter().map(|order| [order.as_str()]))
+    Statement::new(&OF_ORDERS, []).rows(orders.iter().map(|order| [Hex(order.as_str())]))
 }
 
 /// A statement that finds the holds of these orders of these records, also closed ones.
 pub(super) fn by_keys(wanted: &[(&OrderId, StockKey)]) -> Statement<'static> {
-    let rows = wanted
-        .iter()
-        .map(|(order, key)| (order.as_str(), key.variant_id.get(), key.warehouse_id.get()));
+    let rows = wanted.iter().map(|(order, key)| {
+        (
+            Hex(order.as_str()),
+            key.variant_id.get(),
+            key.warehouse_id.get(),
+        )
+    });
     Statement::new(&BY_KEYS, []).rows(rows)
 }
 
 fn by_numbers(wanted: &[(u64, OrderId)]) -> Statement<'static> {
     let rows = wanted.iter();
-    Statement::new(&BY_NUMBERS, []).rows(rows.map(|(stock_id, order)| (order.as_str(), *stock_id)))
+    Statement::new(&BY_NUMBERS, [])
+        .rows(rows.map(|(stock_id, order)| (Hex(order.as_str()), *stock_id)))
 }
 
 pub(super) fn hold(row: &Row) -> Result<Hold, StoreError> {

@@ -12,7 +12,7 @@ macro_rules! columns {
 pub(super) mod lists;
 
 use super::db::row::{Row, damaged};
-use super::db::statement::{Sql, Statement, Value};
+use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::log::{Entry, LogEntry};
 use crate::domain::note::{Note, Reason, Reference};
@@ -41,11 +41,20 @@ const OF_REQUEST: Sql = Sql::same(concat!(
 
 /// Not sorted: no row is locked, and MariaDB would need a temporary file.
 const OF_REQUESTS: Sql = Sql {
-    mysql: concat!("SELECT ", columns!(),
-        "FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[0]')) AS k
-        STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request) ON request_id = k.i"),
-    sqlite: concat!("SELECT ", columns!(),
-        "FROM (SELECT value ->> 0 AS i FROM json_each(?)) AS k CROSS JOIN product_stock_logs ON request_id = i"),
+    mysql: concat!(
+        "SELECT ",
+        columns!(),
+        "FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+        STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request) ON request_id = ",
+        unhex!(ascii, "k.i")
+    ),
+    sqlite: concat!(
+        "SELECT ",
+        columns!(),
+        "FROM (SELECT value ->> 0 AS i FROM json_each(?)) AS k
+        CROSS JOIN product_stock_logs ON request_id = ",
+        unhex!(sqlite, "i")
+    ),
 };
 
 /// Removes log entries by number.
@@ -97,7 +106,7 @@ pub(super) fn delete(numbers: &[u64]) -> Statement<'static> {
 pub(super) fn of_requests(ids: &[RequestId]) -> Statement<'_> {
     match ids {
         [id] => Statement::new(&OF_REQUEST, [id.as_str().into()]),
-        ids => Statement::new(&OF_REQUESTS, []).rows(ids.iter().map(|id| [id.as_str()])),
+        ids => Statement::new(&OF_REQUESTS, []).rows(ids.iter().map(|id| [Hex(id.as_str())])),
     }
 }
 

@@ -1,25 +1,25 @@
 //! The table `stock_skus`: the variant of each SKU.
 
 use super::db::row::Row;
-use super::db::statement::{Sql, Statement};
+use super::db::statement::{Hex, Sql, Statement, unhex};
 use super::{Store, StoreError};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;
 
 const INSERT: Sql = Sql {
-    mysql: "INSERT INTO stock_skus (sku, variant_id)
-        SELECT sku, variant_id FROM JSON_TABLE(?, '$[*]' COLUMNS (
-            sku VARCHAR(128) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PATH '$[0]',
-            variant_id BIGINT PATH '$[1]')) AS listed",
-    sqlite: "INSERT INTO stock_skus (sku, variant_id) SELECT value ->> 0, value ->> 1 FROM json_each(?)",
+    mysql: concat!("INSERT INTO stock_skus (sku, variant_id)
+        SELECT ", unhex!(utf8, "sku"), ", variant_id FROM JSON_TABLE(?, '$[*]' COLUMNS (
+            sku VARCHAR(256) CHARACTER SET ascii PATH '$[0]', variant_id BIGINT PATH '$[1]')) AS listed"),
+    sqlite: concat!("INSERT INTO stock_skus (sku, variant_id)
+        SELECT ", unhex!(sqlite, "value ->> 0"), ", value ->> 1 FROM json_each(?)"),
 };
 
 const OF_SKUS: Sql = Sql {
-    mysql: "SELECT sku, variant_id
-        FROM JSON_TABLE(?, '$[*]' COLUMNS (
-            wanted VARCHAR(128) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PATH '$[0]')) AS listed
-        STRAIGHT_JOIN stock_skus FORCE INDEX (PRIMARY) ON sku = wanted",
-    sqlite: "SELECT sku, variant_id FROM json_each(?) CROSS JOIN stock_skus ON sku = value ->> 0",
+    mysql: concat!("SELECT sku, variant_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(256) CHARACTER SET ascii PATH '$[0]')) AS listed
+        STRAIGHT_JOIN stock_skus FORCE INDEX (PRIMARY) ON sku = ", unhex!(utf8, "wanted")),
+    sqlite: concat!("SELECT sku, variant_id
+        FROM json_each(?) CROSS JOIN stock_skus ON sku = ", unhex!(sqlite, "value ->> 0")),
 };
 
 const OF_VARIANTS: Sql = Sql {
@@ -42,7 +42,7 @@ impl Store {
         if skus.is_empty() {
             return Ok(Vec::new());
         }
-        let skus = skus.iter().map(|sku| [sku.as_str()]);
+        let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
         let statement = Statement::new(&OF_SKUS, []).rows(skus);
         self.find(statement, binding).await
     }
@@ -65,7 +65,7 @@ impl Store {
 pub(super) fn insert(bindings: &[Binding]) -> Option<Statement<'static>> {
     let rows = bindings
         .iter()
-        .map(|binding| (binding.sku.as_str(), binding.variant_id.get()));
+        .map(|binding| (Hex(binding.sku.as_str()), binding.variant_id.get()));
     (!bindings.is_empty()).then(|| Statement::new(&INSERT, []).rows(rows))
 }
 

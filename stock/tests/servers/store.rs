@@ -1,6 +1,7 @@
 //! The database, below the repositories.
 
 mod backups;
+mod escapes;
 mod full_disk;
 mod migrations;
 mod read_only;

@@ -4,11 +4,14 @@
 //! (`STRAIGHT_JOIN`), by the index that is named. Otherwise they read small tables from end to end, and lock each row that
 //! they read. A `LIMIT` keeps the order of a sorted set: without it they may leave out the sorting.
 //!
+//! A text in such an array travels as [`Hex`]. MariaDB before 10.6.20, 10.11.10 and 11.4.4 does not undo the escapes of
+//! JSON in `JSON_TABLE` (MDEV-27412).
+//!
 //! Times are read and given as microseconds since 1970. SQLite's own clock has milliseconds.
 
 use std::borrow::Cow;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 /// The expression that reads a time from this column.
 macro_rules! micros {
@@ -24,7 +27,39 @@ macro_rules! micros {
     };
 }
 
-pub(in crate::store) use micros;
+/// The expression that reads a [`Hex`] from this column: an id in `ascii` or a text in `utf8` on MySQL and MariaDB, or
+/// either on `sqlite`. The column of a `JSON_TABLE` needs two characters for each byte.
+macro_rules! unhex {
+    (ascii, $column:literal) => {
+        concat!(
+            "CONVERT(UNHEX(",
+            $column,
+            ") USING ascii) COLLATE ascii_bin"
+        )
+    };
+    (utf8, $column:literal) => {
+        concat!(
+            "CONVERT(UNHEX(",
+            $column,
+            ") USING utf8mb4) COLLATE utf8mb4_bin"
+        )
+    };
+    (sqlite, $column:literal) => {
+        concat!("CAST(unhex(", $column, ") AS TEXT)")
+    };
+}
+
+pub(in crate::store) use {micros, unhex};
+
+/// A text in a set of [rows](Statement::rows), written as hexadecimal digits. The statement reads it with [`unhex`].
+#[derive(Debug, Clone, Copy)]
+pub(in crate::store) struct Hex<'a>(pub(in crate::store) &'a str);
+
+impl Serialize for Hex<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&hex::encode(self.0))
+    }
+}
 
 /// A statement in both dialects.
 #[derive(Debug, Clone, Copy)]
@@ -112,7 +147,8 @@ impl<'a> Statement<'a> {
         self
     }
 
-    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks.
+    /// Any number of rows as one value: a JSON array of arrays, which the database unpacks. A user's text must be a
+    /// [`Hex`].
     pub(in crate::store) fn rows<R: Serialize>(
         mut self,
         rows: impl IntoIterator<Item = R>,
@@ -120,6 +156,7 @@ impl<'a> Statement<'a> {
         let rows: Vec<_> = rows.into_iter().collect();
         // Numbers and texts always become JSON.
         let json = serde_json::to_string(&rows).unwrap_or_default();
+        debug_assert!(!json.contains('\\'), "a text is no `Hex`: {json}");
         self.values.push(Value::Text(Some(json.into())));
         self
     }
@@ -132,16 +169,11 @@ mod tests {
     #[test]
     fn rows_become_one_json_array() {
         const SQL: Sql = Sql::same("?");
-        let row: [Value<'_>; 4] = [
-            7.into(),
-            r#"a"b\c"#.into(),
-            None::<u64>.into(),
-            None::<&str>.into(),
-        ];
+        let row = (7, Hex(r#"a"\ü"#), None::<u64>);
         let statement = Statement::new(&SQL, []).rows([&row, &row]);
         let Value::Text(Some(json)) = &statement.values[0] else {
             panic!("{statement:?}")
         };
-        assert_eq!(json, r#"[[7,"a\"b\\c",null,null],[7,"a\"b\\c",null,null]]"#);
+        assert_eq!(json, r#"[[7,"61225cc3bc",null],[7,"61225cc3bc",null]]"#);
     }
 }

@@ -1,31 +1,31 @@
 //! Statements that write holds.
 
 use crate::domain::hold::{Expiry, Hold};
-use crate::store::db::statement::{Sql, Statement, Value};
+use crate::store::db::statement::{Hex, Sql, Statement, unhex};
 use crate::store::{StoreError, Transaction};
 
 /// Adds holds. Without `expires_in`, the time is NULL.
 const ADD_HOLDS: Sql = Sql {
-    mysql: "INSERT INTO stock_holds
+    mysql: concat!("INSERT INTO stock_holds
             (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed, expires_at)
-        SELECT order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
+        SELECT ", unhex!(ascii, "order_id"), ", stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
             UTC_TIMESTAMP(6) + INTERVAL expires_in SECOND
         FROM JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]',
-            order_id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[1]',
+            order_id VARCHAR(128) CHARACTER SET ascii PATH '$[1]',
             stock_id BIGINT PATH '$[2]', variant_id BIGINT PATH '$[3]', warehouse_id BIGINT PATH '$[4]',
             locked BIGINT PATH '$[5]', reserved BIGINT PATH '$[6]', state VARCHAR(16) PATH '$[7]',
-            keeps BIGINT PATH '$[8]', expires_in BIGINT PATH '$[9]', lapsed BIGINT PATH '$[10]')) AS n",
-    sqlite: "INSERT INTO stock_holds
+            keeps BIGINT PATH '$[8]', expires_in BIGINT PATH '$[9]', lapsed BIGINT PATH '$[10]')) AS n"),
+    sqlite: concat!("INSERT INTO stock_holds
             (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed, expires_at)
-        SELECT value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
+        SELECT ", unhex!(sqlite, "value ->> 1"), ", value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
             value ->> 10, strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 9) || ' seconds')
-        FROM json_each(?)",
+        FROM json_each(?)"),
 };
 
 /// Writes over holds.
 const WRITE_HOLDS: Sql = Sql {
     mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]',
-            order_id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin PATH '$[1]',
+            order_id VARCHAR(128) CHARACTER SET ascii PATH '$[1]',
             stock_id BIGINT PATH '$[2]', variant_id BIGINT PATH '$[3]', warehouse_id BIGINT PATH '$[4]',
             locked BIGINT PATH '$[5]', reserved BIGINT PATH '$[6]', state VARCHAR(16) PATH '$[7]',
             keeps BIGINT PATH '$[8]', expires_in BIGINT PATH '$[9]', lapsed BIGINT PATH '$[10]')) AS n
@@ -62,22 +62,22 @@ pub(in crate::store) fn write(holds: &[Hold]) -> Vec<Statement<'static>> {
 
 /// The values of a hold: also whether it keeps its end, or else in how many seconds it
 /// ends.
-fn of_hold(hold: &Hold) -> [Value<'_>; 11] {
+fn of_hold(hold: &Hold) -> impl serde::Serialize {
     let expires_in = match hold.expiry {
         Expiry::In(expires_in) => Some(expires_in.get()),
         Expiry::Never | Expiry::At(_) => None,
     };
-    [
-        hold.id.into(),
-        hold.order_id.as_str().into(),
-        hold.stock_id.into(),
-        hold.key.variant_id.get().into(),
-        hold.key.warehouse_id.get().into(),
-        hold.held.locked.into(),
-        hold.held.reserved.into(),
-        hold.state.name().into(),
-        u64::from(hold.ends_at().is_some()).into(),
-        expires_in.into(),
-        u64::from(hold.lapsed).into(),
-    ]
+    (
+        hold.id,
+        Hex(hold.order_id.as_str()),
+        hold.stock_id,
+        hold.key.variant_id.get(),
+        hold.key.warehouse_id.get(),
+        hold.held.locked,
+        hold.held.reserved,
+        hold.state.name(),
+        u8::from(hold.ends_at().is_some()),
+        expires_in,
+        u8::from(hold.lapsed),
+    )
 }

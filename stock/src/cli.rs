@@ -1,8 +1,12 @@
 //! The command `stock`.
 
+// `println!` panics on a closed pipe. See `output`.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
 mod admin;
 mod backup;
 mod command_inventory;
+mod copy;
 mod demo;
 mod export;
 mod health;
@@ -10,6 +14,7 @@ mod help;
 mod import;
 mod line_ends;
 mod logging;
+mod output;
 mod resident;
 mod serve;
 mod show;
@@ -71,6 +76,8 @@ enum Command {
     Backup(backup::Backup),
     #[command(mut_args = help::show_only_settings(&["database-url"]))]
     Restore(backup::Restore),
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    Copy(copy::CopyDatabase),
     #[command(mut_args = help::show_only_settings(resident::FLAG_PREFIXES))]
     Reconcile(resident::Reconcile),
     /// Manages records whose stock is kept in Redis (STOCK_REPOSITORY=resident).
@@ -109,6 +116,7 @@ impl Command {
             Self::Migrate(migrate) => migrate.settings.clone(),
             Self::Backup(backup) => backup.settings.clone(),
             Self::Restore(restore) => restore.settings.clone(),
+            Self::Copy(copy) => copy.settings.clone(),
             Self::Reconcile(reconcile) => reconcile.settings.clone(),
             Self::Residents(residents) => residents.settings().clone(),
             Self::Cache(cache) => cache.settings().clone(),
@@ -200,7 +208,7 @@ fn misused(error: &clap::Error) -> ! {
     if hidden == plain {
         error.exit();
     }
-    eprint!("{hidden}");
+    output::complain(hidden.trim_end());
     std::process::exit(USAGE.into())
 }
 
@@ -234,6 +242,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Migrate(_) => admin::migrate(&settings).await?,
         Command::Backup(backup) => backup.run().await?,
         Command::Restore(restore) => restore.run().await?,
+        Command::Copy(copy) => copy.run().await?,
         Command::Cache(cache) => cache.run(&settings).await?,
         Command::Locks(locks) => locks.run(&settings).await?,
         Command::Logs(logs) => logs.run(&settings).await?,

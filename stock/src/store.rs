@@ -13,6 +13,8 @@
 pub(crate) mod changes;
 mod changeset;
 pub(crate) mod conflict;
+#[cfg(feature = "service")]
+pub(crate) mod copy;
 mod creation;
 mod db;
 pub mod error;

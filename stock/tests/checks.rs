@@ -1,9 +1,11 @@
 //! Checks that run on several databases or repositories. A check panics if the product is wrong.
 //!
-//! In `database`, `feed` and `repository`, an attribute turns a check into tests. Their names end
+//! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their names end
 //! with the tier and the setup, such as `a_transfer_is_carried_out_once::servers::row_lock`. The
 //! checks in the other files take arguments, and the tests of the tiers call them.
 
+#[cfg(feature = "server-tests")]
+mod copy;
 mod database;
 #[cfg(feature = "server-tests")]
 mod feed;

@@ -8,6 +8,7 @@ use clap::{Parser, ValueEnum};
 use testkit::{RedisServer, SqlServer};
 
 use super::contender::Contender;
+use super::copy::{self, Copied};
 use super::feed;
 use super::import::{self, Imported};
 use super::plan::Plan;
@@ -73,6 +74,9 @@ struct Arguments {
     /// Measures only `stock import`, with 100,000 and 1,000,000 rows on MariaDB. A run of all scenes includes it.
     #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json"])]
     import: bool,
+    /// Measures only `stock copy`, with 100,000 and 1,000,000 log entries from SQLite to MariaDB.
+    #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json", "import"])]
+    copy: bool,
     /// Also writes all figures to this file, as JSON.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -95,6 +99,9 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     }
     if arguments.import {
         return measure_import().await;
+    }
+    if arguments.copy {
+        return measure_copy().await;
     }
     let mut sheets = Vec::new();
     let (nodes, levels) = tokio::try_join!(RedisServer::fleet(5), RedisServer::start())?;
@@ -136,6 +143,18 @@ async fn measure_import() -> anyhow::Result<()> {
         let imported = Imported::measure(&database, rows).await?;
         println!("{imported}");
         figures.push(imported);
+    }
+    println!("{}", figures[1].compared_with(&figures[0]));
+    Ok(())
+}
+
+async fn measure_copy() -> anyhow::Result<()> {
+    let mut figures = Vec::new();
+    for entries in copy::SIZES {
+        let (_server, database) = start(Engine::Mariadb).await?;
+        let copied = Copied::measure(&database, entries).await?;
+        println!("{copied}");
+        figures.push(copied);
     }
     println!("{}", figures[1].compared_with(&figures[0]));
     Ok(())

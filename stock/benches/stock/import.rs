@@ -12,13 +12,10 @@ use tokio::process::Command;
 
 use super::STOCK;
 use super::database::Database;
-use super::usage::Usage;
+use super::usage::peak_memory_until_exit;
 
 /// The sizes of the files, in rows.
 pub(super) const SIZES: [u64; 2] = [100_000, 1_000_000];
-
-/// How often the memory of the import is read.
-const SAMPLE: Duration = Duration::from_millis(20);
 
 /// The figures of one import.
 #[derive(Debug, Clone, Copy)]
@@ -44,12 +41,7 @@ impl Imported {
         command.env_clear().env("DATABASE_URL", url);
         let started = Instant::now();
         let mut import = command.stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
-        let mut peak = None;
-        while import.try_wait()?.is_none() {
-            let usage = import.id().and_then(Usage::of);
-            peak = peak.max(usage.map(|usage| usage.peak_memory));
-            tokio::time::sleep(SAMPLE).await;
-        }
+        let peak = peak_memory_until_exit(&mut import).await?;
         let time = started.elapsed();
         let said = String::from_utf8(import.wait_with_output().await?.stdout)?;
         let right = format!("\n{rows} created, 0 reset, 0 unchanged\n");

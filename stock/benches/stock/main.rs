@@ -23,6 +23,7 @@ mod child;
 mod conditional;
 mod connection;
 mod contender;
+mod copy;
 mod count;
 mod database;
 pub(crate) mod feed;
@@ -48,6 +49,7 @@ mod usage;
 
 pub(crate) use self::child::INSTANCE;
 pub(crate) use self::contender::Contender;
+pub(crate) use self::copy::Copied;
 pub(crate) use self::import::Imported;
 pub(crate) use self::instance::serve;
 pub(crate) use self::link::Link;

@@ -3,9 +3,24 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::process::Child;
 
 /// The unit of processor time in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
+
+/// How often the memory of a command is read.
+const SAMPLE: Duration = Duration::from_millis(20);
+
+/// Waits for the end of a command. Returns the most resident memory that it had, in bytes.
+pub(super) async fn peak_memory_until_exit(command: &mut Child) -> std::io::Result<Option<u64>> {
+    let mut peak = None;
+    while command.try_wait()?.is_none() {
+        let usage = command.id().and_then(Usage::of);
+        peak = peak.max(usage.map(|usage| usage.peak_memory));
+        tokio::time::sleep(SAMPLE).await;
+    }
+    Ok(peak)
+}
 
 /// What a process has used.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

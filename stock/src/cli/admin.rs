@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use redlock::Redlock;
 
 use super::help;
+use super::output::say;
 use crate::cache::{self, Cached, Warmed};
 use crate::domain::operation::StockKey;
 use crate::instance::lock_nodes;
@@ -93,9 +94,9 @@ impl Cache {
                 let (generation, removed) = cache::clear(&address)
                     .await
                     .with_context(|| address.to_string())?;
-                println!(
+                say(format_args!(
                     "{removed} records removed from the cache, generation {generation} begins"
-                );
+                ))?;
             }
             Self::Warm(Warm { records, .. }) => {
                 let records = if records.is_empty() {
@@ -108,9 +109,9 @@ impl Cache {
                     database,
                     missing,
                 } = warm(settings, &address, records).await?;
-                println!(
+                say(format_args!(
                     "{database} records loaded into {address}, {redis} were already there, {missing} do not exist"
-                );
+                ))?;
             }
         }
         Ok(())
@@ -172,13 +173,13 @@ impl Locks {
             .with_context(|| url.to_string())?;
         store.close().await;
         match nodes.len() {
-            0 => println!("in-process lock nodes adopted for {url}"),
-            1 => println!("1 lock node adopted for {url}"),
-            nodes => println!("{nodes} lock nodes adopted for {url}"),
+            0 => say(format_args!("in-process lock nodes adopted for {url}"))?,
+            1 => say(format_args!("1 lock node adopted for {url}"))?,
+            nodes => say(format_args!("{nodes} lock nodes adopted for {url}"))?,
         }
-        println!(
-            "running instances keep their old lock nodes: restart them one after another with the new list"
-        );
+        say(
+            "running instances keep their old lock nodes: restart them one after another with the new list",
+        )?;
         Ok(())
     }
 }
@@ -197,7 +198,9 @@ impl Logs {
             .await
             .with_context(|| url.to_string())?;
         store.close().await;
-        println!("{removed} log entries and {holds} closed holds removed from {url}");
+        say(format_args!(
+            "{removed} log entries and {holds} closed holds removed from {url}"
+        ))?;
         Ok(())
     }
 }
@@ -207,7 +210,7 @@ pub(crate) async fn migrate(settings: &Settings) -> anyhow::Result<()> {
     let (url, store) = open(settings).await?;
     store.migrate().await.with_context(|| url.to_string())?;
     store.close().await;
-    println!("{url} is up to date");
+    say(format_args!("{url} is up to date"))?;
     Ok(())
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 
+use super::output::say;
 use crate::settings::{Settings, SettingsError};
 use crate::store::{DatabaseUrl, backup};
 
@@ -38,7 +39,9 @@ impl Backup {
         let records = backup::write(&path, &self.file)
             .await
             .with_context(|| format!("cannot back up {database} to {file}"))?;
-        println!("{database} is backed up to {file}; records: {records}");
+        say(format_args!(
+            "{database} is backed up to {file}; records: {records}"
+        ))?;
         Ok(())
     }
 }
@@ -51,17 +54,20 @@ impl Restore {
         let restored = backup::restore(&self.file, &path)
             .await
             .with_context(|| format!("cannot restore {database} from {file}"))?;
-        println!(
+        say(format_args!(
             "{database} is restored from {file}; records: {}",
             restored.records
-        );
+        ))?;
         if let Some(replaced) = restored.replaced {
-            println!("the replaced database is kept as {}", replaced.display());
+            say(format_args!(
+                "the replaced database is kept as {}",
+                replaced.display()
+            ))?;
         }
         if self.settings.redis_host.is_some() {
-            println!(
-                "Redis still has newer records: run `stock cache clear`, or with resident, empty its database"
-            );
+            say(
+                "Redis still has newer records: run `stock cache clear`, or with resident, empty its database",
+            )?;
         }
         Ok(())
     }

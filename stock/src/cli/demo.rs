@@ -28,6 +28,7 @@ use self::report::{Report, SaleResult};
 use self::sale::Sale;
 use self::screen::Screen;
 use self::unguarded::Unguarded;
+use super::output::say;
 use super::serve::LAST_STEPS;
 use super::signals::Signals;
 use crate::instance::{Instance, Mode};
@@ -107,7 +108,7 @@ impl Demo {
         }
         stage.close().await;
         let report = report?;
-        println!("{report}");
+        say(&report)?;
         Ok(if report.is_right() {
             ExitCode::SUCCESS
         } else {

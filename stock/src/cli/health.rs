@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+use super::output::{complain, say};
 use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
@@ -46,10 +47,10 @@ impl Health {
             .with_context(|| format!("{address} does not answer within {} s", self.timeout))?
             .with_context(|| format!("{address} cannot be reached"))?;
         if is_well {
-            println!("{answer}");
+            say(answer)?;
             return Ok(ExitCode::SUCCESS);
         }
-        eprintln!("{answer}");
+        complain(answer);
         Ok(ExitCode::FAILURE)
     }
 }

@@ -7,6 +7,7 @@ use serde_json::json;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::prelude::*;
 
+use super::output::complain;
 use crate::settings::{LogFormat, Settings, SettingsError};
 
 /// Starts the log. `default` is the filter without `RUST_LOG`.
@@ -42,7 +43,7 @@ pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsEr
 /// Prints an error in the format of the log. The log's filter does not apply.
 pub(super) fn report(message: &str) {
     if !is_json() {
-        eprintln!("stock: {message}");
+        complain(format_args!("stock: {message}"));
         return;
     }
     let line = json!({
@@ -51,7 +52,7 @@ pub(super) fn report(message: &str) {
         "fields": { "message": message },
         "target": "stock",
     });
-    eprintln!("{line}");
+    complain(line);
 }
 
 /// Whether the log is JSON. This reads the flag and the variable itself, because the error may be

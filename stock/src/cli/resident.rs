@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 
 use super::help;
+use super::output::say;
 use crate::domain::levels::StockLevels;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -89,12 +90,14 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
         disagree,
         refused,
     } = comparison?;
-    println!("{agree} resident records agree, {disagree} do not");
+    say(format_args!(
+        "{agree} resident records agree, {disagree} do not"
+    ))?;
     if refused > 0 {
-        println!(
+        say(format_args!(
             "{refused} accepted orders were refused by the database. Settle them with the customers, then delete the \
              stream: redis-cli DEL product_stock:resident:refused"
-        );
+        ))?;
     }
     Ok(if disagree == 0 && refused == 0 {
         ExitCode::SUCCESS
@@ -125,7 +128,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
             comparison.agree += 1;
         } else {
             comparison.disagree += 1;
-            println!("{}: {}", both.key, difference(&both));
+            say(format_args!("{}: {}", both.key, difference(&both)))?;
         }
     }
     comparison.refused = print_refused(resident).await?;
@@ -134,7 +137,10 @@ async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
 
 async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
     for record in all_residents(instance).await? {
-        println!("{}: version {} is written", record.key, record.version);
+        say(format_args!(
+            "{}: version {} is written",
+            record.key, record.version
+        ))?;
     }
     Ok(match print_refused(resident(instance)?).await? {
         0 => ExitCode::SUCCESS,
@@ -146,10 +152,10 @@ async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
 async fn print_refused(resident: &Resident) -> anyhow::Result<usize> {
     let refused = resident.refused().await?;
     for order in &refused {
-        println!(
+        say(format_args!(
             "refused: request {}, {}: {}",
             order.request_id, order.order, order.reason
-        );
+        ))?;
     }
     Ok(refused.len())
 }
@@ -198,7 +204,7 @@ async fn release(instance: &Instance, named: &[StockKey], force: bool) -> anyhow
         let was_resident = resident.release(key).await;
         released += u64::from(was_resident.with_context(|| key.to_string())?);
     }
-    println!("{released} records released");
+    say(format_args!("{released} records released"))?;
     Ok(ExitCode::SUCCESS)
 }
 

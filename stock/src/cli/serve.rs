@@ -1,12 +1,12 @@
 //! `stock serve`: runs the instance over HTTP until a signal ends it.
 
-use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 
+use super::output::say;
 use super::signals::Signals;
 use crate::instance::{Instance, Mode};
 use crate::metrics;
@@ -49,12 +49,9 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     let service = listener.open(instance.clone(), Mode::Service);
     let url = service.url();
     let database = instance.store().url();
-    // One write, because a script may close the pipe after the first line.
-    let lines = format!(
-        "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}\n"
-    );
-    std::io::stdout().write_all(lines.as_bytes())?;
-    std::io::stdout().flush()?;
+    say(format_args!(
+        "listening on {url}\ncontrol room: {url}/\nAPI: {url}/docs\ndatabase: {database}"
+    ))?;
     tracing::info!(url, %database, "listening");
     let is_terminated = signals.next().await;
     tracing::info!("shutting down");

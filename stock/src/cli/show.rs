@@ -5,6 +5,7 @@ use comfy_table::Table;
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use serde_json::json;
 
+use super::output::say;
 use crate::settings::{Shown, shown};
 
 /// Prints the settings. Secrets are masked.
@@ -15,11 +16,7 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
             let Shown { variable, flag, value, source } = shown;
             json!({ "name": variable, "flag": flag, "value": value, "source": source, "from": origin(shown) })
         });
-        println!(
-            "{}",
-            serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?
-        );
-        return Ok(());
+        return say(serde_json::to_string_pretty(&settings.collect::<Vec<_>>())?);
     }
     let mut table = Table::new();
     table
@@ -29,8 +26,7 @@ pub(crate) fn show(matches: &ArgMatches, as_json: bool) -> anyhow::Result<()> {
         let value = shown.value.clone().unwrap_or_else(|| "-".to_owned());
         table.add_row([shown.variable.clone(), value, origin(shown)]);
     }
-    println!("{table}");
-    Ok(())
+    say(table)
 }
 
 /// The source of a value: `flag --bind`, `env STOCK_BIND`, or `default`.

@@ -1,12 +1,16 @@
 //! Brings the tables up to date, and checks that this version can work with them.
 
 use metrics::gauge;
+use sqlx::migrate::MigrateError;
 
 use super::db::pool::Pool;
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::db::{migrations, mysql, sqlite};
 use super::{Store, StoreError};
+
+/// The number of the row among the migrations that marks an unfinished `stock copy`.
+pub(super) const COPY_MARK: u64 = 0;
 
 /// Changes nothing. A server that refuses writes refuses this one too.
 const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
@@ -29,7 +33,9 @@ impl Store {
         let first = match self.check_migrations().await {
             // A newer version has migrated, and may still be at it.
             Ok(true) => return Ok(()),
-            Err(error @ StoreError::NewerSchema { .. }) => return Err(error),
+            Err(error @ (StoreError::NewerSchema { .. } | StoreError::Migration(_))) => {
+                return Err(error);
+            }
             Err(StoreError::OlderSchema { missing }) => Some(missing),
             Err(_) => Some(1),
             Ok(false) => None,
@@ -57,6 +63,10 @@ impl Store {
 
     async fn check_migrations(&self) -> Result<bool, StoreError> {
         let found = self.find(Statement::new(&MIGRATIONS, []), begun).await?;
+        if found.iter().any(|it| it.version == COPY_MARK) {
+            let reason = "a `stock copy` into it is unfinished; run that command again";
+            return Err(MigrateError::Source(reason.into()).into());
+        }
         let migrator = match &self.writers {
             Pool::MySql(..) => &migrations::MYSQL,
             Pool::Sqlite(_) => &migrations::SQLITE,

@@ -1,5 +1,6 @@
 //! The program `stock` as a process.
 
+mod closed_output;
 mod commands;
 mod demo;
 mod files;

@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::support::backends::Backend;
 use crate::support::program::STOCK;
-use program::{Contender, INSTANCE, Imported, Plan, Scene};
+use program::{Contender, Copied, INSTANCE, Imported, Plan, Scene};
 
 #[path = "../../benches/stock/main.rs"]
 pub(crate) mod program;
@@ -285,4 +285,17 @@ async fn the_import_is_measured_with_its_rate_and_its_memory() {
     );
     let records = backend.by_hand("SELECT COUNT(*) FROM product_stocks").await;
     assert_eq!(records, [Some(1_500)]);
+}
+
+#[tokio::test]
+async fn the_copy_is_measured_with_its_rate_and_its_memory() {
+    let backend = Backend::mariadb().await;
+    let copied = Copied::measure(&backend.url, 2_500).await.unwrap();
+    let line = copied.to_string();
+    assert!(
+        line.contains("2500 log entries in") && line.contains("peak memory"),
+        "{line}"
+    );
+    let holds = backend.by_hand("SELECT COUNT(*) FROM stock_holds").await;
+    assert_eq!(holds, [Some(625)]);
 }

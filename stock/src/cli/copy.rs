@@ -1,0 +1,101 @@
+//! `stock copy`: moves a shop from SQLite to a server.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::output::say;
+use crate::failpoint;
+use crate::settings::{Settings, SettingsError};
+use crate::store::copy::{self, Progress};
+use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
+
+/// Copies a SQLite database into the empty MySQL or MariaDB database of DATABASE_URL. Stop all instances first.
+///
+/// Copies records, SKUs, orders and the log with its request ids, and then compares both sides. Fails if the source changes
+/// meanwhile. No instance starts on an unfinished copy: run the command again.
+#[derive(Debug, Args)]
+pub(crate) struct CopyDatabase {
+    /// The database to copy, such as sqlite:stock.db.
+    #[arg(long, value_name = "URL")]
+    from: String,
+    #[command(flatten)]
+    pub(crate) settings: Settings,
+}
+
+impl CopyDatabase {
+    pub(crate) async fn run(&self) -> anyhow::Result<()> {
+        failpoint::plant();
+        let file = self.source()?;
+        let url = self.target()?;
+        let store = store::open(&url).await;
+        let store = store.with_context(|| format!("{url} cannot be opened"))?;
+        let style = ProgressStyle::with_template("{msg:9} {wide_bar} {percent:>3} %, {eta} left")?;
+        let bar = ProgressBar::no_length().with_style(style);
+        let copied = copy::copy(&file, &store, &mut |progress| show(progress, &bar)).await;
+        bar.finish_and_clear();
+        let file = file.display();
+        let rows = copied.with_context(|| format!("cannot copy {file} to {url}"))?;
+        store.close().await;
+        say(format_args!(
+            "{file} is copied to {url}; all {rows} rows are equal\n\
+             start the instances on the copy, and do not serve {file} again"
+        ))
+    }
+
+    fn source(&self) -> Result<PathBuf, SettingsError> {
+        let expected = "expected a SQLite database, such as sqlite:stock.db";
+        match self.from.parse() {
+            Ok(DatabaseUrl::Sqlite(file)) => Ok(file.path),
+            Ok(server @ DatabaseUrl::MySql(_)) => {
+                let reason = format!("{expected}; copy a server with `mysqldump`");
+                Err(SettingsError::new("--from", server, reason))
+            }
+            Err(InvalidDatabaseUrl { shown, reason, .. }) => {
+                let reason = format!("{reason}; {expected}");
+                Err(SettingsError::new("--from", shown, reason))
+            }
+        }
+    }
+
+    fn target(&self) -> Result<DatabaseUrl, SettingsError> {
+        match self.settings.database()? {
+            file @ DatabaseUrl::Sqlite(_) => {
+                let reason = "expected the empty MySQL or MariaDB database to copy into; \
+                              `stock backup` copies to a file";
+                Err(SettingsError::new("DATABASE_URL", file, reason))
+            }
+            server @ DatabaseUrl::MySql(_) => Ok(server),
+        }
+    }
+}
+
+/// The bar is hidden unless standard error is a terminal.
+fn show(progress: Progress<'_>, bar: &ProgressBar) {
+    let begin = |step: &'static str, rows: u64| {
+        bar.set_length(rows);
+        bar.set_message(step);
+        bar.reset();
+    };
+    let line = match progress {
+        Progress::Advanced { rows } => return bar.inc(rows),
+        Progress::Clearing => "deleting the rows of an unfinished copy".to_owned(),
+        Progress::Copying { rows } => {
+            begin("copying", rows);
+            format!("copying {rows} rows")
+        }
+        Progress::Copied { table, rows } => format!("{table}: {rows}"),
+        Progress::Comparing { rows } => {
+            begin("comparing", rows);
+            "comparing both sides".to_owned()
+        }
+    };
+    // The copy goes on without its output. The last line reports the failure.
+    let _ = bar.suspend(|| say(line));
+    // A test lets the copy go on with each line of input.
+    if failpoint::planted("copy-paused") {
+        let _ = std::io::stdin().read_line(&mut String::new());
+    }
+}

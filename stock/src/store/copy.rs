@@ -1,0 +1,133 @@
+//! Copies a SQLite file into an empty database on MySQL or MariaDB.
+//!
+//! Rows keep their numbers, so request ids, holds and cursors of the feed keep their meaning. A mark in the target stops
+//! every instance from starting there, until both sides were compared.
+
+mod feed;
+mod rows;
+mod source;
+mod tables;
+mod target;
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use futures_util::TryStreamExt as _;
+
+use self::rows::Digest;
+use self::source::Source;
+use self::tables::Table;
+use self::target::Target;
+use super::Store;
+
+/// How many rows are written, read or deleted at once.
+const BATCH: usize = 1_000;
+
+/// What a copy reports while it runs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Progress<'a> {
+    /// The rows of an earlier, unfinished copy are being deleted.
+    Clearing,
+    /// So many rows are about to be copied.
+    Copying { rows: u64 },
+    /// So many rows are about to be compared.
+    Comparing { rows: u64 },
+    /// So many more rows were copied or compared.
+    Advanced { rows: u64 },
+    /// A whole table was copied.
+    Copied { table: &'a str, rows: u64 },
+}
+
+/// Copies the file into `store`, which must be on a server. Returns the number of rows.
+pub(crate) async fn copy(
+    file: &Path,
+    store: &Store,
+    report: &mut impl FnMut(Progress<'_>),
+) -> anyhow::Result<u64> {
+    let tables = tables::copied().await?;
+    let mut source = Source::open(file).await?;
+    let target = Target::new(store);
+    if target.take_over().await? {
+        report(Progress::Clearing);
+        target.undo(&tables).await?;
+    }
+    target.begin(&tables).await?;
+    let copied = fill(&tables, &mut source, &target, report).await;
+    let rows = copied.context("the copy is unfinished, and cannot be served")?;
+    target.finish().await?;
+    Ok(rows)
+}
+
+/// Does all work on a target that has its mark.
+async fn fill(
+    tables: &[Table],
+    source: &mut Source,
+    target: &Target<'_>,
+    report: &mut impl FnMut(Progress<'_>),
+) -> anyhow::Result<u64> {
+    let rows = source.count(tables).await?;
+    report(Progress::Copying { rows });
+    let mut digests = Vec::new();
+    for table in tables {
+        let copied = copy_table(table, source, target, report).await;
+        digests.push(copied.with_context(|| table.name.clone())?);
+    }
+    feed::carry_over(source, target).await?;
+    report(Progress::Comparing { rows });
+    for (table, written) in tables.iter().zip(digests) {
+        let compared = compare_table(table, written, target, report).await;
+        compared.with_context(|| table.name.clone())?;
+    }
+    source.watch.ensure_unchanged().await?;
+    Ok(rows)
+}
+
+async fn copy_table(
+    table: &Table,
+    source: &mut Source,
+    target: &Target<'_>,
+    report: &mut impl FnMut(Progress<'_>),
+) -> anyhow::Result<Digest> {
+    let last_number = source.last_number(&table.name).await?;
+    let mut digest = Digest::default();
+    let mut batches = source::batches(&mut source.reader, table);
+    while let Some(batch) = batches.try_next().await? {
+        source.watch.ensure_unchanged().await?;
+        target.insert(table, &batch).await?;
+        digest.add(&batch);
+        let rows = batch.len() as u64;
+        report(Progress::Advanced { rows });
+    }
+    if last_number > 0 {
+        target.number_after(table, last_number).await?;
+    }
+    report(Progress::Copied {
+        table: &table.name,
+        rows: digest.rows,
+    });
+    Ok(digest)
+}
+
+/// Reads a table back, and fails unless it has exactly the rows that the source had.
+async fn compare_table(
+    table: &Table,
+    written: Digest,
+    target: &Target<'_>,
+    report: &mut impl FnMut(Progress<'_>),
+) -> anyhow::Result<()> {
+    let mut found = Digest::default();
+    let mut batch = target.rows_after(table, None).await?;
+    while let Some(last) = batch.last() {
+        found.add(&batch);
+        let rows = batch.len() as u64;
+        report(Progress::Advanced { rows });
+        batch = target.rows_after(table, Some(last)).await?;
+    }
+    ensure!(
+        found == written,
+        "the {} rows of the target differ from the {} rows of the source; stop all programs that write to the target",
+        found.rows,
+        written.rows
+    );
+    Ok(())
+}

@@ -1,0 +1,125 @@
+//! The SQLite file that is copied. It is only read.
+
+use std::path::Path;
+
+use anyhow::{bail, ensure};
+use futures_util::stream::{Stream, StreamExt as _};
+use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
+use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _};
+
+use super::BATCH;
+use super::rows::Cells;
+use super::tables::Table;
+use crate::store::StoreError;
+use crate::store::db::migrations;
+use crate::store::db::row::Row;
+
+const MIGRATIONS: &str = "SELECT COALESCE(MAX(version), 0) FROM _sqlx_migrations";
+
+const LAST_NUMBER: &str = "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = ?), 0)";
+
+/// Changes with each commit of another connection.
+const DATA_VERSION: &str = "PRAGMA data_version";
+
+#[derive(Debug)]
+pub(super) struct Source {
+    pub(super) reader: SqliteConnection,
+    pub(super) watch: Watch,
+}
+
+/// Notices changes of the file. It has its own connection, because an open read sees none.
+#[derive(Debug)]
+pub(super) struct Watch {
+    connection: SqliteConnection,
+    first_version: i64,
+}
+
+impl Source {
+    /// Fails unless the file has exactly the tables of this version.
+    pub(super) async fn open(file: &Path) -> anyhow::Result<Self> {
+        ensure!(file.is_file(), "there is no file {}", file.display());
+        // The driver's thread fills the buffer while the server writes the previous batch.
+        let options = SqliteConnectOptions::new()
+            .filename(file)
+            .read_only(true)
+            .row_buffer_size(BATCH);
+        let mut connection = options.connect().await?;
+        let first_version = sqlx::query_scalar(DATA_VERSION);
+        let first_version = first_version.fetch_one(&mut connection).await?;
+        let mut reader = options.connect().await?;
+        check_schema(&mut reader, file).await?;
+        let watch = Watch {
+            connection,
+            first_version,
+        };
+        Ok(Self { reader, watch })
+    }
+
+    /// The number of rows in these tables.
+    pub(super) async fn count(&mut self, tables: &[Table]) -> anyhow::Result<u64> {
+        let mut rows = 0;
+        for table in tables {
+            let count = format!("SELECT COUNT(*) FROM `{}`", table.name);
+            rows += self.number(&count).await?;
+        }
+        Ok(rows)
+    }
+
+    /// The largest number that a table has given to a row, which may be deleted by now. 0 if it numbers no rows.
+    pub(super) async fn last_number(&mut self, table: &str) -> anyhow::Result<u64> {
+        let number = sqlx::query_scalar(LAST_NUMBER).bind(table);
+        Ok(number.fetch_one(&mut self.reader).await?)
+    }
+
+    /// The one number that a text finds.
+    pub(super) async fn number(&mut self, text: &str) -> anyhow::Result<u64> {
+        let number = sqlx::query_scalar(AssertSqlSafe(text));
+        Ok(number.fetch_one(&mut self.reader).await?)
+    }
+}
+
+impl Watch {
+    /// Fails if the file was changed since it was opened.
+    pub(super) async fn ensure_unchanged(&mut self) -> anyhow::Result<()> {
+        let version = sqlx::query_scalar(DATA_VERSION);
+        let version: i64 = version.fetch_one(&mut self.connection).await?;
+        ensure!(
+            version == self.first_version,
+            "the source has changed meanwhile; stop all instances on it, and run `stock copy` again"
+        );
+        Ok(())
+    }
+}
+
+/// All rows of a table, as of one moment.
+pub(super) fn batches<'a>(
+    reader: &'a mut SqliteConnection,
+    table: &'a Table,
+) -> impl Stream<Item = Result<Vec<Cells>, StoreError>> + Unpin + 'a {
+    let rows = reader.fetch(AssertSqlSafe(table.select_in_file()));
+    let rows = rows.map(|row| table.cells(&Row::Sqlite(row?)));
+    rows.chunks(BATCH).map(|rows| rows.into_iter().collect())
+}
+
+async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Result<()> {
+    let found = sqlx::query_scalar(MIGRATIONS).fetch_one(reader).await;
+    let found: u64 = match found.map_err(StoreError::from) {
+        Err(StoreError::MissingTable(_)) => {
+            bail!(
+                "the source has no tables of stock; a plain copy of a database in use can be empty"
+            )
+        }
+        found => found?,
+    };
+    let known = migrations::SQLITE.iter().count() as u64;
+    ensure!(
+        found >= known,
+        "the source has the tables of an older version; first run `stock migrate --database-url sqlite:{}`",
+        file.display()
+    );
+    ensure!(
+        found == known,
+        "the source was migrated by a newer version of stock; copy it with that version"
+    );
+    Ok(())
+}

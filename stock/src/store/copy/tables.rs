@@ -1,0 +1,170 @@
+//! The tables that are copied, and their statements. Both are derived from the migrations, so that no column is left out.
+
+use anyhow::{bail, ensure};
+use sqlx::sqlite::SqliteConnection;
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
+
+use super::BATCH;
+use super::rows::{Cell, Cells};
+use crate::store::StoreError;
+use crate::store::db::migrations;
+use crate::store::db::row::Row;
+use crate::store::db::statement::{Sql, Statement, Value};
+
+/// The tables that describe a deployment, and not its stock. The instances on the target write their own.
+const NOT_COPIED: [&str; 3] = ["stock_feed", "stock_instances", "stock_lock_nodes"];
+
+const TABLES: &str =
+    "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite%' ORDER BY name";
+
+/// The columns of the primary key come first, in the order of the key.
+const COLUMNS: &str =
+    "SELECT name, type, pk > 0 FROM pragma_table_info(?) ORDER BY pk = 0, pk, cid";
+
+/// A table, with the statements for the target.
+#[derive(Debug)]
+pub(super) struct Table {
+    pub(super) name: String,
+    columns: Vec<Column>,
+    insert: &'static Sql,
+    first_page: &'static Sql,
+    next_page: &'static Sql,
+}
+
+#[derive(Debug)]
+struct Column {
+    name: String,
+    kind: Kind,
+    is_key: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Number,
+    Text,
+    /// Its name ends with `_at`. Both sides are read as texts with six digits after the seconds.
+    Time,
+}
+
+/// The tables to copy, as the migrations create them in memory.
+pub(super) async fn copied() -> anyhow::Result<Vec<Table>> {
+    let mut model = SqliteConnection::connect("sqlite::memory:").await?;
+    for migration in migrations::SQLITE.iter() {
+        model.execute(AssertSqlSafe(migration.sql.as_str())).await?;
+    }
+    let mut names: Vec<String> = sqlx::query_scalar(TABLES).fetch_all(&mut model).await?;
+    names.retain(|name| !NOT_COPIED.contains(&name.as_str()));
+    let mut tables = Vec::new();
+    for name in names {
+        let columns = sqlx::query_as(COLUMNS).bind(&name);
+        let columns = columns.fetch_all(&mut model).await?;
+        let columns = columns.into_iter().map(Column::new);
+        tables.push(Table::new(name, columns.collect::<Result<_, _>>()?)?);
+    }
+    model.close().await?;
+    Ok(tables)
+}
+
+/// Keeps a text for the rest of the process, which makes one copy. It has a few for each table.
+pub(super) fn kept(text: String) -> &'static Sql {
+    Box::leak(Box::new(Sql::same(text.leak())))
+}
+
+impl Table {
+    fn new(name: String, columns: Vec<Column>) -> anyhow::Result<Self> {
+        let key = columns.iter().filter(|column| column.is_key);
+        let key: Vec<_> = key.map(|column| format!("t.`{}`", column.name)).collect();
+        ensure!(!key.is_empty(), "{name} has no primary key");
+        let names = list(&columns, |column| format!("`{}`", column.name));
+        let read = list(&columns, Column::on_server);
+        let select = format!("SELECT {read} FROM `{name}` AS t");
+        let page = format!("ORDER BY {} LIMIT {BATCH}", key.join(", "));
+        Ok(Self {
+            insert: kept(format!("INSERT INTO `{name}` ({names}) VALUES ?")),
+            first_page: kept(format!("{select} {page}")),
+            next_page: kept(format!("{select} WHERE {} {page}", is_after(&key))),
+            name,
+            columns,
+        })
+    }
+
+    /// The text that reads all rows of the source.
+    pub(super) fn select_in_file(&self) -> String {
+        let read = list(&self.columns, Column::in_file);
+        format!("SELECT {read} FROM `{}` AS t", self.name)
+    }
+
+    pub(super) fn insert<'a>(&self, rows: &'a [Cells]) -> Statement<'a> {
+        let rows = rows.iter().map(|row| row.iter().map(Cell::value).collect());
+        Statement::new(self.insert, [Value::Tuples(rows.collect())])
+    }
+
+    /// The statement that reads the target's next rows after this one, or its first rows.
+    pub(super) fn page<'a>(&self, after: Option<&'a Cells>) -> Statement<'a> {
+        let Some(row) = after else {
+            return Statement::new(self.first_page, []);
+        };
+        let key_length = self.columns.iter().filter(|column| column.is_key).count();
+        let prefixes = (1..=key_length).flat_map(|length| &row[..length]);
+        Statement::new(self.next_page, prefixes.map(Cell::value))
+    }
+
+    /// The values of a row of either side.
+    pub(super) fn cells(&self, row: &Row) -> Result<Cells, StoreError> {
+        let cell = |column: &Column| {
+            Ok(match column.kind {
+                Kind::Number => Cell::Number(row.optional(&column.name)?),
+                Kind::Text | Kind::Time => Cell::Text(row.text(&column.name)?),
+            })
+        };
+        self.columns.iter().map(cell).collect()
+    }
+}
+
+impl Column {
+    fn new((name, declared, is_key): (String, String, bool)) -> anyhow::Result<Self> {
+        let kind = match declared.as_str() {
+            "INTEGER" => Kind::Number,
+            "TEXT" if name.ends_with("_at") => Kind::Time,
+            "TEXT" => Kind::Text,
+            _ => bail!("the column {name} is {declared}; expected INTEGER or TEXT"),
+        };
+        Ok(Self { name, kind, is_key })
+    }
+
+    fn in_file(&self) -> String {
+        let name = &self.name;
+        match self.kind {
+            Kind::Number | Kind::Text => format!("t.`{name}` AS `{name}`"),
+            Kind::Time => format!(
+                "substr(t.`{name}`, 1, 19) || '.' || substr(substr(t.`{name}`, 21) || '000000', 1, 6) AS `{name}`"
+            ),
+        }
+    }
+
+    fn on_server(&self) -> String {
+        let name = &self.name;
+        match self.kind {
+            Kind::Number => format!("CAST(t.`{name}` AS SIGNED) AS `{name}`"),
+            Kind::Text => format!("CAST(t.`{name}` AS CHAR) AS `{name}`"),
+            Kind::Time => {
+                format!("DATE_FORMAT(t.`{name}`, '%Y-%m-%d %H:%i:%s.%f') AS `{name}`")
+            }
+        }
+    }
+}
+
+fn list(columns: &[Column], text: impl Fn(&Column) -> String) -> String {
+    columns.iter().map(text).collect::<Vec<_>>().join(", ")
+}
+
+/// The condition `(a, b) > (?, ?)`, written as `a > ? OR a = ? AND b > ?`. MariaDB uses an index only for this form.
+fn is_after(key: &[String]) -> String {
+    let mut equal = String::new();
+    let mut cases = Vec::new();
+    for column in key {
+        cases.push(format!("{equal}{column} > ?"));
+        equal = format!("{equal}{column} = ? AND ");
+    }
+    cases.join(" OR ")
+}

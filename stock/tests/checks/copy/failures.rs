@@ -1,0 +1,132 @@
+//! A copy that fails cannot be served, can be run again, and harms no other data.
+
+use std::time::Duration;
+
+use macro_rules_attribute::apply;
+use testkit::SqlDatabase;
+
+use super::into_every_server;
+use super::shop::{Shop, assert_fails, column, place, stop};
+use crate::support::command::{Program, run};
+
+async fn assert_cannot_be_served(shop: &Shop, target: &SqlDatabase) {
+    let url = target.url();
+    let variables = [("DATABASE_URL", &*url), ("STOCK_BIND", "127.0.0.1:0")];
+    for command in [&["serve"][..], &["serve", "--no-migrate"], &["export"]] {
+        let started = run(&shop.0, command, &variables);
+        let refused = tokio::time::timeout(Duration::from_secs(30), started).await;
+        assert_fails(&refused.unwrap(), "`stock copy` into it is unfinished");
+    }
+}
+
+#[apply(into_every_server)]
+async fn a_copy_that_was_cut_off_cannot_be_served_and_can_be_run_again(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    for moment in ["product_stocks:", "comparing"] {
+        let mut copy = shop.copy_until(&target, moment).await;
+        copy.kill().await.unwrap();
+        assert_cannot_be_served(&shop, &target).await;
+    }
+    let said = shop.copy(&target).await;
+    assert!(said.starts_with("deleting the rows"), "{said}");
+    place(&shop.serve(&target).await.client, "new").await;
+}
+
+#[apply(into_every_server)]
+async fn a_copy_fails_if_the_source_changes(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    for (order, moment) in [("early", "product_stock_logs:"), ("late", "comparing")] {
+        let copy = shop.copy_until(&target, moment).await;
+        let old = Program::start(&shop.0, &[]).await;
+        place(&old.client, order).await;
+        stop(old).await;
+        let output = copy.wait_with_output().await.unwrap();
+        assert_fails(&output, "the source has changed");
+        assert_cannot_be_served(&shop, &target).await;
+    }
+    shop.copy(&target).await;
+    let locked = "SELECT DISTINCT locked_stock FROM product_stocks";
+    assert_eq!(column(&target, locked).await, ["4"]);
+}
+
+#[apply(into_every_server)]
+async fn a_copy_fails_if_one_value_of_the_target_differs(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    let copy = shop.copy_until(&target, "comparing").await;
+    let change = "UPDATE stock_skus SET sku = 'Tee-m' WHERE sku = 'tee-m'";
+    target.query(change).await.unwrap();
+    let output = copy.wait_with_output().await.unwrap();
+    assert_fails(&output, "stock_skus: the 8 rows of the target differ");
+    assert_cannot_be_served(&shop, &target).await;
+}
+
+#[apply(into_every_server)]
+async fn a_target_with_records_is_refused_and_one_without_is_not(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    let empty = shop.serve(&target).await;
+    empty.client.get("/v1/changes").await.ok();
+    stop(empty).await;
+    shop.copy(&target).await;
+
+    let new = shop.serve(&target).await;
+    place(&new.client, "new").await;
+    stop(new).await;
+    assert_fails(&shop.try_copy(&target).await, "the target is not empty");
+    let retry = place(&shop.serve(&target).await.client, "new").await;
+    assert_eq!(retry["replayed"], true);
+}
+
+#[apply(into_every_server)]
+async fn a_copy_that_was_taken_over_writes_nothing_more(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    let cut_off = shop.copy_until(&target, "comparing").await.kill().await;
+    cut_off.unwrap();
+    let slow = shop.copy_until(&target, "deleting the rows").await;
+    shop.copy(&target).await;
+    let output = slow.wait_with_output().await.unwrap();
+    assert_fails(&output, "another `stock copy`");
+    let entries = "SELECT COUNT(*) FROM product_stock_logs";
+    assert_eq!(column(&target, entries).await, ["8"]);
+}
+
+mod servers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_source_that_cannot_be_copied_is_named_and_the_target_stays_empty() {
+        let target = SqlDatabase::shared().await.unwrap();
+        let shop = Shop::closed().await;
+        for (change, words) in [
+            (
+                "UPDATE _sqlx_migrations SET version = 999 WHERE version = 7",
+                "a newer version",
+            ),
+            (
+                "DELETE FROM _sqlx_migrations WHERE version > 5",
+                "first run `stock migrate --database-url sqlite:stock.db`",
+            ),
+            ("DROP TABLE _sqlx_migrations", "no tables of stock"),
+        ] {
+            shop.by_hand(change).await;
+            assert_fails(&shop.try_copy(&target).await, words);
+        }
+        std::fs::remove_file(shop.0.path().join("stock.db")).unwrap();
+        assert_fails(&shop.try_copy(&target).await, "there is no file stock.db");
+        assert_eq!(column(&target, "SHOW TABLES").await, [""; 0]);
+    }
+
+    #[tokio::test]
+    async fn a_copy_goes_only_from_a_file_to_a_server() {
+        let folder = tempfile::TempDir::new().unwrap();
+        for (from, words) in [
+            ("sqlite:old.db", "DATABASE_URL: `sqlite:stock.db`"),
+            ("old.db", "such as sqlite:stock.db"),
+            ("mysql://stock:secret@db/stock", "mysqldump"),
+        ] {
+            let output = run(&folder, &["copy", "--from", from], &[]).await;
+            let said = String::from_utf8_lossy(&output.stderr);
+            assert_eq!(output.status.code(), Some(2), "{said}");
+            assert!(said.contains(words) && !said.contains("secret"), "{said}");
+        }
+    }
+}

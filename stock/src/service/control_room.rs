@@ -3,6 +3,7 @@
 //! One task checks the nodes for all open pages, and keeps only the latest results.
 
 pub(super) mod nodes;
+mod present;
 mod requests;
 mod snapshot;
 
@@ -16,12 +17,13 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use self::nodes::NodeChecks;
+use self::present::PresentRecords;
 pub use self::requests::Requests;
 pub(super) use self::snapshot::Snapshot;
 use self::snapshot::{Batches, Cache, Lease, Operations, Writer};
-use super::record::Record;
 use crate::forwarding::Forwarding;
 use crate::instance::{Instance, LocalNode, Mode};
+use crate::inventory::Inventory;
 use crate::metrics::Figures;
 use crate::repository::Level;
 use crate::settings::RepositoryKind;
@@ -52,6 +54,7 @@ pub(super) struct ControlRoom {
     pub(super) demo: watch::Sender<Value>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
+    records: Arc<PresentRecords>,
     instance: Arc<Instance>,
 }
 
@@ -88,7 +91,16 @@ impl ControlRoom {
             snapshots,
             demo,
             requests,
+            records: Arc::default(),
             instance,
+        }
+    }
+
+    /// Adds the records to a snapshot, for a client.
+    pub(super) async fn complete(&self, snapshot: &Snapshot, inventory: &Inventory) -> Snapshot {
+        Snapshot {
+            records: self.records.of(&snapshot.busiest, inventory).await,
+            ..snapshot.clone()
         }
     }
 
@@ -170,12 +182,8 @@ impl Observer {
             demo,
             cache: self.cache(),
             batches: self.batches(),
-            records: self
-                .requests
-                .busiest(SHOWN)
-                .into_iter()
-                .map(Record::from)
-                .collect(),
+            records: Vec::new(),
+            busiest: self.requests.busiest(SHOWN),
         }
     }
 

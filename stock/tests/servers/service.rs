@@ -1,5 +1,6 @@
 //! The service over real HTTP.
 
+mod control_room;
 pub(crate) mod health;
 mod instances;
 mod timeouts;

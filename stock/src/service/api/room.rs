@@ -3,7 +3,6 @@
 //! NOTE: an `operation_id` must not change, because generated clients name their methods after it.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -32,8 +31,9 @@ pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
 /// Get what the control room shows
 #[utoipa::path(get, path = "/v1/room", operation_id = "look", tag = "room",
     responses((status = 200, description = "The state of this instance, at most a second old", body = Snapshot)))]
-async fn read_room(State(app): State<App>) -> Json<Arc<Snapshot>> {
-    Json(app.room.snapshots.borrow().clone())
+async fn read_room(State(app): State<App>) -> Json<Snapshot> {
+    let snapshot = app.room.snapshots.borrow().clone();
+    Json(app.room.complete(&snapshot, &app.inventory).await)
 }
 
 /// Get what the control room shows, once a second
@@ -46,9 +46,8 @@ async fn watch(
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Problem> {
     let permit = app.watch()?;
     let snapshots = app.room.snapshots.clone();
-    let closing = app.closing.clone();
     let events = stream::unfold((snapshots, true), move |(mut snapshots, is_first)| {
-        let closing = closing.clone();
+        let app = app.clone();
         let _ = &permit;
         async move {
             if !is_first {
@@ -56,12 +55,13 @@ async fn watch(
                     // The last snapshot is sent, too.
                     biased;
                     changed = snapshots.changed() => changed.ok()?,
-                    () = closing.cancelled() => return None,
+                    () = app.closing.cancelled() => return None,
                 }
             }
             let snapshot = snapshots.borrow_and_update().clone();
+            let snapshot = app.room.complete(&snapshot, &app.inventory).await;
             // Numbers and texts can always be serialised.
-            let event = Event::default().event("room").json_data(&*snapshot).ok()?;
+            let event = Event::default().event("room").json_data(snapshot).ok()?;
             Some((Ok(event), (snapshots, false)))
         }
     });

@@ -8,7 +8,7 @@ use metrics::{Counter, Histogram, counter, histogram};
 
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::domain::unit_of_work::Answer;
 use crate::inventory::ErrorKind;
 use crate::repository::RepositoryError;
 
@@ -52,16 +52,7 @@ impl Requests {
         self.seconds.record(took.as_secs_f64());
         let outcome = match answer {
             Ok(_) => &self.done,
-            Err(ErrorKind::Repository(
-                RepositoryError::Rejected(
-                    Rejection::Refused { .. }
-                    | Rejection::NotFound { .. }
-                    | Rejection::NothingHeld { .. }
-                    | Rejection::OrderTooLarge { .. },
-                )
-                | RepositoryError::Invalid(_),
-            )) => &self.refused,
-            Err(ErrorKind::Repository(_)) => &self.failed,
+            Err(ErrorKind::Repository(error)) if error.code().status() >= 500 => &self.failed,
             Err(_) => &self.refused,
         };
         outcome.increment(1);

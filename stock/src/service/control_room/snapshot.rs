@@ -5,10 +5,11 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::nodes::Node;
+use crate::domain::record::StockRecord;
 use crate::service::record::Record;
 
 /// The instance at one moment.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Snapshot {
     /// The time, by the instance's clock.
     #[schema(format = DateTime)]
@@ -42,12 +43,15 @@ pub(in crate::service) struct Snapshot {
     pub(super) cache: Option<Vec<Cache>>,
     /// Null if every request has its own transaction.
     pub(super) batches: Option<Batches>,
-    /// The busiest records.
+    /// The busiest records of this instance, with their present levels and their SKUs.
     pub(super) records: Vec<Record>,
+    /// The same records as this instance last saw them. `records` is filled from them when a client asks.
+    #[serde(skip)]
+    pub(super) busiest: Vec<StockRecord>,
 }
 
 /// A lease that the instance holds.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Lease {
     /// The locked keys.
     pub(super) resource: String,
@@ -57,7 +61,7 @@ pub(in crate::service) struct Lease {
 }
 
 /// Another instance that has the lease of a record, and writes it for this one.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Writer {
     /// The locked key.
     pub(super) resource: String,
@@ -67,11 +71,11 @@ pub(in crate::service) struct Writer {
 }
 
 /// Rates and latencies of the last five seconds.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Operations {
     /// Requests that were carried out.
     pub(super) per_second: f64,
-    /// Requests that levels or holds did not allow.
+    /// Requests that were refused with a status below 500, for example because units were missing.
     pub(super) refused_per_second: f64,
     /// Requests that failed.
     pub(super) failed_per_second: f64,
@@ -84,7 +88,7 @@ pub(in crate::service) struct Operations {
 }
 
 /// Reads that a level of the cache has answered.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Cache {
     /// local, redis or database.
     pub(super) level: &'static str,
@@ -97,7 +101,7 @@ pub(in crate::service) struct Cache {
 }
 
 /// How many requests go into one transaction.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Batches {
     pub(super) transactions_per_second: f64,
     /// The average of the last second.

@@ -6,8 +6,10 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::eventually;
 
+use crate::support::backends::Backend;
 use crate::support::own_process::own_process;
-use crate::support::service::{Answer, Running};
+use crate::support::program::Service;
+use crate::support::service::{Answer, Client, Running};
 
 async fn state_of(running: &Running, node: usize) -> String {
     let room = running.client.get("/v1/room").await.ok();
@@ -177,4 +179,59 @@ async fn an_order_without_units_counts_as_refused_and_not_as_failed() {
     ] {
         assert!(metrics.contains(line), "{line} is missing in {metrics}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_request_id_counts_as_refused_and_a_503_as_failed() {
+    let backend = Backend::sqlite().await;
+    let service = Service::start(&[("DATABASE_URL", &backend.url)]).await;
+    let client = Client::new(service.url());
+    client.make(1, 5).await;
+    let lock = async |id: &str, quantity: u64| {
+        let body = json!({"request_id": id, "quantity": quantity});
+        client.change(1, "lock", body).await
+    };
+    lock("first", 1).await.ok();
+    lock("first", 2).await.is_problem(409, "request_conflict");
+    let make_resident = "UPDATE product_stocks SET resident_epoch = 1, resident_sequence = 0";
+    backend.by_hand(make_resident).await;
+    lock("second", 1).await.is_problem(503, "resident");
+    for outcome in ["done", "refused", "failed"] {
+        let name = format!("stock_requests_total{{outcome=\"{outcome}\"}}");
+        assert_eq!(service.figure(&name).await.to_string(), "1", "{outcome}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_shows_the_sku_and_what_other_instances_have_sold() {
+    let backend = Backend::sqlite().await;
+    let settings = [("DATABASE_URL", &*backend.url)];
+    let here = Service::start(&settings).await;
+    let there = Service::start(&settings).await;
+    let here = Client::new(here.url());
+    let there = Client::new(there.url());
+    let records = json!({"records": [{"sku": "TEE-M", "variant_id": 1, "stock": 12}]});
+    here.post("/v1/stocks", records).await.ok();
+    here.change(1, "lock", json!({"quantity": 1})).await.ok();
+    there.change(1, "lock", json!({"quantity": 11})).await.ok();
+
+    let is_sold_out = |room: &Value| {
+        let record = &room["records"][0];
+        record["available_stock"] == 0 && record["sku"] == "TEE-M"
+    };
+    let is_shown = async || is_sold_out(&here.get("/v1/room").await.ok());
+    eventually(Duration::from_secs(20), is_shown).await;
+
+    there.change(1, "add", json!({"quantity": 77})).await.ok();
+    let stream = here.ask(Method::GET, "/v1/room/stream").send();
+    let mut stream = stream.await.unwrap();
+    let mut text = String::new();
+    let delivery = async {
+        while !text.contains(r#""available_stock":77"#) {
+            let chunk = stream.chunk().await.unwrap().unwrap();
+            text.push_str(&String::from_utf8_lossy(&chunk));
+        }
+    };
+    let delivery = tokio::time::timeout(Duration::from_secs(20), delivery);
+    delivery.await.unwrap();
 }

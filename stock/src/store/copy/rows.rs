@@ -21,6 +21,14 @@ impl Cell {
             Self::Text(text) => text.as_deref().into(),
         }
     }
+
+    /// The most bytes that it takes in a statement, where a text is hexadecimal.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Self::Text(Some(text)) => 20 + 2 * text.len(),
+            Self::Text(None) | Self::Number(_) => 20,
+        }
+    }
 }
 
 /// Stands for a set of rows. Their order does not matter, because databases sort texts differently.

@@ -12,7 +12,15 @@ use crate::store::db::row::Row;
 use crate::store::db::statement::{Sql, Statement, Value};
 
 /// The tables that describe a deployment, and not its stock. The instances on the target write their own.
-const NOT_COPIED: [&str; 3] = ["stock_feed", "stock_instances", "stock_lock_nodes"];
+const NOT_COPIED: [&str; 4] = [
+    "stock_facts",
+    "stock_feed",
+    "stock_instances",
+    "stock_lock_nodes",
+];
+
+/// The longest statement, which every server accepts.
+const STATEMENT_BYTES: usize = 1 << 20;
 
 const TABLES: &str =
     "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite%' ORDER BY name";
@@ -94,9 +102,16 @@ impl Table {
         format!("SELECT {read} FROM `{}` AS t", self.name)
     }
 
-    pub(super) fn insert<'a>(&self, rows: &'a [Cells]) -> Statement<'a> {
-        let rows = rows.iter().map(|row| row.iter().map(Cell::value).collect());
-        Statement::new(self.insert, [Value::Tuples(rows.collect())])
+    /// The statements that add these rows to the target.
+    pub(super) fn inserts<'a>(&self, rows: &'a [Cells]) -> Vec<Statement<'a>> {
+        let bytes = |row: &Cells| row.iter().map(Cell::bytes).sum::<usize>();
+        let longest = rows.iter().map(bytes).max().unwrap_or(1);
+        let insert = |rows: &'a [Cells]| {
+            let rows = rows.iter().map(|row| row.iter().map(Cell::value).collect());
+            Statement::new(self.insert, [Value::Tuples(rows.collect())])
+        };
+        let at_once = (STATEMENT_BYTES / longest).max(1);
+        rows.chunks(at_once).map(insert).collect()
     }
 
     /// The statement that reads the target's next rows after this one, or its first rows.

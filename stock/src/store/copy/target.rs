@@ -80,7 +80,7 @@ impl<'a> Target<'a> {
     }
 
     pub(super) async fn insert(&self, table: &Table, rows: &[Cells]) -> anyhow::Result<()> {
-        self.write(&[table.insert(rows)]).await
+        self.write(&table.inserts(rows)).await
     }
 
     /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used again.

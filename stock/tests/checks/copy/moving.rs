@@ -11,8 +11,9 @@ use crate::support::command::run;
 use crate::support::service::Client;
 
 /// The tables that describe a deployment.
-const NOT_COPIED: [&str; 4] = [
+const NOT_COPIED: [&str; 5] = [
     "_sqlx_migrations",
+    "stock_facts",
     "stock_feed",
     "stock_instances",
     "stock_lock_nodes",
@@ -98,6 +99,26 @@ async fn a_shop_with_open_orders_moves_and_goes_on(target: SqlDatabase) {
     assert!(records.iter().all(|record| record["reserved_stock"] == 4));
     let news = client.get(&cursor).await.ok();
     assert_eq!(changes(&news).len(), SKUS.len(), "{news}");
+}
+
+#[apply(into_every_server)]
+async fn long_texts_exact_times_and_keys_of_two_columns_arrive(target: SqlDatabase) {
+    let shop = Shop::closed().await;
+    let rows = "
+        WITH RECURSIVE numbers (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM numbers WHERE n < 2099)
+            INSERT INTO stock_customer_orders (order_id, position, customer)
+            SELECT 'order-' || (n / 7), n % 7, 'c' FROM numbers;
+        INSERT INTO product_stock_logs (stock_id, variant_id, warehouse_id, request_id, position, action, quantity,
+                before_stock, before_available, before_locked, before_reserved,
+                after_stock, after_available, after_locked, after_reserved, version, lost_lines)
+            SELECT 99, 99, 0, order_id, 0, 'add', 0, 0, 0, 0, 0, 0, 0, 0, 0, rowid, hex(zeroblob(30000))
+            FROM stock_customer_orders WHERE position = 0;
+        UPDATE product_stocks SET updated_at = '2026-01-31 12:00:00.123456'";
+    shop.by_hand(rows).await;
+    shop.copy(&target).await;
+    assert_every_table_is_copied(&shop, &target).await;
+    let time = "SELECT DISTINCT CAST(updated_at AS CHAR) FROM product_stocks";
+    assert_eq!(column(&target, time).await, ["2026-01-31 12:00:00.123456"]);
 }
 
 /// Fails if a migration adds a table or a column that the copy leaves out.

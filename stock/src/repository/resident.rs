@@ -33,6 +33,7 @@ mod journal;
 mod order;
 mod reconcile;
 mod redis;
+mod release;
 mod request;
 mod request_ids;
 mod residence;

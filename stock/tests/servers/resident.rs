@@ -3,10 +3,12 @@
 mod cached_copies;
 mod crowds;
 mod epochs;
+mod failovers;
 mod full_redis;
 mod lag;
 pub(crate) mod lease;
 mod lost_answers;
+mod marks;
 mod refused_orders;
 mod release;
 mod request_ids;

@@ -1,9 +1,15 @@
--- Ends the sale of a record that is about to be released.
+-- Marks records that are about to be released: they take no orders, and are not loaded.
 --
--- KEYS: the hash of the record
--- ARGV: the run_id of such records, milliseconds until the record may be loaded again
+-- KEYS: the hashes of the records
+-- ARGV: the run_id of such records, milliseconds until the records may be loaded again
+-- Returns the epoch of each hash, or nil.
 
--- The removal comes first: a full server refuses only the first write of a script.
-redis.call('HDEL', KEYS[1], 'run_id')
-redis.call('HSET', KEYS[1], 'run_id', ARGV[1])
-redis.call('PEXPIRE', KEYS[1], ARGV[2])
+local epochs = {}
+for n, hash in ipairs(KEYS) do
+  -- The removal comes first: a full server refuses only the first write of a script.
+  redis.call('HDEL', hash, 'run_id')
+  redis.call('HSET', hash, 'run_id', ARGV[1])
+  redis.call('PEXPIRE', hash, ARGV[2])
+  epochs[n] = redis.call('HGET', hash, 'epoch')
+end
+return epochs

@@ -37,8 +37,9 @@ pub(super) const REFUSED: &str = "product_stock:resident:refused";
 /// The ids of the newest requests, by their time.
 pub(super) const REQUESTS: &str = "product_stock:resident:requests";
 
-/// How long a record may take to be released. If the instance dies, the record can be loaded again after this time.
-const RELEASE_MS: i64 = 2_000;
+/// How long the mark of a record lasts unless it is renewed. If the instance dies, the record can be loaded again after
+/// this time.
+pub(super) const MARK_MS: u64 = 2_000;
 
 /// The Redis of resident records.
 #[derive(Debug)]
@@ -52,6 +53,17 @@ pub(super) struct ResidentRedis {
 
 /// An order that can leave the stream, with the reason if the database has refused it.
 pub(super) type Settled = (Place, Option<String>);
+
+/// What waits in the stream.
+#[derive(Debug)]
+pub(super) struct Pending {
+    /// The place of the newest order.
+    pub(super) newest: Option<Place>,
+    /// The records that have orders there.
+    pub(super) keys: Vec<StockKey>,
+    /// The records whose count Redis does not have. They are not resident, or the count is lost.
+    pub(super) uncounted: Vec<StockKey>,
+}
 
 /// An order that was answered, and that the database has refused later.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,11 +171,8 @@ impl ResidentRedis {
         .await
     }
 
-    /// The place of the newest order in the stream, and those of these records that have orders there.
-    pub(super) async fn pending(
-        &self,
-        keys: &[StockKey],
-    ) -> Result<(Option<Place>, Vec<StockKey>), RepositoryError> {
+    /// What waits in the stream for these records.
+    pub(super) async fn pending(&self, keys: &[StockKey]) -> Result<Pending, RepositoryError> {
         let mut all = redis::pipe();
         all.cmd("XREVRANGE").arg((ORDERS, "+", "-", "COUNT", 1));
         for key in keys {
@@ -175,17 +184,19 @@ impl ResidentRedis {
         let newest = answers
             .first()
             .and_then(|value| redis::from_redis_value_ref::<Vec<Entry>>(value).ok());
-        let has_orders =
-            |value| redis::from_redis_value_ref::<u64>(value).is_ok_and(|units| units > 0);
-        let pending = keys
-            .iter()
-            .zip(&answers[1..])
-            .filter(|(_, units)| has_orders(units))
-            .map(|(key, _)| *key);
-        Ok((
-            newest.and_then(|entries| Place::parse(&entries.first()?.0)),
-            pending.collect(),
-        ))
+        let mut pending = Pending {
+            newest: newest.and_then(|entries| Place::parse(&entries.first()?.0)),
+            keys: Vec::new(),
+            uncounted: Vec::new(),
+        };
+        for (key, units) in keys.iter().zip(&answers[1..]) {
+            match redis::from_redis_value_ref::<u64>(units) {
+                Ok(0) => {}
+                Ok(_) => pending.keys.push(*key),
+                Err(_) => pending.uncounted.push(*key),
+            }
+        }
+        Ok(pending)
     }
 
     /// How many orders the stream contains.
@@ -253,7 +264,7 @@ impl ResidentRedis {
             .await
     }
 
-    /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more.
+    /// Stores a record for a new epoch. False if Redis does not have the epoch `seen` any more, or the record is marked.
     pub(super) async fn load(
         &self,
         record: &StockRecord,
@@ -263,6 +274,7 @@ impl ResidentRedis {
         let script = Script::new(include_str!("load.lua"));
         let mut call = script.key(hash(record.key));
         call.arg(seen.map(|epoch| epoch.to_string()).unwrap_or_default());
+        call.arg(LEAVING);
         call.arg(("epoch", epoch, "pending", 0, &record::fields(record)[..]));
         self.run(async |commands, run_id| {
             call.arg("run_id").arg(run_id).invoke_async(commands).await
@@ -270,15 +282,29 @@ impl ResidentRedis {
         .await
     }
 
-    /// Ends the sale of a record that is about to be released.
-    pub(super) async fn close(&self, key: StockKey) -> Result<(), RepositoryError> {
-        self.eval(include_str!("close.lua"), hash(key), (LEAVING, RELEASE_MS))
-            .await
+    /// Marks records that are about to be released, or renews their marks. Their present epochs never take orders again.
+    /// Returns these epochs.
+    pub(super) async fn mark(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<HashMap<StockKey, u64>, RepositoryError> {
+        let script = include_str!("close.lua");
+        let epochs: Vec<Option<u64>> = self.eval(script, hashes(keys), (LEAVING, MARK_MS)).await?;
+        let epochs = keys.iter().zip(epochs);
+        Ok(epochs
+            .filter_map(|(key, epoch)| Some((*key, epoch?)))
+            .collect())
     }
 
-    /// Removes a record that is still [closed](Self::close). Its orders stay in the stream.
-    pub(super) async fn remove(&self, key: StockKey) -> Result<(), RepositoryError> {
-        self.eval(include_str!("unmark.lua"), hash(key), LEAVING)
+    /// Removes the marks of records, and the hashes whose epochs have `ended`. Orders stay in the stream.
+    pub(super) async fn unmark(
+        &self,
+        keys: &[StockKey],
+        ended: &HashMap<StockKey, u64>,
+    ) -> Result<(), RepositoryError> {
+        let epoch = |key| ended.get(key).map(u64::to_string).unwrap_or_default();
+        let epochs: Vec<_> = keys.iter().map(epoch).collect();
+        self.eval(include_str!("unmark.lua"), hashes(keys), (LEAVING, epochs))
             .await
     }
 }
@@ -292,6 +318,10 @@ fn hash(key: StockKey) -> String {
         "product_stock:resident:{}:{}",
         key.variant_id, key.warehouse_id
     )
+}
+
+fn hashes(keys: &[StockKey]) -> Vec<String> {
+    keys.iter().copied().map(hash).collect()
 }
 
 /// In an error of a script, Redis 6 has the code OOM only somewhere in the text.

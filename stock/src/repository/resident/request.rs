@@ -253,24 +253,10 @@ impl Resident {
 
     /// Ends the residence of records and changes them in the database.
     async fn change_released(&self, request: &Request) -> Verdict {
-        let mut released = Vec::new();
-        let outcome = async {
-            for key in request.keys() {
-                match self.close_record(key).await {
-                    Ok(true) => released.push(key),
-                    // The database decides about a missing record: a line may have other warehouses.
-                    Ok(false) | Err(RepositoryError::Rejected(Rejection::NotFound { .. })) => {}
-                    Err(error) => return Err(error.into()),
-                }
-            }
-            self.writer.run(Job::new(request.clone())).await
-        };
-        let outcome = outcome.await;
-        for key in released {
-            // If Redis does not answer, the record can be loaded again in two seconds.
-            let _ = self.redis.remove(key).await;
-        }
-        outcome
+        let keys = request.keys();
+        let change = async { self.writer.run(Job::new(request.clone())).await };
+        // In a box, because this future is large, and every request would have room for it.
+        Box::pin(self.while_released(&keys, change)).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! Makes records resident, and releases them.
+//! Makes records resident. `release` gives them back to the database.
 //!
 //! An epoch is the time from one load of a record to the next. The row in the database has its number, and so has the
 //! hash in Redis. Scripts refuse other epochs. Before a record is loaded or released, the database gets all its orders.
@@ -11,7 +11,6 @@ use moka::sync::Cache;
 use tokio::sync::Mutex;
 
 use super::Resident;
-use super::redis::CachedRow;
 use crate::domain::operation::{MAX_INTEGER, StockKey};
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
 use crate::domain::unit_of_work::Rejection;
@@ -19,10 +18,10 @@ use crate::failpoint::planted;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::conflict::Cause;
-use crate::store::{PageSize, StoreError, Transaction};
+use crate::store::{StoreError, Transaction};
 
 /// How long the database may take to get the orders of a record.
-const WRITE_BACK: Duration = Duration::from_secs(5);
+pub(super) const WRITE_BACK: Duration = Duration::from_secs(5);
 
 /// How often the row of a record is read because units are missing.
 const REFRESH: Duration = Duration::from_millis(100);
@@ -118,7 +117,7 @@ impl Resident {
                 None => self
                     .load(&row)
                     .await
-                    .inspect(|_| warn_if_lost(&row, &seen))?,
+                    .inspect(|_| warn_if_lost(&row, seen.epoch))?,
             };
             self.residences.epochs.insert(key, epoch);
         }
@@ -137,89 +136,21 @@ impl Resident {
             self.sync.written(&[key], WRITE_BACK).await?;
         }
         let epoch = rand::random_range(1..=MAX_INTEGER);
-        self.change_row(row, Some(epoch)).await?;
+        self.change_rows(std::slice::from_ref(row), Some(epoch))
+            .await?;
         tracing::debug!(%key, epoch, "resident");
         Ok(epoch)
     }
 
-    /// Ends a record's residence: its orders are written, and every repository may change it again. False if it was not
-    /// resident. The next lock here makes it resident again.
-    ///
-    /// # Errors
-    ///
-    /// [`RepositoryError`]; the record stays resident then.
-    ///
-    /// # Cancel safety
-    ///
-    /// A dropped future may leave the record closed for two seconds.
-    pub async fn release(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let was_resident = self.close_record(key).await?;
-        if was_resident {
-            self.redis.remove(key).await?;
-        }
-        Ok(was_resident)
-    }
-
-    /// Ends the residence of every record, before another repository takes over. Returns their number.
-    ///
-    /// # Errors
-    ///
-    /// As [`release`](Self::release), for the first record that fails.
-    ///
-    /// # Cancel safety
-    ///
-    /// As [`release`](Self::release).
-    pub async fn release_all(&self) -> Result<u64, RepositoryError> {
-        let (mut released, mut after) = (0, None);
-        loop {
-            let page = self.store().residents(after, PageSize::default()).await?;
-            for row in &page.items {
-                released += u64::from(self.release(row.record.key).await?);
-            }
-            after = page.next;
-            if after.is_none() {
-                return Ok(released);
-            }
-        }
-    }
-
-    /// Whether the record is resident in another Redis than this one, or this one has lost it.
-    /// Orders that wait there would be lost by a release.
-    pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let Some(epoch) = self.row(key).await?.resident_epoch else {
-            return Ok(false);
-        };
-        Ok(self.redis.read(key).await?.epoch != Some(epoch))
-    }
-
-    /// Writes the orders of a record, and gives it back to the database. False if it was not resident. No instance can
-    /// load it again for two seconds, or until Redis has [removed](super::redis::ResidentRedis::remove) it.
-    pub(super) async fn close_record(&self, key: StockKey) -> Result<bool, RepositoryError> {
-        let row = self.row(key).await?;
-        if row.resident_epoch.is_none() {
-            return Ok(false);
-        }
-        let seen = self.redis.read(key).await?;
-        self.redis.close(key).await?;
-        self.residences.epochs.invalidate(&key);
-        self.sync.written(&[key], WRITE_BACK).await?;
-        // `written` trusts the count of pending units, which is right only in the epoch of the row.
-        if self.redis.read(key).await?.epoch != row.resident_epoch {
-            self.sync.written(&[], WRITE_BACK).await?;
-        }
-        self.change_row(&row, None).await?;
-        warn_if_lost(&row, &seen);
-        Ok(true)
-    }
-
-    /// Changes the residence of a row, unless another instance has done so since the caller read it.
-    async fn change_row(
+    /// Changes the residence of rows, unless another instance has done so for one of them since the caller read it.
+    /// They must be sorted by key.
+    pub(super) async fn change_rows(
         &self,
-        row: &StockRow,
+        rows: &[StockRow],
         resident_epoch: Option<u64>,
     ) -> Result<(), RepositoryError> {
         let mut transaction = self.store().begin().await?;
-        if let Err(error) = self.prepare(row, resident_epoch, &mut transaction).await {
+        if let Err(error) = self.prepare(rows, resident_epoch, &mut transaction).await {
             transaction.rollback().await;
             return Err(error);
         }
@@ -232,40 +163,41 @@ impl Resident {
 
     async fn prepare(
         &self,
-        before: &StockRow,
+        before: &[StockRow],
         resident_epoch: Option<u64>,
         transaction: &mut Transaction,
     ) -> Result<(), RepositoryError> {
-        let key = before.record.key;
-        let row = transaction
-            .lock_rows(&[key])
-            .await?
-            .pop()
-            .ok_or(Rejection::NotFound { key })?;
-        if row.resident_epoch != before.resident_epoch {
+        let keys: Vec<_> = before.iter().map(|row| row.record.key).collect();
+        let rows = transaction.lock_rows(&keys).await?;
+        let residence = |row: &StockRow| (row.record.key, row.resident_epoch);
+        if !rows.iter().map(residence).eq(before.iter().map(residence)) {
             return Err(Cause::ResidenceChanged.into());
         }
-        let after = StockRow {
-            fence: row.fence + 1,
-            resident_epoch,
-            ..row
-        };
-        if let Some(epoch) = resident_epoch {
-            // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its own epoch
-            // takes no orders.
-            let seen = self.redis.read(key).await?.epoch;
-            if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
-                return Err(Cause::ResidenceChanged.into());
+        let mut writes = Vec::with_capacity(rows.len());
+        for row in rows {
+            if let Some(epoch) = resident_epoch {
+                // A late load may replace a newer epoch. It has lost its row lock and cannot commit, so its own epoch
+                // takes no orders.
+                let seen = self.redis.read(row.record.key).await?.epoch;
+                if !self.redis.load(&row.record, epoch, seen).await? || planted("resident-loaded") {
+                    return Err(Cause::ResidenceChanged.into());
+                }
             }
+            let after = StockRow {
+                fence: row.fence + 1,
+                resident_epoch,
+                ..row
+            };
+            writes.push(RowWrite::new(&row, after));
         }
-        Ok(transaction.write(&[RowWrite::new(&row, after)]).await?)
+        Ok(transaction.write(&writes).await?)
     }
 }
 
-/// Warns if the row was resident, and Redis did not have the record. Call it only after the row has been changed: until
+/// Warns if the row was resident, and Redis had no epoch of the record. Call it only after the row has been changed: until
 /// then, another instance may just have released the record.
-fn warn_if_lost(row: &StockRow, seen: &CachedRow) {
-    if row.resident_epoch.is_some() && seen.epoch.is_none() {
+pub(super) fn warn_if_lost(row: &StockRow, epoch_in_redis: Option<u64>) {
+    if row.resident_epoch.is_some() && epoch_in_redis.is_none() {
         tracing::warn!(
             key = %row.record.key,
             "Redis does not have a resident record, so accepted orders may be lost; \

@@ -128,14 +128,23 @@ impl SyncTask {
         keys: &[StockKey],
         within: Duration,
     ) -> Result<(), RepositoryError> {
-        let (newest, pending) = self.redis.pending(keys).await?;
-        let Some(newest) = newest.filter(|_| keys.is_empty() || !pending.is_empty()) else {
+        let mut pending = self.redis.pending(keys).await?;
+        let Some(newest) = pending.newest else {
             return Ok(());
         };
+        if !pending.uncounted.is_empty() {
+            // A count expires with the mark of an instance that has died, but the orders stay.
+            let rows = self.writer.store().read_many(&pending.uncounted).await?;
+            let resident = rows.iter().filter(|row| row.resident_epoch.is_some());
+            pending.keys.extend(resident.map(|row| row.record.key));
+        }
+        if !keys.is_empty() && pending.keys.is_empty() {
+            return Ok(());
+        }
         let since = Instant::now();
         let mut unwritten = self.unwritten.subscribe();
         self.wake.notify_one();
-        let done = unwritten.wait_for(|unwritten| unwritten.has_none(&pending, newest, since));
+        let done = unwritten.wait_for(|unwritten| unwritten.has_none(&pending.keys, newest, since));
         tokio::time::timeout(within, done)
             .await
             .map_err(|_| RepositoryError::Overloaded)

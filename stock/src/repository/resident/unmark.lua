@@ -1,6 +1,15 @@
--- Removes a released record, unless its mark has expired and a buyer has loaded it again.
+-- Removes the marks of records. A hash whose epoch has ended is deleted. Any other one keeps its
+-- pending units, and is loaded again by the next order.
 --
--- KEYS: the hash of the record
--- ARGV: the run_id of records that are being released
+-- KEYS: the hashes of the records
+-- ARGV: the run_id of records that are being released, then for each record the epoch that has
+--       ended, or ''
 
-if redis.call('HGET', KEYS[1], 'run_id') == ARGV[1] then redis.call('DEL', KEYS[1]) end
+for n, hash in ipairs(KEYS) do
+  if redis.call('HGET', hash, 'epoch') == ARGV[n + 1] then
+    redis.call('DEL', hash)
+  elseif redis.call('HGET', hash, 'run_id') == ARGV[1] then
+    redis.call('HDEL', hash, 'run_id')
+    redis.call('PERSIST', hash)
+  end
+end

@@ -1,14 +1,17 @@
 //! Records move between Redis and the database.
 
+use std::time::Duration;
+
 use stock::error::RepositoryError;
 use stock::operation::Operation;
-use stock::repository::StockRepository;
+use stock::repository::resident::ResidentConfig;
+use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
 use testkit::{RedisServer, eventually};
 
 use crate::support::backends::{Backend, locks_on, sim_locks, sim_nodes};
 use crate::support::records::{self, lock};
-use crate::support::resident::{SOON, hash, open, open_lagging, sync_kept_out};
+use crate::support::resident::{SOON, hash, open};
 
 /// Other repositories refuse a resident record, and say how to release it. After that, all of them can change it.
 #[tokio::test(flavor = "multi_thread")]
@@ -139,39 +142,46 @@ async fn records_are_counted_and_mixed_while_they_are_sold() {
     assert!(both[0].refused().await.unwrap().is_empty());
 }
 
-/// A stock-take waits so long for its second record that a buyer makes the first one resident again.
+/// A stock-take waits so long for its lease that its mark expires, and a buyer makes the record resident again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_accepted_during_a_slow_stock_take_can_be_paid() {
     let (backend, redis) = (Backend::sqlite().await, RedisServer::start().await.unwrap());
-    let resident = open_lagging(&backend, &redis).await;
-    let [first, second] = records::make_in_warehouses(&resident, [10, 10]).await;
-    resident.change(lock(first, 1)).await.unwrap();
+    let nodes = sim_nodes();
+    let config = ResidentConfig {
+        lag: Duration::MAX,
+        ..ResidentConfig::new(redis.url())
+    };
+    let resident = Resident::open(backend.leased.clone(), locks_on(&nodes), config);
+    let resident = resident.await.unwrap();
+    let key = records::make(&resident, 10).await;
+    resident.change(lock(key, 1)).await.unwrap();
     resident.settle(SOON).await.unwrap();
-    let kept_out = sync_kept_out(&redis).await;
-    resident.change(lock(second, 1)).await.unwrap();
+    let other_client = locks_on(&nodes);
+    let lease = other_client.lock(key.lock_key()).await.unwrap();
 
     let order = records::fresh_order();
     let buy = async {
         let is_released = async || {
-            let row = backend.store.read(first).await.unwrap().unwrap();
+            let row = backend.store.read(key).await.unwrap().unwrap();
             row.resident_epoch.is_none()
         };
         eventually(SOON, is_released).await;
-        // The mark of the stock-take expires.
-        redis.command(&["DEL", &hash(first)]).await.unwrap();
-        resident.change(lock(first, 2).order(order.clone())).await
+        let is_bought = async || {
+            // The mark of the stock-take expires. It may be renewed before the buyer comes.
+            redis.command(&["DEL", &hash(key)]).await.unwrap();
+            let request = Request::one(lock(key, 2).order(order.clone()));
+            let request = request.id(RequestId::new("bought").unwrap());
+            let bought = tokio::time::timeout(Duration::from_secs(1), resident.apply(request));
+            bought.await.is_ok_and(|bought| bought.is_ok())
+        };
+        eventually(SOON, is_bought).await;
+        drop(lease);
     };
-    let reset = |key| Change::new(key, Operation::Reset, records::quantity(20));
-    let count = resident.apply(Request::batch(vec![reset(first), reset(second)]));
-    let (counted, bought) = tokio::join!(count, buy);
-    assert!(
-        matches!(counted, Err(RepositoryError::Overloaded)),
-        "{counted:?}"
-    );
-    bought.unwrap();
-    drop(kept_out);
+    let count = resident.change(Change::new(key, Operation::Reset, records::quantity(20)));
+    let (counted, ()) = tokio::join!(count, buy);
+    assert_eq!(counted.unwrap().levels.locked(), 3);
 
-    let pay = Change::new(first, Operation::Reserve, records::quantity(2)).order(order);
+    let pay = Change::new(key, Operation::Reserve, records::quantity(2)).order(order);
     let levels = resident.change(pay).await.unwrap().levels;
-    assert_eq!((levels.available(), levels.reserved()), (7, 2));
+    assert_eq!((levels.available(), levels.reserved()), (17, 2));
 }

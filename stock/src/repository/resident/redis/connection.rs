@@ -102,6 +102,9 @@ impl Connector {
         hello.cmd("INFO").cmd("CLIENT").arg("ID");
         let (info, number): (String, i64) = hello.query_async(&mut link.commands).await?;
         let run_id: Arc<str> = suitable(&info)?.into();
+        if broken.is_none_or(|broken| broken.run_id != run_id) {
+            warn_of_failovers(&info, broken);
+        }
         // Connections to an earlier run of the server have ended with it.
         if let Some(broken) = broken.filter(|broken| broken.run_id == run_id) {
             let mut kill = redis::cmd("CLIENT");
@@ -135,20 +138,39 @@ impl Connection {
     }
 }
 
+/// Warns of a server that is new to this instance, if it may lack accepted orders now or after a failover.
+fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
+    if previous.is_some() {
+        tracing::warn!(
+            "another Redis server has taken over the resident records, or the server has restarted: \
+             accepted orders that it lacks are lost, and their units are sold again"
+        );
+    }
+    if !matches!(field(info, "connected_slaves"), "" | "0") {
+        tracing::warn!(
+            "this Redis has replicas: a failover to one of them can lose accepted orders of resident records"
+        );
+    }
+}
+
+/// A value in the answer to INFO. Empty if it is missing.
+fn field<'a>(info: &'a str, name: &str) -> &'a str {
+    let mut lines = info.lines();
+    let line = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
+    line.map_or("", str::trim)
+}
+
 /// The `run_id` of a server that can keep resident records, from its answer to INFO.
 fn suitable(info: &str) -> RedisResult<String> {
-    let value = |name: &str| {
-        let line = info
-            .lines()
-            .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-        line.map_or("", str::trim)
-    };
+    let value = |name| field(info, name);
+    let is_sentinel = [value("redis_mode"), value("server_mode")].contains(&"sentinel");
     let why = match (
         value("role"),
         value("maxmemory"),
         value("maxmemory_policy"),
         value("cluster_enabled"),
     ) {
+        _ if is_sentinel => "it is a Sentinel; expected the address of the primary".to_owned(),
         ("slave", ..) => "it is a replica".to_owned(),
         (.., "1") => "it is a cluster".to_owned(),
         (_, "0", ..) | (_, _, "noeviction", _) => return Ok(value("run_id").to_owned()),

@@ -1,0 +1,142 @@
+//! Gives resident records back to the database.
+//!
+//! A *mark* in Redis ends the sale of a record, and keeps buyers from making it resident again. A request marks all its
+//! records at once, and renews the marks until it has ended.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use super::Resident;
+use super::redis::MARK_MS;
+use super::residence::{WRITE_BACK, warn_if_lost};
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRow;
+use crate::repository::StockRepository as _;
+use crate::repository::error::RepositoryError;
+use crate::store::PageSize;
+
+/// The pause between two renewals of marks.
+const RENEWAL: Duration = Duration::from_millis(MARK_MS / 4);
+
+impl Resident {
+    /// Ends a record's residence: its orders are written, and every repository may change it again. False if it was not
+    /// resident. The next lock here makes it resident again.
+    ///
+    /// # Errors
+    ///
+    /// [`RepositoryError`]; the record stays resident then.
+    ///
+    /// # Cancel safety
+    ///
+    /// A dropped future may leave the record closed for two seconds.
+    pub async fn release(&self, key: StockKey) -> Result<bool, RepositoryError> {
+        let was_resident = self.row(key).await?.resident_epoch.is_some();
+        self.while_released(&[key], async { Ok::<_, RepositoryError>(()) })
+            .await?;
+        Ok(was_resident)
+    }
+
+    /// Ends the residence of every record, before another repository takes over. Returns their number.
+    ///
+    /// # Errors
+    ///
+    /// As [`release`](Self::release), for the first record that fails.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`release`](Self::release).
+    pub async fn release_all(&self) -> Result<u64, RepositoryError> {
+        let (mut released, mut after) = (0, None);
+        loop {
+            let page = self.store().residents(after, PageSize::default()).await?;
+            for row in &page.items {
+                released += u64::from(self.release(row.record.key).await?);
+            }
+            after = page.next;
+            if after.is_none() {
+                return Ok(released);
+            }
+        }
+    }
+
+    /// Whether the record is resident in another Redis than this one, or this one has lost it.
+    /// Orders that wait there would be lost by a release.
+    pub(crate) async fn is_elsewhere(&self, key: StockKey) -> Result<bool, RepositoryError> {
+        let Some(epoch) = self.row(key).await?.resident_epoch else {
+            return Ok(false);
+        };
+        Ok(self.redis.read(key).await?.epoch != Some(epoch))
+    }
+
+    /// Ends the residence of these records, and does the work before a buyer can make one of them resident again.
+    pub(super) async fn while_released<T, E: From<RepositoryError>>(
+        &self,
+        keys: &[StockKey],
+        work: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        // Without this, a stream of such requests would keep buyers out for good.
+        if self.resident_rows(keys).await?.is_empty() {
+            return work.await;
+        }
+        let mut ended = HashMap::new();
+        let marked_work = async {
+            self.redis.mark(keys).await?;
+            ended = self.end_residence(keys).await?;
+            work.await
+        };
+        let outcome = tokio::select! {
+            outcome = marked_work => outcome,
+            never = self.renew_marks(keys) => match never {},
+        };
+        // If Redis does not answer, the marks expire.
+        let _ = self.redis.unmark(keys, &ended).await;
+        outcome
+    }
+
+    async fn renew_marks(&self, keys: &[StockKey]) -> Infallible {
+        loop {
+            tokio::time::sleep(RENEWAL).await;
+            // If a buyer gets in, the database refuses the work, and the request is tried again.
+            let _ = self.redis.mark(keys).await;
+        }
+    }
+
+    /// Writes the orders of marked records, and ends their residence in one transaction. Returns the epochs that Redis
+    /// had of them.
+    async fn end_residence(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<HashMap<StockKey, u64>, RepositoryError> {
+        let rows = self.resident_rows(keys).await?;
+        if rows.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let keys: Vec<_> = rows.iter().map(|row| row.record.key).collect();
+        // NOTE: this must follow the read. Another request may have removed the first mark, and an epoch that the rows
+        // lose must take no more orders.
+        let epochs = self.redis.mark(&keys).await?;
+        for key in &keys {
+            self.residences.epochs.invalidate(key);
+        }
+        let in_redis = |row: &StockRow| epochs.get(&row.record.key).copied();
+        // A count of pending units is right only in the epoch of the row.
+        if rows.iter().all(|row| in_redis(row) == row.resident_epoch) {
+            self.sync.written(&keys, WRITE_BACK).await?;
+        } else {
+            self.sync.written(&[], WRITE_BACK).await?;
+        }
+        self.change_rows(&rows, None).await?;
+        for row in &rows {
+            warn_if_lost(row, in_redis(row));
+        }
+        Ok(epochs)
+    }
+
+    /// The rows of those records that are resident, sorted by key.
+    async fn resident_rows(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, RepositoryError> {
+        let mut rows = self.store().read_many(keys).await?;
+        rows.retain(|row| row.resident_epoch.is_some());
+        Ok(rows)
+    }
+}

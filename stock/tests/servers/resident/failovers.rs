@@ -1,0 +1,85 @@
+//! A Redis with replicas can lose accepted orders in a failover, and the log says so.
+
+use std::process::Stdio;
+
+use serde_json::json;
+use stock::repository::Resident;
+use stock::repository::resident::ResidentConfig;
+use tempfile::TempDir;
+use testkit::{Port, Process, Proxy, RedisServer, Reply, eventually};
+use tokio::net::TcpStream;
+
+use crate::support::backends::{Backend, sim_locks};
+use crate::support::program::Service;
+use crate::support::resident::SOON;
+use crate::support::service::Client;
+
+const HAS_REPLICAS: &str = "this Redis has replicas";
+const HAS_CHANGED: &str = "another Redis server has taken over";
+
+async fn serve(proxy: &Proxy) -> Service {
+    Service::start(&[
+        ("STOCK_REPOSITORY", "resident"),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &proxy.addr().port().to_string()),
+    ])
+    .await
+}
+
+async fn until_said(service: &Service, words: &str) {
+    eventually(SOON, async || service.said().contains(words)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replicas_and_a_failover_are_logged_and_a_new_connection_is_not() {
+    let primary = RedisServer::start().await.unwrap();
+    let replica = RedisServer::start().await.unwrap();
+    let proxy = Proxy::start(primary.addr()).await;
+    let alone = serve(&proxy).await;
+    let client = Client::new(alone.url());
+    client.make(1, 100).await;
+    proxy.reset_connections();
+    client.change(1, "lock", json!({"quantity": 1})).await.ok();
+    alone.terminate();
+    until_said(&alone, "shutting down").await;
+    let said = alone.said();
+    assert!(
+        !said.contains(HAS_REPLICAS) && !said.contains(HAS_CHANGED),
+        "{said}"
+    );
+    drop(alone);
+
+    let port = primary.port().to_string();
+    let follow = ["REPLICAOF", "127.0.0.1", &port];
+    replica.command(&follow).await.unwrap();
+    let has_replica = async || match primary.command(&["INFO", "replication"]).await {
+        Ok(Reply::Text(info)) => String::from_utf8_lossy(&info).contains("connected_slaves:1"),
+        _ => false,
+    };
+    eventually(SOON, has_replica).await;
+    let service = serve(&proxy).await;
+    until_said(&service, HAS_REPLICAS).await;
+
+    replica.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();
+    proxy.lead_to(replica.addr());
+    proxy.reset_connections();
+    until_said(&service, HAS_CHANGED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_port_of_a_sentinel_is_named() {
+    let port = Port::draw().unwrap();
+    let folder = TempDir::new().unwrap();
+    let file = folder.path().join("sentinel.conf");
+    std::fs::write(&file, format!("bind 127.0.0.1\nport {}\n", port.number())).unwrap();
+    let mut sentinel = std::process::Command::new("redis-server");
+    sentinel.arg(&file).arg("--sentinel").current_dir(&folder);
+    let _sentinel = Process::spawn(sentinel.stdout(Stdio::null())).unwrap();
+    eventually(SOON, async || TcpStream::connect(port.addr()).await.is_ok()).await;
+
+    let backend = Backend::sqlite().await;
+    let config = ResidentConfig::new(format!("redis://{}", port.addr()));
+    let opened = Resident::open(backend.leased.clone(), sim_locks(), config).await;
+    let error = format!("{:?}", opened.unwrap_err());
+    assert!(error.contains("it is a Sentinel"), "{error}");
+}

@@ -27,6 +27,8 @@ pub mod page;
 mod pruning;
 mod records;
 mod schema;
+#[cfg(feature = "service")]
+mod shipments;
 mod skus;
 pub mod transaction;
 

@@ -1,5 +1,6 @@
 //! `stock import`: creates and resets records from a CSV file.
 
+mod messages;
 mod screen;
 mod tally;
 
@@ -14,13 +15,13 @@ use encoding_rs::Encoding;
 use self::screen::Screen;
 use super::command_inventory;
 use super::signals::Signals;
-use crate::files::{self, NamedColumn, NamedWarehouse, Source, StockFile, Survey};
+use crate::files::{self, Options, Source, StockFile, Survey};
 use crate::inventory::Inventory;
 use crate::settings::{RepositoryKind, Secret, Settings};
 
 /// Creates and resets records from a CSV file. Without --apply, it only says what would change.
 ///
-/// Reads the files of `stock export`, Shopify, WooCommerce, Magento, Medusa and Vendure, and any
+/// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
 /// other with a header. Give it the settings of the running instances, so that their caches learn
 /// of the changes. The exit status is 1 if a row is invalid or refused.
 #[derive(Debug, Args)]
@@ -33,12 +34,8 @@ pub(crate) struct Import {
     /// Apply the valid rows even if others are invalid.
     #[arg(long)]
     skip_invalid: bool,
-    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
-    #[arg(long, value_name = "NAME=HEADER")]
-    column: Vec<NamedColumn>,
-    /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.
-    #[arg(long, value_name = "NAME=NUMBER")]
-    warehouse: Vec<NamedWarehouse>,
+    #[command(flatten)]
+    options: Options,
     /// The encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252.
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
@@ -80,7 +77,7 @@ impl Import {
         } else {
             Source::open(&self.file, self.encoding)?
         };
-        Ok(StockFile::new(source, &self.column, &self.warehouse)?)
+        Ok(StockFile::new(source, &self.options)?)
     }
 
     fn file_name(&self) -> String {
@@ -92,7 +89,7 @@ impl Import {
 
     async fn import(&self, inventory: &Inventory, file: &StockFile) -> anyhow::Result<ExitCode> {
         let mut signals = Signals::listen()?;
-        let mut screen = Screen::new(file, &self.settings.database()?)?;
+        let mut screen = Screen::new(file, &self.settings.database()?, self.options.absent)?;
         let survey = Survey::take(inventory, file, self.from_line, || screen.advance());
         let survey = unless_interrupted(&mut signals, survey).await;
         let survey =
@@ -104,7 +101,7 @@ impl Import {
             let applied = self
                 .apply_all(inventory, &mut import, &mut screen, &mut signals)
                 .await;
-            if screen.tally.resets > 0 {
+            if screen.tally.has_changed_levels() {
                 command_inventory::outwait_caches(&self.settings).await;
             }
             screen.sum_up_applied(&survey);
@@ -119,7 +116,7 @@ impl Import {
             }
             screen.sum_up_planned(&survey, is_allowed);
         }
-        Ok(ExitCode::from(u8::from(screen.tally.has_problems())))
+        Ok(ExitCode::from(u8::from(screen.has_problems(&survey))))
     }
 
     /// Applies batch after batch. A signal stops it between two of them.

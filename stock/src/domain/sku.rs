@@ -78,6 +78,17 @@ pub struct InvalidSku {
     reason: &'static str,
 }
 
+impl InvalidSku {
+    /// The message without the text.
+    #[cfg(feature = "service")]
+    pub(crate) fn cause(&self) -> String {
+        format!(
+            "the SKU {}; expected 1 to {MAX_SKU} bytes without control characters or outer spaces",
+            self.reason
+        )
+    }
+}
+
 /// A record, a hold or a log entry, and the SKU of its variant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -4,16 +4,16 @@ use std::collections::HashMap;
 
 use super::columns::{Columns, Role};
 use super::error::{Problem, shown};
-use super::rows::{Entry, Row, Rows, StockFile};
+use super::file::StockFile;
+use super::rows::{Entry, Name, Row, Rows};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::MAX_CHANGES;
 use crate::domain::sku::Sku;
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
+use crate::store::DatabaseUrl;
 
-/// The rows of a batch fit into one request.
-const BATCH: usize = MAX_CHANGES;
-const _: () = assert!(BATCH <= MAX_NEW_RECORDS);
+/// Most rows of a batch on SQLite, where other writers wait for each transaction.
+const MAX_BATCH: usize = 10_000;
 
 /// A valid row, and what the inventory has of it.
 #[derive(Debug)]
@@ -26,11 +26,20 @@ pub(super) struct Found {
     pub(super) record: Option<StockRecord>,
 }
 
+/// Some rows, in their order.
+#[derive(Debug)]
+pub(super) struct Batch {
+    pub(super) entries: Vec<Entry<Found>>,
+    /// The records that they name, also those of invalid rows and of rows without a quantity.
+    pub(super) named: Vec<StockKey>,
+}
+
 /// A reader of batches.
 #[derive(Debug)]
 pub(super) struct Batches<'a> {
     inventory: &'a Inventory,
     columns: &'a Columns,
+    size: usize,
     pub(super) rows: Rows<'a>,
 }
 
@@ -39,26 +48,40 @@ impl<'a> Batches<'a> {
         Ok(Self {
             inventory,
             columns: file.columns(),
-            rows: file.rows()?,
+            size: size(inventory.instance().store().url(), file.rows),
+            rows: Rows::new(file)?,
         })
     }
 
-    /// The next rows from this line on, in their order. Empty at the end of the file.
-    pub(super) async fn next(&mut self, from_line: u64) -> anyhow::Result<Vec<Entry<Found>>> {
+    /// The next rows from this line on. `None` at the end of the file.
+    pub(super) async fn next(&mut self, from_line: u64) -> anyhow::Result<Option<Batch>> {
         let mut entries = Vec::new();
-        while entries.len() < BATCH
+        while entries.len() < self.size
             && let Some(entry) = self.rows.next_entry()?
         {
             entries.extend(Some(entry).filter(|entry| entry.line >= from_line));
         }
-        let rows: Vec<_> = entries.iter().filter_map(Entry::row).collect();
-        let known = Known::read(self.inventory, &rows).await?;
-        let find = |row| known.find(row, self.columns);
-        let look_up = |Entry { line, content }: Entry<Row>| {
-            let content = content.and_then(|row| row.map(find).transpose());
-            Entry { line, content }
-        };
-        Ok(entries.into_iter().map(look_up).collect())
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        let names = entries.iter().filter_map(|entry| entry.name.as_ref());
+        let names: Vec<_> = names.collect();
+        let known = Known::read(self.inventory, &names).await?;
+        let named = names.iter().flat_map(|name| known.keys(name)).collect();
+        let look_up = |entry: Entry<Row>| entry.and_then(|row| known.find(row, self.columns));
+        let entries = entries.into_iter().map(look_up).collect();
+        Ok(Some(Batch { entries, named }))
+    }
+}
+
+/// How many rows a batch has.
+///
+/// SQLite writes each page that a transaction has changed, and new SKUs are spread over all pages of their index. With
+/// batches of a fixed size, each row of a large file would cost a page of its own.
+fn size(database: &DatabaseUrl, rows: usize) -> usize {
+    match database {
+        DatabaseUrl::Sqlite(_) => (rows / 100).clamp(MAX_NEW_RECORDS, MAX_BATCH),
+        DatabaseUrl::MySql(_) => MAX_NEW_RECORDS,
     }
 }
 
@@ -72,38 +95,44 @@ struct Known {
 }
 
 impl Known {
-    async fn read(inventory: &Inventory, rows: &[&Row]) -> Result<Self, Error> {
-        let skus: Vec<_> = rows.iter().filter_map(|row| row.sku.clone()).collect();
+    async fn read(inventory: &Inventory, names: &[&Name]) -> Result<Self, Error> {
+        let skus: Vec<_> = names.iter().filter_map(|name| name.sku.clone()).collect();
         let mut known = Self {
             variants: inventory.variants_of(&skus).await?,
             ..Self::default()
         };
-        let naming = rows.iter().filter(|row| known.new_sku(row).is_some());
-        let named: Vec<_> = naming.filter_map(|row| row.variant_id).collect();
+        let naming = names.iter().filter(|name| known.new_sku(name).is_some());
+        let named: Vec<_> = naming.filter_map(|name| name.variant_id).collect();
         known.skus = inventory.skus_of(&named).await?;
-        let keys: Vec<_> = rows.iter().filter_map(|row| known.key(row)).collect();
+        let keys = names.iter().filter_map(|name| known.keys(name).next());
+        let keys: Vec<_> = keys.collect();
         known.records = inventory.stored_records(&keys).await?;
         Ok(known)
     }
 
-    fn new_sku<'a>(&self, row: &'a Row) -> Option<&'a Sku> {
-        let sku = row.sku.as_ref();
+    fn new_sku<'a>(&self, name: &'a Name) -> Option<&'a Sku> {
+        let sku = name.sku.as_ref();
         sku.filter(|sku| !self.variants.contains_key(*sku))
     }
 
-    fn key(&self, row: &Row) -> Option<StockKey> {
-        let bound = row.sku.as_ref().and_then(|sku| self.variants.get(sku));
-        Some(StockKey {
-            variant_id: bound.copied().or(row.variant_id)?,
-            warehouse_id: row.warehouse_id,
+    /// The record of the SKU, and then that of the variant if it is another one.
+    fn keys(&self, name: &Name) -> impl Iterator<Item = StockKey> + use<> {
+        let bound = name.sku.as_ref().and_then(|sku| self.variants.get(sku));
+        let bound = bound.copied();
+        let other = name.variant_id.filter(|named| Some(*named) != bound);
+        let warehouse_id = name.warehouse_id;
+        let variants = bound.into_iter().chain(other);
+        variants.map(move |variant_id| StockKey {
+            variant_id,
+            warehouse_id,
         })
     }
 
     fn find(&self, row: Row, columns: &Columns) -> Result<Found, Problem> {
-        let key = self.key(&row);
+        let key = self.keys(&row.name).next();
         let found = Found {
             variant_id: key.map(|key| key.variant_id),
-            new_sku: self.new_sku(&row).cloned(),
+            new_sku: self.new_sku(&row.name).cloned(),
             record: key.and_then(|key| self.records.get(&key).copied()),
             row,
         };
@@ -113,7 +142,7 @@ impl Known {
     }
 
     fn check_binding(&self, found: &Found, columns: &Columns) -> Result<(), Problem> {
-        let (Some(named), Some(bound)) = (found.row.variant_id, found.variant_id) else {
+        let (Some(named), Some(bound)) = (found.row.name.variant_id, found.variant_id) else {
             return Ok(());
         };
         if named != bound {
@@ -137,10 +166,17 @@ fn check_record(Found { row, record, .. }: &Found, columns: &Columns) -> Result<
             let cause = format!("the record belongs to product {}", record.product_id);
             Err(row.problem(columns, Role::ProductId, cause))
         }
-        (None, _, Some((position, units))) => {
-            let cause = "the record does not exist, and these units of open orders would be sold \
-                again; ship or cancel the orders first, or restore a backup";
-            Err(columns.problem(row.line, Some(position), units.get(), cause))
+        (None, _, Some(committed)) => {
+            let advice = match columns.flag_for_available_units() {
+                _ if columns.is_export() => ", or restore a backup".to_owned(),
+                Some(flag) => format!(", or read only the available units with {flag}"),
+                None => String::new(),
+            };
+            let cause = format!(
+                "the record does not exist, and these units of open orders would be sold again; \
+                 ship or cancel the orders first{advice}"
+            );
+            Err(columns.problem(row.line, Some(committed.position), committed.units, cause))
         }
         _ => Ok(()),
     }

@@ -1,40 +1,21 @@
 //! Finds the columns of a file by their headers.
 
+mod headers;
+
 use std::fmt;
 use std::str::FromStr;
 
-use super::error::{Problem, shown};
-
-// Known headers, in the form that `simplified` gives them.
-const SKUS: &[&str] = &["sku", "variantsku"];
-const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];
-/// Units that were counted. Beside such a column, a level is the stock before the count.
-const COUNTS: &[&str] = &["counted", "onhandnew"];
-const LEVELS: &[&str] = &[
-    "stock",
-    "quantity",
-    "qty",
-    "onhand",
-    "onhandcurrent",
-    "stockonhand",
-    "variantinventoryquantity",
-    "variantinventoryqty",
-];
-const EXPECTED: &[&str] = &["expected", "expectedstock"];
-/// Headers that show a file of `stock export`, also if some of its columns were deleted.
-const OF_EXPORT: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
-/// Units of open orders.
-const COMMITTED: &[&str] = &[
-    "locked",
-    "lockedstock",
-    "reserved",
-    "reservedstock",
-    "committed",
-    "committednoteditable",
-];
+use self::headers::{
+    AVAILABLE, COMMITTED, COUNTS, EXPECTED, LEVELS, OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES,
+    is_added_on_demand, may_have_units, simplified,
+};
+use super::error::{Problem, argument, shown};
 
 /// How many headers a message lists.
 const LISTED: usize = 60;
+
+/// How many columns a message offers for the quantity.
+const OFFERED: usize = 6;
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,6 +96,7 @@ pub(crate) struct Columns {
     simplified: Vec<String>,
     positions: [Option<usize>; Role::ALL.len()],
     committed: Vec<usize>,
+    unavailable: Vec<usize>,
 }
 
 impl Columns {
@@ -124,21 +106,79 @@ impl Columns {
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
             positions: Default::default(),
             committed: Vec::new(),
+            unavailable: Vec::new(),
         };
         columns.committed = columns.with_header(COMMITTED);
-        match columns.assign(named) {
-            Ok(()) => Ok(columns),
-            Err(cause) => Err(columns.mismatch(named, &cause)),
+        if let Err(cause) = columns.assign(named) {
+            return Err(columns.mismatch(named, &cause));
         }
+        if columns.reads_available_units() {
+            columns.committed.clear();
+        } else {
+            columns.unavailable = columns.with_header(UNAVAILABLE);
+        }
+        Ok(columns)
     }
 
     pub(super) fn position(&self, role: Role) -> Option<usize> {
         self.positions[role as usize]
     }
 
-    /// The positions of the columns that show units of open orders.
+    /// The positions of the columns that show units of open orders among the quantity.
     pub(super) fn committed(&self) -> &[usize] {
         &self.committed
+    }
+
+    /// The positions of the columns that show units among the quantity that are not for sale.
+    pub(super) fn unavailable(&self) -> &[usize] {
+        &self.unavailable
+    }
+
+    /// The positions of all columns that decide what a row does.
+    pub(super) fn read_positions(&self) -> impl Iterator<Item = usize> {
+        let with_role = self.positions.iter().flatten();
+        with_role.chain(&self.committed).copied()
+    }
+
+    /// How many cells a row needs, up to the last one that is read.
+    pub(super) fn needed_cells(&self) -> usize {
+        let needed = self.read_positions().filter(|at| !self.is_count(*at));
+        needed.max().map_or(0, |last| last + 1)
+    }
+
+    /// Whether a row with so many cells has all that are read, and none too many.
+    pub(super) fn can_read(&self, cells: usize) -> bool {
+        (self.needed_cells()..=self.headers.len()).contains(&cells)
+    }
+
+    /// Whether such a row also lacks only cells that programs are known to leave out.
+    pub(super) fn is_complete(&self, cells: usize) -> bool {
+        let may_lack = |position: usize| {
+            let header = &self.headers[position];
+            header.is_empty() || self.is_count(position) || is_added_on_demand(header)
+        };
+        self.can_read(cells) && (cells..self.headers.len()).all(may_lack)
+    }
+
+    /// Whether the file is a stock take, whose rows are meant for records that exist.
+    pub(super) fn is_stock_take(&self) -> bool {
+        self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNTS)
+    }
+
+    /// Whether the file comes from `stock export`.
+    pub(super) fn is_export(&self) -> bool {
+        self.has(OF_EXPORT)
+    }
+
+    /// Whether the quantity leaves out the units of open orders.
+    pub(super) fn reads_available_units(&self) -> bool {
+        self.quantity_is_one_of(AVAILABLE)
+    }
+
+    /// The flag that reads only the available units, if the file has a column of them.
+    pub(super) fn flag_for_available_units(&self) -> Option<String> {
+        let position = *self.with_header(AVAILABLE).first()?;
+        quantity_flag(&self.headers[position])
     }
 
     pub(super) fn headers(&self) -> &[String] {
@@ -161,6 +201,16 @@ impl Columns {
         }
     }
 
+    /// Editors drop the delimiter before the empty `counted` of an export.
+    fn is_count(&self, position: usize) -> bool {
+        self.position(Role::Quantity) == Some(position) && self.position(Role::Expected).is_some()
+    }
+
+    fn quantity_is_one_of(&self, headers: &[&str]) -> bool {
+        let position = self.position(Role::Quantity);
+        position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
+    }
+
     fn assign(&mut self, named: &[NamedColumn]) -> Result<(), String> {
         for NamedColumn { role, header } in named {
             self.positions[*role as usize] = None;
@@ -180,7 +230,7 @@ impl Columns {
             return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
         }
         if !has(Role::Quantity) {
-            return Err("no column has quantities: use --column quantity=HEADER".into());
+            return Err(format!("no column has quantities: use {}", self.offers()));
         }
         let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
         match self.renamed_count() {
@@ -191,6 +241,17 @@ impl Columns {
             )),
             _ => Ok(()),
         }
+    }
+
+    /// The flags for the columns that may have quantities.
+    fn offers(&self) -> String {
+        let likely = self.headers.iter().filter(|header| may_have_units(header));
+        let flags = likely.filter_map(|header| quantity_flag(header));
+        let flags: Vec<_> = flags.take(OFFERED).collect();
+        if flags.is_empty() {
+            return "--column quantity=HEADER".into();
+        }
+        flags.join(" or ")
     }
 
     /// The unknown header in the place of an export's `counted`. To take the exported `stock` for
@@ -214,15 +275,21 @@ impl Columns {
     fn known_headers(&self, role: Role) -> &'static [&'static str] {
         let has = |headers: &[&str]| self.has(headers);
         match role {
-            Role::Sku => SKUS,
+            Role::Sku if has(SKUS) || has(&["variantid"]) => SKUS,
+            // eBay
+            Role::Sku => &["customlabelsku"],
             // In the product lists of Medusa and Shopify, these are the ids of that system.
             Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
             Role::VariantId => &["variantid"],
             Role::ProductId => &["productid"],
             Role::Warehouse => WAREHOUSES,
             Role::Quantity if has(COUNTS) => COUNTS,
-            Role::Quantity => LEVELS,
+            Role::Quantity if has(LEVELS) => LEVELS,
+            // Wix
+            Role::Quantity => &["inventory"],
             Role::Expected if has(EXPECTED) => EXPECTED,
+            // The units on hand in another system were never the stock of these records.
+            Role::Expected if self.reads_available_units() && !has(OF_EXPORT) => &[],
             Role::Expected if has(COUNTS) => LEVELS,
             // An exported level that is not the quantity is the stock before the count.
             Role::Expected if has(OF_EXPORT) => &["stock"],
@@ -287,9 +354,7 @@ impl fmt::Display for Columns {
     }
 }
 
-/// Makes `On hand (new)`, `on_hand_new` and `OnHandNew*` the same.
-fn simplified(header: &str) -> String {
-    let matters = |character: &char| !character.is_whitespace() && !"_-().:*".contains(*character);
-    let characters = header.chars().filter(matters);
-    characters.flat_map(char::to_lowercase).collect()
+fn quantity_flag(header: &str) -> Option<String> {
+    let value = argument(&format!("quantity={header}"))?;
+    Some(format!("--column {value}"))
 }

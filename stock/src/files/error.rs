@@ -9,7 +9,7 @@ const SHOWN: usize = 130;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileError {
     #[error(transparent)]
-    Io(io::Error),
+    Io(#[from] io::Error),
     #[error("the file is empty")]
     Empty,
     #[error("this is {0}; save it as CSV in UTF-8")]
@@ -21,15 +21,7 @@ pub(crate) enum FileError {
          encoding, such as --encoding windows-1252"
     )]
     Encoding { line: u64, encoding: &'static str },
-    #[error("line {line}: a cell begins with a quote that is never closed")]
-    OpenQuote { line: u64 },
-    #[error(
-        "line {line}: text follows the closing quote of a cell{}; a quote inside a quoted cell is \
-         written twice",
-        if line == opened { String::new() } else { format!(" that begins in line {opened}") }
-    )]
-    TextAfterQuote { line: u64, opened: u64 },
-    #[error("line {line}: the row is longer than {limit} bytes; is a closing quote missing?")]
+    #[error("line {line}: the row is longer than {limit} bytes")]
     LongRow { line: u64, limit: usize },
     #[error(
         "line {line}: no column has the names of --warehouse; use --column warehouse=HEADER, or \
@@ -38,23 +30,6 @@ pub(crate) enum FileError {
     NoWarehouses { line: u64 },
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
-}
-
-/// Unpacks a `FileError` that has passed through a reader.
-impl From<io::Error> for FileError {
-    fn from(error: io::Error) -> Self {
-        error.downcast().unwrap_or_else(Self::Io)
-    }
-}
-
-impl From<csv::Error> for FileError {
-    fn from(error: csv::Error) -> Self {
-        let text = error.to_string();
-        match error.into_kind() {
-            csv::ErrorKind::Io(error) => error.into(),
-            _ => Self::Io(io::Error::other(text)),
-        }
-    }
 }
 
 /// A message about one row.
@@ -92,4 +67,16 @@ pub(crate) fn shown(text: &str) -> String {
         shown.push('…');
     }
     shown + "`"
+}
+
+/// The value of a flag as a shell takes it. `None` if that would need escapes.
+pub(crate) fn argument(value: &str) -> Option<String> {
+    let is_plain = |character: char| character.is_alphanumeric() || "-_.=".contains(character);
+    if value.starts_with('-') || value.contains('\'') || shown(value) != format!("`{value}`") {
+        None
+    } else if value.chars().all(is_plain) {
+        Some(value.to_owned())
+    } else {
+        Some(format!("'{value}'"))
+    }
 }

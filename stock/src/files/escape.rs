@@ -6,6 +6,12 @@
 use std::borrow::Cow;
 
 use super::number::{is_digits, is_scientific, text_of_formula};
+use super::sums;
+
+/// Characters without width, which come along when text is copied.
+pub(super) const INVISIBLE: [char; 6] = [
+    '\u{AD}', '\u{200B}', '\u{200E}', '\u{200F}', '\u{2060}', '\u{FEFF}',
+];
 
 /// First characters that make a cell a formula, and the byte order mark, which readers drop.
 const NOT_TEXT: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u{FEFF}'];
@@ -13,17 +19,6 @@ const NOT_TEXT: [char; 9] = ['=', '+', '-', '@', '＝', '＋', '－', '＠', '\u
 /// What spreadsheets write in the place of a failed formula.
 const ERRORS: [&str; 9] = [
     "#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NV", "#BEZUG!", "#WERT!", "#ERROR!",
-];
-
-/// What a row of sums has in the place of a SKU.
-const TOTALS: [&str; 7] = [
-    "total",
-    "totals",
-    "subtotal",
-    "grand total",
-    "sum",
-    "summe",
-    "gesamt",
 ];
 
 /// The cell for a SKU, with the quotes of CSV.
@@ -48,7 +43,9 @@ pub(super) fn sku_of(cell: &str) -> Result<&str, String> {
     }
     match damage(cell) {
         None => Ok(cell),
-        Some(cause) => Err(format!("{cause}. If it is a SKU, write '{cell}")),
+        Some(cause) => Err(format!(
+            "{cause}. If it is a SKU, put an apostrophe before it"
+        )),
     }
 }
 
@@ -59,13 +56,12 @@ fn takes_mark(text: &str) -> bool {
 }
 
 fn damage(text: &str) -> Option<&'static str> {
-    let is_total = |total: &&str| total.eq_ignore_ascii_case(text.trim_end_matches(':'));
     if is_scientific(text) {
         Some("a spreadsheet has rounded this number; format the column as text, and enter it again")
     } else if ERRORS.contains(&text) {
         Some("this is the error of a formula")
-    } else if TOTALS.iter().any(is_total) {
-        Some("this looks like a row of sums; delete the row")
+    } else if sums::is_label(text) {
+        Some("this is the label of a row of sums")
     } else {
         None
     }

@@ -1,30 +1,36 @@
-//! The second pass of an import: it gives each row its outcome, one batch at a time.
+//! The second pass of an import: it gives each row its outcome, one batch at a time. Absent records come last.
+
+use std::slice::Chunks;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::batches::{Batches, Found};
-use super::columns::{Columns, Role};
+use super::columns::Role;
 use super::error::Problem;
+use super::file::StockFile;
+use super::options::Absent;
 use super::plan::{self, Outcome};
 use super::repeats::{Verdict, contradiction};
-use super::rows::{Entry, StockFile};
+use super::rows::Entry;
 use super::survey::Survey;
-use super::writer;
+use super::{absent, warnings, writer};
+use crate::domain::operation::StockKey;
+use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};
 
 /// How many rows may read the log of their record at once.
 const AT_ONCE: usize = 8;
 
-/// Spreadsheets keep so many digits of a number, and replace the others by zeros.
-const KEPT_DIGITS: usize = 15;
-
 /// An import in progress.
 #[derive(Debug)]
 pub(crate) struct Import<'a> {
     inventory: &'a Inventory,
-    columns: &'a Columns,
+    file: &'a StockFile,
     survey: &'a Survey,
     batches: Batches<'a>,
+    /// The records whose available units are still to be removed.
+    absent: Chunks<'a, StockKey>,
+    last_line: u64,
 }
 
 /// The outcomes of a batch, in the order of its rows.
@@ -32,7 +38,7 @@ pub(crate) struct Import<'a> {
 pub(crate) struct Report {
     pub(crate) outcomes: Vec<Outcome>,
     pub(crate) warnings: Vec<Problem>,
-    /// The line in which the last row begins.
+    /// The line in which the last row so far begins.
     pub(crate) last_line: u64,
 }
 
@@ -42,63 +48,98 @@ impl<'a> Import<'a> {
         file: &'a StockFile,
         survey: &'a Survey,
     ) -> anyhow::Result<Self> {
+        let absent: &[StockKey] = match (file.options.absent, survey.unreadable) {
+            (Absent::Zero, None) => &survey.stock.absent,
+            _ => &[],
+        };
         Ok(Self {
             inventory,
-            columns: file.columns(),
+            file,
             survey,
             batches: Batches::new(inventory, file)?,
+            absent: absent.chunks(MAX_CHANGES),
+            last_line: survey.from_line.saturating_sub(1),
         })
     }
 
-    /// Says what the next batch would change. `None` at the end of the file.
+    /// Says what the next batch would change. `None` after the last one.
     pub(crate) async fn plan(&mut self) -> anyhow::Result<Option<Report>> {
-        let entries = self.batches.next(self.survey.from_line).await?;
-        let Some(last_line) = entries.last().map(|entry| entry.line) else {
+        if let Some(batch) = self.batches.next(self.survey.from_line).await? {
+            self.last_line = batch.entries.last().map_or(0, |entry| entry.line);
+            return Ok(Some(self.plan_rows(batch.entries).await?));
+        }
+        let Some(keys) = self.absent.next() else {
             return Ok(None);
         };
-        let rows = entries.iter().filter_map(Entry::row);
-        let warnings = rows.filter_map(|found| self.warning(found)).collect();
-        let outcomes = stream::iter(entries).map(|entry| self.outcome(entry));
+        let removals = absent::removals(self.inventory, keys).await?;
         Ok(Some(Report {
-            outcomes: outcomes.buffered(AT_ONCE).try_collect().await?,
-            warnings,
-            last_line,
+            outcomes: removals.into_iter().map(Outcome::Removed).collect(),
+            warnings: Vec::new(),
+            last_line: self.last_line,
         }))
     }
 
     /// Makes the changes of a report, and corrects it for rows that the database refuses. After an
     /// error, some of the changes may have been made.
     pub(crate) async fn apply(&self, report: &mut Report) -> anyhow::Result<()> {
-        writer::write(self.inventory, self.columns, &mut report.outcomes).await
+        writer::write(self.inventory, self.file.columns(), &mut report.outcomes).await
+    }
+
+    async fn plan_rows(&self, mut entries: Vec<Entry<Found>>) -> Result<Report, Error> {
+        let mut warnings = Vec::new();
+        for entry in &mut entries {
+            warnings.append(&mut entry.warnings);
+            warnings.extend(self.similar_row(entry));
+        }
+        let outcomes = stream::iter(entries).map(|entry| self.outcome(entry));
+        let outcomes: Vec<_> = outcomes.buffered(AT_ONCE).try_collect().await?;
+        let columns = self.file.columns();
+        let of_changes = warnings::of_changes(self.inventory, columns, self.survey, &outcomes);
+        warnings.extend(of_changes.await?);
+        warnings.sort_by_key(|warning| warning.line);
+        Ok(Report {
+            outcomes,
+            warnings,
+            last_line: self.last_line,
+        })
     }
 
     async fn outcome(&self, entry: Entry<Found>) -> Result<Outcome, Error> {
-        Ok(
-            match (entry.content, self.survey.verdicts.get(&entry.line)) {
-                (Err(problem), _) => Outcome::Invalid(problem),
-                (Ok(None), _) => Outcome::Blank,
-                (Ok(Some(_)), Some(Verdict::Repeat)) => Outcome::Repeated,
-                (Ok(Some(found)), Some(&Verdict::Contradiction { other, role })) => {
-                    Outcome::Invalid(contradiction(&found, other, role, self.columns))
-                }
-                (Ok(Some(found)), None) => {
-                    plan::decide(self.inventory, self.columns, found).await?
-                }
-            },
-        )
+        let columns = self.file.columns();
+        let mut found = match entry.content {
+            Ok(Some(found)) => found,
+            Ok(None) => return Ok(Outcome::Blank),
+            Err(problem) => return Ok(Outcome::Invalid(problem)),
+        };
+        let checked = match self.survey.verdicts.get(&entry.line) {
+            Some(Verdict::Repeat | Verdict::Similar { .. }) => return Ok(Outcome::Repeated),
+            Some(&Verdict::Contradiction { other, role }) => {
+                Err(contradiction(&found.row, other, role, columns))
+            }
+            Some(Verdict::Total(units)) => units.give_to(&mut found.row, columns),
+            None => Ok(()),
+        };
+        if let Err(problem) = checked {
+            return Ok(Outcome::Invalid(problem));
+        }
+        if self.file.options.create_only && found.record.is_some() {
+            return Ok(Outcome::Existing);
+        }
+        plan::decide(self.inventory, columns, found).await
     }
 
-    fn warning(&self, Found { row, record, .. }: &Found) -> Option<Problem> {
-        if let Some(other) = self.survey.lookalikes.get(&row.line) {
-            let cause = format!(
-                "this new SKU differs from {other} only in case, leading zeros or invisible characters"
-            );
-            return Some(row.problem(self.columns, Role::Sku, cause));
-        }
-        let digits = row.variant_id.filter(|_| record.is_none())?.to_string();
-        let lost = digits.get(KEPT_DIGITS..).filter(|lost| lost.len() > 1)?;
-        let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
-        let is_rounded = lost.bytes().all(|digit| digit == b'0');
-        is_rounded.then(|| row.problem(self.columns, Role::VariantId, cause))
+    /// The warning for a row that may have further units of its record, such as those of another shelf.
+    fn similar_row(&self, entry: &Entry<Found>) -> Option<Problem> {
+        let Verdict::Similar { first } = self.survey.verdicts.get(&entry.line)? else {
+            return None;
+        };
+        let row = &entry.row()?.row;
+        let units = row.quantity.or(row.expected)?;
+        let cause = format!(
+            "line {first} also has {}, but differs in other cells. The quantity counts once; \
+             --repeats add adds them up",
+            row.name
+        );
+        (units.get() > 0).then(|| row.problem(self.file.columns(), Role::Quantity, cause))
     }
 }

@@ -1,10 +1,18 @@
 //! Reads whole numbers as spreadsheets of any country write them, and guesses nothing.
 
+use super::options::Decimal;
+
 /// Characters that only ever separate thousands: four kinds of spaces, and the Swiss apostrophe.
 const GROUPING: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', '\'', '’'];
 
 /// Characters that separate thousands in some countries, and decimals in others.
 const MARKS: [char; 2] = ['.', ','];
+
+/// Spreadsheets keep so many digits of a number, and replace the others by zeros.
+pub(super) const KEPT_DIGITS: usize = 15;
+
+/// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on, and in narrow columns.
+const MAX_PADDED_POWER: usize = 8;
 
 /// Why a cell is no whole number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -15,37 +23,57 @@ pub(super) enum NumberError {
     Negative,
     #[error("not a whole number")]
     Fraction,
-    #[error("the separator could mean thousands or decimals; write the number without it")]
+    #[error(
+        "the separator could mean thousands or decimals; name the file's decimal mark with --decimal \
+         point or --decimal comma"
+    )]
     Ambiguous,
+    #[error("the number has another decimal mark than --decimal names")]
+    OtherMark,
     #[error("a spreadsheet has rounded this number; format the column as text, and enter it again")]
     Rounded,
     #[error("the number is too large")]
     TooLarge,
 }
 
-/// Reads `1200`, `1 200`, `1200.0`, `1200,00`, `1,200.00` and `1.200,00`, but not `1,200`.
-pub(super) fn whole_number(cell: &str) -> Result<u64, NumberError> {
+/// Reads `1200`, `1 200`, `1200.0`, `1200,00`, `1,200.00`, `1.200,00` and `1.200E+03`. `1,200` needs the decimal mark.
+pub(super) fn whole_number(cell: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
     if is_digits(cell) {
         return cell.parse().map_err(|_| NumberError::TooLarge);
     }
-    let text = without_text_marker(cell);
-    if let Some(size) = text.strip_prefix(['-', '−']) {
-        return match unsigned(size) {
-            Err(NumberError::Text) => Err(NumberError::Text),
-            Ok(0) => Ok(0),
-            _ => Err(NumberError::Negative),
-        };
+    if decimal.is_some_and(|named| proven_decimal(cell).is_some_and(|mark| mark != named)) {
+        return Err(NumberError::OtherMark);
     }
-    unsigned(text.strip_prefix('+').unwrap_or(text))
+    let Signed { size, is_negative } = Signed::of(cell);
+    match unsigned(size, decimal) {
+        number @ (Ok(0) | Err(NumberError::Text)) => number,
+        _ if is_negative => Err(NumberError::Negative),
+        number => number,
+    }
+}
+
+/// The decimal mark of a cell that is a number with only one of the two.
+pub(super) fn proven_decimal(cell: &str) -> Option<Decimal> {
+    let size = Signed::of(cell).size;
+    let last = size.chars().rfind(|character| MARKS.contains(character))?;
+    if let Err(NumberError::Text | NumberError::Ambiguous) = unsigned(size, None) {
+        return None;
+    }
+    let separates_thousands = size.matches(last).count() > 1;
+    Some(match (last, separates_thousands) {
+        ('.', false) | (',', true) => Decimal::Point,
+        _ => Decimal::Comma,
+    })
 }
 
 /// Whether this is a number like `1.23457E+17`.
 pub(super) fn is_scientific(text: &str) -> bool {
-    text.split_once(['E', 'e']).is_some_and(|(digits, power)| {
-        let (first, decimals) = digits.split_once(MARKS).unwrap_or((digits, "0"));
-        let has_power = power.strip_prefix('+').is_some_and(is_digits);
-        has_power && first.len() == 1 && is_digits(first) && is_digits(decimals)
-    })
+    Scientific::of(text).is_some_and(|number| !number.is_below_one)
+}
+
+/// Whether this is a number like `1.2E+03`, which does not show its last digits.
+pub(super) fn may_be_rounded(cell: &str) -> bool {
+    Scientific::of(Signed::of(cell).size).is_some_and(|number| number.is_padded())
 }
 
 pub(super) fn is_digits(text: &str) -> bool {
@@ -57,37 +85,107 @@ pub(super) fn text_of_formula(cell: &str) -> Option<&str> {
     cell.strip_prefix("=\"")?.strip_suffix('"')
 }
 
-fn without_text_marker(cell: &str) -> &str {
-    let text = text_of_formula(cell).or_else(|| cell.strip_prefix('\''));
-    text.unwrap_or(cell)
+/// A cell without its sign, and without what marks it as text.
+struct Signed<'a> {
+    size: &'a str,
+    is_negative: bool,
 }
 
-fn unsigned(text: &str) -> Result<u64, NumberError> {
-    if is_scientific(text) {
-        return Err(NumberError::Rounded);
+impl<'a> Signed<'a> {
+    /// Accountants write `(2)` and `2-` for `-2`.
+    fn of(cell: &'a str) -> Self {
+        let text = text_of_formula(cell).or_else(|| cell.strip_prefix('\''));
+        let text = text.unwrap_or(cell);
+        let negative = text.strip_prefix(['-', '−', '–']);
+        let negative = negative.or_else(|| text.strip_suffix('-'));
+        let negative = negative.or_else(|| text.strip_prefix('(')?.strip_suffix(')'));
+        Self {
+            size: negative.or(text.strip_prefix('+')).unwrap_or(text),
+            is_negative: negative.is_some(),
+        }
     }
-    let (whole, decimals) = split_decimals(text)?;
+}
+
+/// The parts of `1.25E+02`.
+struct Scientific<'a> {
+    first: &'a str,
+    decimals: &'a str,
+    power: usize,
+    /// Whether the exponent has a minus.
+    is_below_one: bool,
+}
+
+impl<'a> Scientific<'a> {
+    fn of(text: &'a str) -> Option<Self> {
+        let (digits, exponent) = text.split_once(['E', 'e'])?;
+        let power = exponent.strip_prefix(['+', '-'])?;
+        let (first, decimals) = digits.split_once(MARKS).unwrap_or((digits, ""));
+        let has_digits = is_digits(first) && (digits == first || is_digits(decimals));
+        (has_digits && first.len() == 1 && is_digits(power)).then(|| Self {
+            first,
+            decimals,
+            power: power.parse().unwrap_or(usize::MAX),
+            is_below_one: exponent.starts_with('-'),
+        })
+    }
+
+    fn is_padded(&self) -> bool {
+        !self.is_below_one && self.decimals.len() < self.power
+    }
+
+    fn value(&self) -> Result<u64, NumberError> {
+        if self.is_below_one {
+            let is_zero = is_zeros(self.first) && is_zeros(self.decimals);
+            return is_zero.then_some(0).ok_or(NumberError::Fraction);
+        }
+        if self.is_padded() && self.power > MAX_PADDED_POWER {
+            return Err(NumberError::Rounded);
+        }
+        let decimals = format!("{:0<width$}", self.decimals, width = self.power.min(20));
+        let parts = decimals.split_at_checked(self.power);
+        let (whole, rest) = parts.ok_or(NumberError::TooLarge)?;
+        without_fraction(&format!("{}{whole}", self.first), rest)
+    }
+}
+
+fn unsigned(text: &str, decimal: Option<Decimal>) -> Result<u64, NumberError> {
+    if let Some(number) = Scientific::of(text) {
+        return number.value();
+    }
+    let (whole, decimals) = split_decimals(text, decimal)?;
     let digits = ungrouped(whole).filter(|_| is_digits(decimals));
-    let digits = digits.ok_or(NumberError::Text)?;
-    if decimals.bytes().any(|digit| digit != b'0') {
+    without_fraction(&digits.ok_or(NumberError::Text)?, decimals)
+}
+
+fn without_fraction(digits: &str, decimals: &str) -> Result<u64, NumberError> {
+    if !is_zeros(decimals) {
         return Err(NumberError::Fraction);
     }
     digits.parse().map_err(|_| NumberError::TooLarge)
 }
 
-/// Splits at the last point or comma, unless that character occurs twice and so separates thousands.
-fn split_decimals(text: &str) -> Result<(&str, &str), NumberError> {
+fn is_zeros(digits: &str) -> bool {
+    digits.bytes().all(|digit| digit == b'0')
+}
+
+/// Splits at the last point or comma, unless that character separates thousands.
+fn split_decimals(text: &str, decimal: Option<Decimal>) -> Result<(&str, &str), NumberError> {
     let Some(position) = text.rfind(MARKS) else {
         return Ok((text, "0"));
     };
     let (whole, decimals) = (&text[..position], &text[position + 1..]);
-    if whole.contains(&text[position..=position]) {
+    let mark = &text[position..=position];
+    if whole.contains(mark) {
         return Ok((text, "0"));
     }
-    if is_first_group(whole) && is_group(decimals) {
-        return Err(NumberError::Ambiguous);
+    if !is_first_group(whole) || !is_group(decimals) {
+        return Ok((whole, decimals));
     }
-    Ok((whole, decimals))
+    match (decimal, mark) {
+        (None, _) => Err(NumberError::Ambiguous),
+        (Some(Decimal::Point), ".") | (Some(Decimal::Comma), ",") => Ok((whole, decimals)),
+        (Some(_), _) => Ok((text, "0")),
+    }
 }
 
 /// The digits of a number whose groups of three are separated by one kind of character.
@@ -117,7 +215,7 @@ mod tests {
     #[test]
     fn numbers_with_one_meaning_are_read() {
         let cases: [(u64, &[&str]); 5] = [
-            (0, &["0", "0.000", "0,0", "-0", "-0.00"]),
+            (0, &["0", "0.000", "0,0", "-0", "-0.00", "0E-10"]),
             (
                 10,
                 &[
@@ -134,7 +232,17 @@ mod tests {
                     "1000.000",
                 ],
             ),
-            (1_200, &["1,200.00", "1.200,00", "1,200.000", "1 200.0"]),
+            (
+                1_200,
+                &[
+                    "1,200.00",
+                    "1.200,00",
+                    "1,200.000",
+                    "1 200.0",
+                    "1.200E+03",
+                    "1,2e+3",
+                ],
+            ),
             (
                 1_000_000,
                 &["1,000,000", "1.000.000", "1 000 000", "1.000.000,0"],
@@ -142,10 +250,13 @@ mod tests {
         ];
         for (number, cells) in cases {
             for cell in cells {
-                assert_eq!(whole_number(cell), Ok(number), "{cell}");
+                assert_eq!(whole_number(cell, None), Ok(number), "{cell}");
             }
         }
-        assert_eq!(whole_number("9223372036854775807.0"), Ok(u64::MAX / 2));
+        assert_eq!(
+            whole_number("9223372036854775807.0", None),
+            Ok(u64::MAX / 2)
+        );
     }
 
     #[test]
@@ -157,20 +268,36 @@ mod tests {
             ),
             (
                 NumberError::Fraction,
-                &["10.55", "10,1", "0.001", "1,200.5", "1 000,001"],
+                &[
+                    "10.55",
+                    "10,1",
+                    "0.001",
+                    "1,200.5",
+                    "1 000,001",
+                    "1.25E+01",
+                    "1E-01",
+                ],
             ),
             (
                 NumberError::Rounded,
-                &["1.23457E+17", "1,23457E+17", "1E+3", "1e+03"],
+                &[
+                    "1.23457E+17",
+                    "1,23457E+17",
+                    "1E+9",
+                    "1e+99999999999999999999",
+                ],
             ),
-            (NumberError::Negative, &["-1", "'-3", "−2", "-1.5"]),
+            (
+                NumberError::Negative,
+                &["-1", "'-3", "−2", "-1.5", "(3)", "2-"],
+            ),
             (
                 NumberError::TooLarge,
                 &["18446744073709551616", "18446744073709551616.0"],
             ),
             (
                 NumberError::Text,
-                &["", "-", "ten", "10 pcs", "NaN", "１０", "(3)", "=1+1"],
+                &["", "-", "ten", "10 pcs", "NaN", "１０", "1E3", "=1+1"],
             ),
             (
                 NumberError::Text,
@@ -179,7 +306,7 @@ mod tests {
         ];
         for (error, cells) in cases {
             for cell in cells {
-                assert_eq!(whole_number(cell), Err(error.clone()), "{cell}");
+                assert_eq!(whole_number(cell, None), Err(error.clone()), "{cell}");
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::absent::Removal;
 use super::batches::Found;
 use super::columns::{Columns, Role};
 use super::error::Problem;
@@ -11,7 +12,7 @@ use crate::domain::record::StockRecord;
 use crate::inventory::{Error, Inventory};
 use crate::store::PageSize;
 
-/// What happens to a row.
+/// What happens to a row, or to a record without one.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     Changed(Box<Plan>),
@@ -19,11 +20,24 @@ pub(crate) enum Outcome {
     Unchanged,
     /// The row has no quantity, and leaves its record alone.
     Blank,
-    /// An earlier row says the same.
+    /// An earlier row says the same, or has the units of this one too.
     Repeated,
+    /// The record exists, and the import only creates records.
+    Existing,
+    /// No row names the record, and its available units are removed.
+    Removed(Removal),
     Invalid(Problem),
     /// The row is valid, but the present stock does not allow it.
     Refused(Problem),
+}
+
+impl Outcome {
+    pub(super) fn plan(&self) -> Option<&Plan> {
+        match self {
+            Self::Changed(plan) => Some(plan),
+            _ => None,
+        }
+    }
 }
 
 /// The changes of one row.
@@ -52,15 +66,16 @@ impl Plan {
 
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (row, stock) = (&self.row, self.stock.get());
-        write!(f, "line {}: ", row.line)?;
+        let name = &self.row.name;
+        let stock = self.stock.get();
+        write!(f, "line {}: ", self.row.line)?;
         let Some(record) = self.record else {
-            return write!(f, "create {row} with {stock}");
+            return write!(f, "create {name} with {stock}");
         };
         if self.resets().is_some() {
-            write!(f, "reset {row} from {} to {stock}", record.levels.stock())?;
+            write!(f, "reset {name} from {} to {stock}", record.levels.stock())?;
         } else {
-            write!(f, "keep {row} at {stock}")?;
+            write!(f, "keep {name} at {stock}")?;
         }
         if self.names {
             write!(f, ", and give variant {} this SKU", record.key.variant_id)?;
@@ -110,16 +125,17 @@ async fn refusal(
     let Some(quantity) = row.quantity else {
         return Ok(None);
     };
+    let name = &row.name;
     let stock = record.levels.stock();
     if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
         if stock == quantity.get() && was_applied(inventory, record.key, expected).await? {
             return Ok(None);
         }
-        let cause = format!("{row} has a stock of {stock} by now: count it again");
+        let cause = format!("{name} has a stock of {stock} by now: count it again");
         return Ok(Some(row.problem(columns, Role::Expected, cause)));
     }
     let error = record.levels.apply(Operation::Reset, quantity).err();
-    Ok(error.map(|error| row.problem(columns, Role::Quantity, format!("{row}: {error}"))))
+    Ok(error.map(|error| row.problem(columns, Role::Quantity, format!("{name}: {error}"))))
 }
 
 /// Whether the record got its stock from its creation, or from a reset of the `expected` stock.

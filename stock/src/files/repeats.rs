@@ -1,4 +1,4 @@
-//! Finds rows that repeat or contradict each other, in 24 bytes for each claim of a row.
+//! Finds rows that repeat or contradict each other. It keeps hashes, so a row costs some dozen bytes.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hash, RandomState};
@@ -6,132 +6,217 @@ use std::hash::{BuildHasher as _, Hash, RandomState};
 use super::batches::Found;
 use super::columns::{Columns, Role};
 use super::error::Problem;
+use super::file::StockFile;
+use super::options;
+use super::rows::Row;
+use crate::domain::operation::Quantity;
 
 /// A line says that a subject has a value. Both are hashes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Claim {
-    pub(super) subject: u64,
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Claim<T> {
+    subject: u64,
     pub(super) line: u64,
     pub(super) value: u64,
+    detail: T,
 }
 
 /// Claims about one kind of subject.
 #[derive(Debug, Default)]
-pub(super) struct Claims {
+pub(super) struct Claims<T = ()> {
     hasher: RandomState,
-    claims: Vec<Claim>,
+    claims: Vec<Claim<T>>,
 }
 
-impl Claims {
-    pub(super) fn claim(&self, line: u64, subject: impl Hash, value: impl Hash) -> Claim {
-        Claim {
+impl<T> Claims<T> {
+    pub(super) fn add(&mut self, line: u64, subject: impl Hash, value: impl Hash, detail: T) {
+        self.claims.push(Claim {
             subject: self.hasher.hash_one(&subject),
             line,
             // With the subject, so that subjects with the same hash never seem to agree.
             value: self.hasher.hash_one((value, &subject)),
-        }
-    }
-
-    pub(super) fn add(&mut self, line: u64, subject: impl Hash, value: impl Hash) {
-        self.claims.push(self.claim(line, subject, value));
+            detail,
+        });
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.claims.is_empty()
     }
 
-    /// The claims of each subject, in the order of their lines.
-    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[Claim]> {
-        self.claims.sort_unstable();
+    pub(super) fn sort(&mut self) {
+        self.claims
+            .sort_unstable_by_key(|claim| (claim.subject, claim.line));
+    }
+
+    /// Sorts the claims, and returns those of each subject in the order of their lines.
+    pub(super) fn by_subject(&mut self) -> impl Iterator<Item = &[Claim<T>]> {
+        self.sort();
         self.claims.chunk_by(|a, b| a.subject == b.subject)
     }
 
-    /// The claims of one subject. They must have been sorted by [`by_subject`](Self::by_subject).
-    pub(super) fn about(&self, subject: u64) -> impl Iterator<Item = &Claim> {
+    /// The lines that give this subject another value. The claims must be sorted.
+    pub(super) fn lines_against(&self, subject: impl Hash, value: impl Hash) -> Vec<u64> {
+        let value = self.hasher.hash_one((value, &subject));
+        let subject = self.hasher.hash_one(&subject);
         let first = self.claims.partition_point(|claim| claim.subject < subject);
         let rest = self.claims[first..].iter();
-        rest.take_while(move |claim| claim.subject == subject)
+        let claims = rest.take_while(|claim| claim.subject == subject);
+        let others = claims.filter(|claim| claim.value != value);
+        others.map(|claim| claim.line).collect()
     }
 }
 
 /// What a row is to another row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// An earlier row says the same.
+    /// An earlier row says the same, or has the units of this one too.
     Repeat,
+    /// The row in the `first` line has the same values, but differs in other cells.
+    Similar { first: u64 },
+    /// The row stands for all rows of its record, which have these units together.
+    Total(Units),
     /// The row in the `other` line has another value in the column with this role.
     Contradiction { other: u64, role: Role },
+}
+
+/// The units of one or more rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Units {
+    quantity: Option<u64>,
+    expected: Option<u64>,
+}
+
+impl Units {
+    /// Each row of an export has the stock of the whole record. In other files, a row without a count has its expected
+    /// units.
+    fn total(parts: &[Claim<Self>], columns: &Columns) -> Self {
+        let parts = || parts.iter().map(|claim| claim.detail);
+        let counted = parts().filter_map(|part| part.quantity);
+        let counted = counted.reduce(u64::saturating_add);
+        let expected = parts().filter_map(|part| part.expected);
+        if columns.is_export() {
+            return Self {
+                quantity: counted,
+                expected: expected.max(),
+            };
+        }
+        let uncounted = parts().filter(|part| part.quantity.is_none());
+        let uncounted = uncounted.filter_map(|part| part.expected);
+        Self {
+            quantity: counted.map(|counted| uncounted.fold(counted, u64::saturating_add)),
+            expected: expected.reduce(u64::saturating_add),
+        }
+    }
+
+    /// Replaces the units of a row.
+    pub(super) fn give_to(self, row: &mut Row, columns: &Columns) -> Result<(), Problem> {
+        let checked = |units: Option<u64>| {
+            units.map(Quantity::new).transpose().map_err(|error| {
+                let cause = format!("the sum of the rows of this record is too large: {error}");
+                row.problem(columns, Role::Quantity, cause)
+            })
+        };
+        let quantity = checked(self.quantity)?;
+        let expected = checked(self.expected)?;
+        row.quantity = quantity;
+        row.expected = expected;
+        Ok(())
+    }
 }
 
 /// The claims of all rows so far.
 #[derive(Debug, Default)]
 pub(super) struct Repeats {
-    records: Claims,
+    /// Each has the hash of its cells. Empty if the rows are added up.
+    records: Claims<u64>,
+    /// Empty unless the rows are added up.
+    parts: Claims<Units>,
     variants_of_new_skus: Claims,
     new_skus_of_variants: Claims,
 }
 
 impl Repeats {
-    pub(super) fn add(&mut self, found: &Found, columns: &Columns) {
-        let (row, line) = (&found.row, found.row.line);
-        let variant = found.variant_id.ok_or(&row.sku);
-        let values = (row.quantity, row.expected, row.product_id, &found.new_sku);
-        self.records.add(line, (variant, row.warehouse_id), values);
-        if let (Some(sku), Some(_)) = (&found.new_sku, columns.position(Role::VariantId)) {
-            self.variants_of_new_skus.add(line, sku, row.variant_id);
+    /// Adds a row, whose cells have the hash `text`.
+    pub(super) fn add(&mut self, found: &Found, text: u64, file: &StockFile) {
+        let row = &found.row;
+        let variant = found.variant_id.ok_or(&row.name.sku);
+        let record = (variant, row.name.warehouse_id);
+        let names = (row.product_id, &found.new_sku);
+        if file.options.repeats == options::Repeats::Add {
+            let units = Units {
+                quantity: row.quantity.map(Quantity::get),
+                expected: row.expected.map(Quantity::get),
+            };
+            self.parts.add(row.line, record, names, units);
+        } else {
+            let values = (row.quantity, row.expected, names);
+            self.records.add(row.line, record, values, text);
         }
-        if let (Some(sku), Some(variant_id)) = (&found.new_sku, row.variant_id) {
-            self.new_skus_of_variants.add(line, variant_id, sku);
+        let Some(sku) = &found.new_sku else {
+            return;
+        };
+        if file.columns().position(Role::VariantId).is_some() {
+            self.variants_of_new_skus
+                .add(row.line, sku, row.name.variant_id, ());
+        }
+        if let Some(variant_id) = row.name.variant_id {
+            self.new_skus_of_variants.add(row.line, variant_id, sku, ());
         }
     }
 
     /// The verdicts by line. If rows contradict each other, none of them is trusted.
-    pub(super) fn into_verdicts(mut self) -> HashMap<u64, Verdict> {
+    pub(super) fn into_verdicts(mut self, columns: &Columns) -> HashMap<u64, Verdict> {
         let mut verdicts = HashMap::new();
         for claims in self.records.by_subject() {
-            verdicts.extend(
-                claims[1..]
-                    .iter()
-                    .map(|claim| (claim.line, Verdict::Repeat)),
-            );
-        }
-        for (mut claims, role) in [
-            (self.records, Role::Quantity),
-            (self.variants_of_new_skus, Role::VariantId),
-            (self.new_skus_of_variants, Role::Sku),
-        ] {
-            for (line, other) in claims.by_subject().flat_map(contradictions) {
-                verdicts.insert(line, Verdict::Contradiction { other, role });
+            let first = claims[0].line;
+            for claim in &claims[1..] {
+                let verdict = if claim.detail == claims[0].detail {
+                    Verdict::Repeat
+                } else {
+                    Verdict::Similar { first }
+                };
+                verdicts.insert(claim.line, verdict);
             }
+            verdicts.extend(contradictions(claims, Role::Quantity));
+        }
+        for parts in self.parts.by_subject().filter(|parts| parts.len() > 1) {
+            verdicts.extend(parts.iter().map(|part| (part.line, Verdict::Repeat)));
+            verdicts.insert(parts[0].line, Verdict::Total(Units::total(parts, columns)));
+            verdicts.extend(contradictions(parts, Role::ProductId));
+        }
+        for claims in self.variants_of_new_skus.by_subject() {
+            verdicts.extend(contradictions(claims, Role::VariantId));
+        }
+        for claims in self.new_skus_of_variants.by_subject() {
+            verdicts.extend(contradictions(claims, Role::Sku));
         }
         verdicts
     }
 }
 
 /// Pairs each line with one that has another value. Empty if all agree.
-fn contradictions(claims: &[Claim]) -> impl Iterator<Item = (u64, u64)> {
-    let first = claims[0];
-    let second = claims.iter().find(|claim| claim.value != first.value);
-    second.into_iter().flat_map(move |second| {
-        claims.iter().map(move |claim| {
-            let other = if claim.value == first.value {
-                second
-            } else {
-                &first
-            };
-            (claim.line, other.line)
-        })
-    })
+fn contradictions<T>(claims: &[Claim<T>], role: Role) -> Vec<(u64, Verdict)> {
+    let first = &claims[0];
+    let Some(second) = claims.iter().find(|claim| claim.value != first.value) else {
+        return Vec::new();
+    };
+    let verdict = |claim: &Claim<T>| {
+        let other = if claim.value == first.value {
+            second.line
+        } else {
+            first.line
+        };
+        (claim.line, Verdict::Contradiction { other, role })
+    };
+    claims.iter().map(verdict).collect()
 }
 
 /// The message for a [`Verdict::Contradiction`].
-pub(super) fn contradiction(found: &Found, other: u64, role: Role, columns: &Columns) -> Problem {
+pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns) -> Problem {
     let what = match role {
         Role::VariantId => "gives this SKU another variant",
         Role::Sku => "gives this variant another SKU",
-        _ => "has the same record with other values",
+        Role::ProductId => "has the same record with another product or SKU",
+        _ => "has the same record with other values; --repeats add adds up their quantities",
     };
-    found
-        .row
-        .problem(columns, role, format!("line {other} {what}"))
+    row.problem(columns, role, format!("line {other} {what}"))
 }

@@ -1,12 +1,15 @@
 //! The first pass of an import. It changes nothing.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use super::batches::Batches;
-use super::lookalikes::Lookalikes;
+use super::file::StockFile;
+use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{Repeats, Verdict};
-use super::rows::StockFile;
-use crate::inventory::Inventory;
+use super::rows::Name;
+use crate::domain::operation::{Id, StockKey};
+use crate::inventory::{Error, Inventory, Selection};
+use crate::store::{MAX_PAGE, PageSize};
 
 /// What only the whole file shows.
 #[derive(Debug)]
@@ -14,10 +17,23 @@ pub(crate) struct Survey {
     pub(super) from_line: u64,
     pub(super) verdicts: HashMap<u64, Verdict>,
     pub(super) lookalikes: HashMap<u64, String>,
+    pub(crate) stock: Stock,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
     /// The first warehouses that are no number and were given none.
     pub(crate) unnumbered: Vec<String>,
+    /// The first line that cannot be read, although it may name one of the absent records.
+    pub(crate) unreadable: Option<u64>,
+}
+
+/// What the inventory has before the import.
+#[derive(Debug, Default)]
+pub(crate) struct Stock {
+    pub(super) has_records: bool,
+    /// The records with available units that are in a warehouse of the file, but in none of its rows.
+    pub(crate) absent: Vec<StockKey>,
+    /// The words that name the first of them.
+    pub(crate) first_absent: Option<String>,
 }
 
 impl Survey {
@@ -31,30 +47,73 @@ impl Survey {
         progress: impl Fn(),
     ) -> anyhow::Result<Self> {
         let mut batches = Batches::new(inventory, file)?;
-        let (mut repeats, mut lookalikes) = (Repeats::default(), Lookalikes::default());
+        let mut repeats = Repeats::default();
+        let mut new_skus = NewSkus::default();
+        let mut named = Vec::new();
         let mut has_invalid_rows = false;
-        while let entries @ [_, ..] = &batches.next(0).await?[..] {
-            for entry in entries {
+        while let Some(batch) = batches.next(0).await? {
+            for entry in &batch.entries {
                 has_invalid_rows |= entry.content.is_err() && entry.line >= from_line;
                 let Some(found) = entry.row() else {
                     continue;
                 };
-                repeats.add(found, file.columns());
+                repeats.add(found, entry.text, file);
                 if let Some(sku) = &found.new_sku {
-                    lookalikes.add(entry.line, sku);
+                    new_skus.add(entry.line, sku);
                 }
             }
+            named.extend(batch.named);
             progress();
         }
-        let mut verdicts = repeats.into_verdicts();
+        let mut verdicts = repeats.into_verdicts(file.columns());
         verdicts.retain(|line, _| *line >= from_line);
-        has_invalid_rows |= verdicts.values().any(|verdict| *verdict != Verdict::Repeat);
+        let is_invalid = |verdict: &Verdict| matches!(verdict, Verdict::Contradiction { .. });
+        let seen = batches.rows.seen;
+        let mut lookalikes = new_skus.compare();
         Ok(Self {
             from_line,
+            has_invalid_rows: has_invalid_rows || verdicts.values().any(is_invalid),
             verdicts,
-            lookalikes: lookalikes.find(inventory).await?,
-            has_invalid_rows,
-            unnumbered: batches.rows.unnumbered,
+            stock: Stock::read(inventory, named, &seen.warehouses, &mut lookalikes).await?,
+            lookalikes: lookalikes.others,
+            unnumbered: seen.unnumbered,
+            unreadable: seen.unreadable,
         })
+    }
+}
+
+impl Stock {
+    /// Reads all records, and compares their SKUs with the new ones.
+    async fn read(
+        inventory: &Inventory,
+        mut named: Vec<StockKey>,
+        warehouses: &BTreeSet<Id>,
+        lookalikes: &mut Lookalikes,
+    ) -> Result<Self, Error> {
+        named.sort_unstable();
+        let all = Selection::all();
+        let size = PageSize::clamped(MAX_PAGE);
+        let mut stock = Self::default();
+        let mut cursor = Some(0);
+        while cursor.is_some() {
+            let page = inventory.list(&all, cursor, size).await?;
+            stock.has_records |= !page.items.is_empty();
+            for record in &page.items {
+                if let Some(sku) = &record.sku {
+                    lookalikes.compare_with(sku);
+                }
+                let key = record.item.key;
+                if record.item.levels.available() > 0
+                    && warehouses.contains(&key.warehouse_id)
+                    && named.binary_search(&key).is_err()
+                {
+                    stock.absent.push(key);
+                    let words = || Name::of(record).to_string();
+                    stock.first_absent.get_or_insert_with(words);
+                }
+            }
+            cursor = page.next;
+        }
+        Ok(stock)
     }
 }

@@ -1,122 +1,227 @@
-//! The rows of a file as cells of text, and the search for its header and delimiter.
+//! The rows of a file as cells of text.
+//!
+//! A row is read as CSV. If that fails or gives the wrong number of cells, the other styles of quotes are tried. The
+//! header decides which reading is right.
 
-use csv::{Reader, ReaderBuilder, StringRecord, Terminator};
-
-use super::columns::{Columns, Mismatch, NamedColumn};
+use super::cells::may_be_units;
+use super::columns::{Columns, Role};
 use super::error::FileError;
-use super::lines::Lines;
+use super::lines::{Lines, MAX_ROW};
+use super::options::Quotes;
 use super::source::Source;
+use super::split::{Splitter, Stop, Style};
 
-const DELIMITERS: [u8; 4] = *b",;\t|";
-
-/// The header is one of the first so many rows. Those above it are titles.
-const MAX_TITLES: usize = 100;
+/// Most lines of a row whose quotes are not those of CSV.
+const MAX_REPAIRED_LINES: usize = 500;
 
 /// A reader of the rows that have any text.
 #[derive(Debug)]
 pub(super) struct Table {
-    reader: Reader<Lines>,
-    record: StringRecord,
+    lines: Lines,
+    delimiter: char,
+    quotes: Option<Quotes>,
 }
 
-/// The first row that names the needed columns.
+/// The text of one row.
 #[derive(Debug)]
-pub(super) struct Header {
+pub(super) struct TextRow {
+    /// The line in which it begins.
     pub(super) line: u64,
-    pub(super) delimiter: u8,
-    pub(super) columns: Columns,
+    /// How many lines it has.
+    lines: usize,
+    cells: Vec<String>,
+    pub(super) doubt: Option<Doubt>,
+}
+
+/// What is unusual about the quotes of a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Doubt {
+    /// They are not those of CSV, but another style gives cells that fit the header.
+    Repaired,
+    /// No style gives cells that fit.
+    Broken,
+    /// A quoted cell has lines that look like rows. If they are, this row has values of another one.
+    HoldsRows,
+    /// Likewise, but it is less likely, or the values of this row are right in any case.
+    MayHoldRows,
+}
+
+impl TextRow {
+    /// The cells without padding.
+    pub(super) fn cells(&self) -> Vec<&str> {
+        self.cells.iter().map(|cell| cell.trim()).collect()
+    }
+
+    fn has_text(&self) -> bool {
+        self.cells.iter().any(|cell| !cell.trim().is_empty())
+    }
+
+    fn cell(&self, position: usize) -> &str {
+        self.cells.get(position).map_or("", |cell| cell.trim())
+    }
+
+    fn with(self, doubt: Option<Doubt>) -> Self {
+        Self { doubt, ..self }
+    }
 }
 
 impl Table {
-    pub(super) fn new(source: &Source, delimiter: u8) -> Result<Self, FileError> {
-        let reader = ReaderBuilder::new()
-            .delimiter(delimiter)
-            .terminator(Terminator::Any(b'\n'))
-            .has_headers(false)
-            .flexible(true)
-            .from_reader(Lines::new(source, delimiter)?);
-        let record = StringRecord::new();
-        Ok(Self { reader, record })
+    pub(super) fn new(
+        source: &Source,
+        delimiter: char,
+        quotes: Option<Quotes>,
+    ) -> Result<Self, FileError> {
+        Ok(Self {
+            lines: Lines::new(source)?,
+            delimiter,
+            quotes,
+        })
     }
 
-    /// The number of the next row's first line, and its cells without padding.
-    pub(super) fn next_row(&mut self) -> Result<Option<(u64, Vec<&str>)>, FileError> {
-        while self.reader.read_record(&mut self.record)? {
-            if !self.record.as_slice().trim().is_empty() {
-                let cells = self.record.iter().map(str::trim).collect();
-                return Ok(Some((self.reader.get_ref().row_line(), cells)));
+    /// The next row. `columns` is `None` up to the header.
+    pub(super) fn next_row(
+        &mut self,
+        columns: Option<&Columns>,
+    ) -> Result<Option<TextRow>, FileError> {
+        while let Some(line) = self.lines.peek(0)? {
+            let row = if self.quotes == Some(Quotes::Text) || !line.contains('"') {
+                self.line_alone(0, Style::Text)?
+            } else {
+                self.row_with_quotes(columns)?
+            };
+            self.lines.advance(row.lines);
+            if row.has_text() {
+                return Ok(Some(row));
             }
         }
         Ok(None)
     }
-}
 
-impl Header {
-    /// Reads the first rows with each delimiter. Without a header, the error describes the row that
-    /// is most like one.
-    pub(super) fn find(source: &Source, named: &[NamedColumn]) -> Result<Self, FileError> {
-        let mut search = Search::default();
-        for delimiter in DELIMITERS {
-            match search.scan(source, delimiter, named) {
-                Ok(Some(header)) => return Ok(header),
-                Ok(None) => {}
-                // With the wrong delimiter, correct quotes look broken.
-                Err(error @ (FileError::OpenQuote { .. } | FileError::TextAfterQuote { .. })) => {
-                    search.broken_quote.get_or_insert(error);
-                }
-                Err(error) => search.damage = Some(error),
-            }
+    fn row_with_quotes(&mut self, columns: Option<&Columns>) -> Result<TextRow, FileError> {
+        let mut row = match self.read(Style::Csv, usize::MAX)? {
+            Some(row) => row,
+            None => self.line_alone(0, Style::Mixed)?.with(Some(Doubt::Broken)),
+        };
+        let Some(columns) = columns else {
+            return Ok(row);
+        };
+        if row.lines > 1 && self.quotes.is_none() {
+            row.doubt = self.rows_inside(&row, columns)?;
         }
-        Err(search.into_error())
+        let is_misread = match row.doubt {
+            Some(Doubt::Broken) => true,
+            // Programs that write tabs often quote nothing, and real cells hardly ever contain one.
+            Some(Doubt::HoldsRows) if self.delimiter == '\t' => true,
+            _ => !columns.can_read(row.cells.len()),
+        };
+        if is_misread && let Some(repaired) = self.repaired(columns)? {
+            return Ok(repaired.with(Some(Doubt::Repaired)));
+        }
+        Ok(row)
     }
-}
 
-/// What the search for the header has met.
-#[derive(Debug, Default)]
-struct Search {
-    closest: Option<(u64, Mismatch)>,
-    damage: Option<FileError>,
-    broken_quote: Option<FileError>,
-}
-
-impl Search {
-    fn scan(
-        &mut self,
-        source: &Source,
-        delimiter: u8,
-        named: &[NamedColumn],
-    ) -> Result<Option<Header>, FileError> {
-        let mut table = Table::new(source, delimiter)?;
-        for _ in 0..MAX_TITLES {
-            let Some((line, cells)) = table.next_row()? else {
+    /// The next row in one style. `None` if its quotes are broken, or are not closed within so many lines.
+    fn read(&mut self, style: Style, most_lines: usize) -> Result<Option<TextRow>, FileError> {
+        let mut splitter = Splitter::new(self.delimiter, style);
+        let mut length = 0;
+        for distance in 0..most_lines {
+            let Some(line) = self.lines.peek(distance)? else {
                 break;
             };
-            match Columns::new(&cells, named) {
-                Ok(columns) => {
-                    return Ok(Some(Header {
-                        line,
-                        delimiter,
-                        columns,
-                    }));
-                }
-                Err(mismatch) => {
-                    let closest = self.closest.as_ref();
-                    if closest.is_none_or(|(_, closest)| mismatch.is_closer_than(closest)) {
-                        self.closest = Some((line, mismatch));
-                    }
-                }
+            length += line.len() + 1;
+            match splitter.add(line) {
+                Ok(()) => return Ok(Some(self.row(splitter, distance + 1))),
+                Err(Stop::Open) if length < MAX_ROW => {}
+                Err(_) => break,
             }
         }
         Ok(None)
     }
 
-    fn into_error(self) -> FileError {
-        match (self.closest, self.damage) {
-            (Some((line, mismatch)), damage) if damage.is_none() || mismatch.known > 0 => {
-                let cause = mismatch.cause;
-                FileError::Header { line, cause }
-            }
-            (_, damage) => damage.or(self.broken_quote).unwrap_or(FileError::Empty),
+    /// Reads a line as a row of its own, in a style that cannot fail.
+    fn line_alone(&mut self, distance: usize, style: Style) -> Result<TextRow, FileError> {
+        let mut splitter = Splitter::new(self.delimiter, style);
+        let ended = splitter.add(self.lines.peek(distance)?.unwrap_or_default());
+        debug_assert_eq!(ended, Ok(()));
+        Ok(self.row(splitter, 1))
+    }
+
+    fn row(&self, splitter: Splitter, lines: usize) -> TextRow {
+        TextRow {
+            line: self.lines.number(),
+            lines,
+            cells: splitter.cells,
+            doubt: None,
         }
     }
+
+    /// The next row in another style than CSV. All styles that fit the header must agree on its values, and none of
+    /// these may contain a quote.
+    fn repaired(&mut self, columns: &Columns) -> Result<Option<TextRow>, FileError> {
+        let most_lines = self.lines_of_one_row(columns)?;
+        let mut fitting = Vec::new();
+        for style in [Style::Backslash, Style::Undoubled, Style::Mixed] {
+            let row = self.read(style, most_lines)?;
+            fitting.extend(row.filter(|row| columns.is_complete(row.cells.len())));
+        }
+        let is_sure = |position: usize| {
+            let mut values = fitting.iter().map(|row| row.cell(position));
+            let first = values.next().unwrap_or_default();
+            !first.contains('"') && values.all(|value| value == first)
+        };
+        let is_sure = columns.read_positions().all(is_sure);
+        Ok(fitting.into_iter().next().filter(|_| is_sure))
+    }
+
+    /// How many lines come before the second one that is a complete row by itself.
+    fn lines_of_one_row(&mut self, columns: &Columns) -> Result<usize, FileError> {
+        let mut complete = 0;
+        for distance in 0..MAX_REPAIRED_LINES {
+            let cells = self.line_alone(distance, Style::Mixed)?.cells.len();
+            complete += usize::from(columns.is_complete(cells));
+            if complete == 2 || self.lines.peek(distance)?.is_none() {
+                return Ok(distance);
+            }
+        }
+        Ok(MAX_REPAIRED_LINES)
+    }
+
+    /// Whether a quote at the start of one title and at the end of a later one has joined several rows.
+    fn rows_inside(
+        &mut self,
+        row: &TextRow,
+        columns: &Columns,
+    ) -> Result<Option<Doubt>, FileError> {
+        let needed = columns.needed_cells();
+        let has_room_for_a_row =
+            |cell: &String| cell.contains('\n') && cell.split(self.delimiter).count() >= needed;
+        let Some(position) = row.cells.iter().position(has_room_for_a_row) else {
+            return Ok(None);
+        };
+        let mut lines = Vec::new();
+        for distance in 0..row.lines {
+            lines.push(self.line_alone(distance, Style::Mixed)?);
+        }
+        let begins_like_a_row = lines[0].cells.len() >= needed;
+        lines.retain(TextRow::has_text);
+        let rows = lines.iter().filter(|line| is_row(line, columns)).count();
+        let holds_rows = begins_like_a_row && 2 * rows > lines.len();
+        let has_tabs = self.delimiter == '\t';
+        Ok(if holds_rows && (has_tabs || position < needed) {
+            Some(Doubt::HoldsRows)
+        } else {
+            (holds_rows || has_tabs).then_some(Doubt::MayHoldRows)
+        })
+    }
+}
+
+fn is_row(line: &TextRow, columns: &Columns) -> bool {
+    let position = columns.position(Role::Quantity);
+    let quantity = position.map_or("", |position| line.cell(position));
+    let has_its_cells = if quantity.is_empty() {
+        columns.is_complete(line.cells.len())
+    } else {
+        columns.can_read(line.cells.len())
+    };
+    has_its_cells && may_be_units(quantity)
 }

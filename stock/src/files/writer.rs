@@ -1,4 +1,4 @@
-//! Applies the plans of a batch: one request creates records and gives SKUs, a second one resets.
+//! Applies the plans of a batch: one request creates records and gives SKUs, further ones reset and remove.
 //!
 //! Each request is all or nothing. If the stock has changed since it was read and a row is refused,
 //! the request is sent again without that row.
@@ -6,15 +6,16 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use super::absent;
 use super::columns::{Columns, Role};
 use super::plan::{Outcome, Plan};
 use crate::domain::code::Code;
 use crate::domain::note::Reason;
-use crate::domain::operation::{Id, Operation, Quantity};
-use crate::domain::request::{Change, Request};
+use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+use crate::domain::request::{Change, MAX_CHANGES, Request};
 use crate::inventory::{Error, Inventory, NewRecord};
 
-/// The reason that the log has for each reset.
+/// The reason that the log has for each reset and removal.
 const REASON: &str = "import";
 
 /// How often a request is sent while the database is busy or its answer is lost.
@@ -22,19 +23,36 @@ const ATTEMPTS: u32 = 5;
 
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`].
+/// How often the removals of a batch are read again while orders take units of their records.
+const REMOVAL_ATTEMPTS: u32 = 50;
+
+/// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each [`Outcome::Removed`].
 pub(super) async fn write(
     inventory: &Inventory,
     columns: &Columns,
     outcomes: &mut [Outcome],
 ) -> anyhow::Result<()> {
+    let reason = Reason::new(REASON)?;
+    create_all(inventory, columns, outcomes).await?;
+    for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
+        reset_all(inventory, columns, outcomes, &reason).await?;
+        remove_all(inventory, outcomes, &reason).await?;
+    }
+    Ok(())
+}
+
+async fn create_all(
+    inventory: &Inventory,
+    columns: &Columns,
+    outcomes: &mut [Outcome],
+) -> Result<(), Error> {
     let named = select(outcomes, |plan| {
         Some(plan.record.filter(|_| plan.names)?.id)
     });
     let (_, named) = named.unwrap_or_default();
-    let first_stocks = patiently(|| inventory.first_stocks(&named)).await?;
+    let first_stocks = patiently(inventory, || inventory.first_stocks(&named)).await?;
     while let Some((places, records)) = select(outcomes, |plan| new_record(plan, &first_stocks)) {
-        let Err(error) = patiently(|| inventory.create_all(records.clone())).await else {
+        let Err(error) = patiently(inventory, || inventory.create_many(&records)).await else {
             break;
         };
         let index = error.line().filter(|_| error.code() == Code::AlreadyExists);
@@ -42,11 +60,21 @@ pub(super) async fn write(
         let place = *place.ok_or_else(|| error.clone())?;
         refuse(&mut outcomes[place], columns, &error);
     }
-    let reason = Reason::new(REASON)?;
-    while let Some((places, changes)) = select(outcomes, |plan| reset(plan, &reason)) {
+    Ok(())
+}
+
+async fn reset_all(
+    inventory: &Inventory,
+    columns: &Columns,
+    outcomes: &mut [Outcome],
+    reason: &Reason,
+) -> Result<(), Error> {
+    while let Some((places, changes)) = select(outcomes, |plan| reset(plan, reason)) {
         let request = Request::batch(changes);
-        let Err(error) = patiently(|| inventory.apply(request.clone())).await else {
-            break;
+        let error = match patiently(inventory, || inventory.apply(request.clone())).await {
+            Ok(_) => break,
+            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) => error,
         };
         let is_refused = |change: &Change| Some(change.key) == error.key();
         let index = request.changes.iter().position(is_refused);
@@ -56,15 +84,50 @@ pub(super) async fn write(
     Ok(())
 }
 
+async fn remove_all(
+    inventory: &Inventory,
+    outcomes: &[Outcome],
+    reason: &Reason,
+) -> Result<(), Error> {
+    let key_of = |outcome: &Outcome| match outcome {
+        Outcome::Removed(removal) => Some(removal.key),
+        _ => None,
+    };
+    let keys: Vec<_> = outcomes.iter().filter_map(key_of).collect();
+    for _ in 1..REMOVAL_ATTEMPTS {
+        match remove_available(inventory, &keys, reason).await {
+            Err(error) if error.code() == Code::InsufficientStock => {}
+            outcome => return outcome,
+        }
+    }
+    remove_available(inventory, &keys, reason).await
+}
+
+/// Removes the units that are available at this moment.
+async fn remove_available(
+    inventory: &Inventory,
+    keys: &[StockKey],
+    reason: &Reason,
+) -> Result<(), Error> {
+    let mut changes = Vec::new();
+    for removal in patiently(inventory, || absent::removals(inventory, keys)).await? {
+        let change = Change::remove(removal.key, Quantity::new(removal.units)?);
+        changes.push(change.reason(reason.clone()));
+    }
+    if !changes.is_empty() {
+        let request = Request::batch(changes);
+        let removed = patiently(inventory, || inventory.apply(request.clone())).await;
+        removed.map_err(Error::without_line)?;
+    }
+    Ok(())
+}
+
 /// The lines of a request, and the place of each among the outcomes. `None` if there are none.
 fn select<T>(
     outcomes: &[Outcome],
     line_of: impl Fn(&Plan) -> Option<T>,
 ) -> Option<(Vec<usize>, Vec<T>)> {
-    let selected = |(place, outcome): (usize, &Outcome)| match outcome {
-        Outcome::Changed(plan) => Some((place, line_of(plan)?)),
-        _ => None,
-    };
+    let selected = |(place, outcome): (usize, &Outcome)| Some((place, line_of(outcome.plan()?)?));
     let (places, lines): (Vec<_>, _) = outcomes.iter().enumerate().filter_map(selected).unzip();
     (!places.is_empty()).then_some((places, lines))
 }
@@ -76,9 +139,9 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
         .record
         .and_then(|record| first_stocks.get(&record.id).copied());
     (plan.creates() || plan.names).then(|| NewRecord {
-        sku: plan.row.sku.as_ref().map(ToString::to_string),
-        variant_id: plan.row.variant_id.map(Id::get),
-        warehouse_id: plan.row.warehouse_id.get(),
+        sku: plan.row.name.sku.as_ref().map(ToString::to_string),
+        variant_id: plan.row.name.variant_id.map(Id::get),
+        warehouse_id: plan.row.name.warehouse_id.get(),
         product_id: plan.row.product_id.map(Id::get),
         stock: first.unwrap_or(plan.stock.get()),
     })
@@ -92,23 +155,29 @@ fn reset(plan: &Plan, reason: &Reason) -> Option<Change> {
 
 fn refuse(outcome: &mut Outcome, columns: &Columns, error: &Error) {
     if let Outcome::Changed(plan) = outcome {
-        let cause = format!("{}: {}", plan.row, error.kind());
+        let cause = format!("{}: {}", plan.row.name, error.kind());
         *outcome = Outcome::Refused(plan.row.problem(columns, Role::Quantity, cause));
     }
 }
 
-/// Repeats a call that may succeed later. Both kinds of requests are carried out only once.
-async fn patiently<T, F>(call: impl Fn() -> F) -> Result<T, Error>
+/// Repeats a call that may succeed later. Each kind of request is carried out only once.
+async fn patiently<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
     for _ in 1..ATTEMPTS {
         match call().await {
-            Err(error) if error.code().status() == 503 && error.key().is_none() => {
+            Err(error) if is_temporary(inventory, &error) => {
                 tokio::time::sleep(PAUSE).await;
             }
             outcome => return outcome,
         }
     }
     call().await
+}
+
+/// A resident record stays out of reach for an import that lacks the settings of its instances.
+fn is_temporary(inventory: &Inventory, error: &Error) -> bool {
+    let is_out_of_reach = error.key().is_some() && inventory.instance().resident().is_none();
+    error.code().status() == 503 && !is_out_of_reach
 }

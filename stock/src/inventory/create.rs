@@ -66,6 +66,18 @@ impl Inventory {
         &self,
         records: impl IntoIterator<Item = impl Into<NewRecord>>,
     ) -> Result<Vec<Created>, Error> {
+        let records: Vec<NewRecord> = records.into_iter().map(Into::into).collect();
+        if !(1..=MAX_NEW_RECORDS).contains(&records.len()) {
+            return Err(Error::invalid(format!(
+                "{} records in one request; expected 1 to {MAX_NEW_RECORDS}",
+                records.len()
+            )));
+        }
+        self.create_many(&records).await
+    }
+
+    /// Like [`create_all`](Self::create_all), for any number of records.
+    pub(crate) async fn create_many(&self, records: &[NewRecord]) -> Result<Vec<Created>, Error> {
         let lines = check(records)?;
         let until = Instant::now() + RETRY_FOR;
         loop {

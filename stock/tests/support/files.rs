@@ -31,6 +31,20 @@ impl Said {
         self
     }
 
+    /// Checks that the command has succeeded without a warning.
+    #[track_caller]
+    pub(crate) fn is_clean(&self) -> &Self {
+        assert_eq!((self.status, &*self.errors), (Some(0), ""), "{self:#?}");
+        self
+    }
+
+    /// Checks the number of lines on standard error.
+    #[track_caller]
+    pub(crate) fn has_messages(&self, count: usize) -> &Self {
+        assert_eq!(self.errors.lines().count(), count, "{self:#?}");
+        self
+    }
+
     /// Checks that a line on standard error has this start and this cause.
     #[track_caller]
     pub(crate) fn complains(&self, start: &str, cause: &str) -> &Self {
@@ -83,6 +97,20 @@ impl Shop {
 
     pub(crate) async fn apply(&self, file: impl AsRef<[u8]>) -> Said {
         self.import(file, &["--apply"]).await
+    }
+
+    pub(crate) async fn apply_with(&self, file: impl AsRef<[u8]>, flags: &[&str]) -> Said {
+        self.import(file, &[&["--apply"], flags].concat()).await
+    }
+
+    /// Orders, pays and ships some units.
+    pub(crate) async fn ship(&self, order_id: &str, lines: &[(&str, u64)]) {
+        let inventory = self.inventory().await;
+        let order = inventory.order(order_id);
+        order.lock(lines.iter().copied()).await.unwrap();
+        order.reserve().await.unwrap();
+        order.deduct().await.unwrap();
+        inventory.close().await;
     }
 
     pub(crate) async fn export(&self) -> String {

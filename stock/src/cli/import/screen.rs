@@ -7,8 +7,9 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
+use super::messages::{Kind, Messages};
 use super::tally::{APPLIED, PLANNED, Tally};
-use crate::files::{Outcome, Report, StockFile, Survey, shown};
+use crate::files::{Absent, Outcome, Report, StockFile, Survey, argument, shown};
 use crate::store::DatabaseUrl;
 
 /// How many changes are listed on a terminal, where more would hide the problems.
@@ -21,12 +22,18 @@ pub(super) struct Screen<'a> {
     /// Hidden unless standard error is a terminal.
     bar: ProgressBar,
     pub(super) tally: Tally,
+    messages: Messages,
+    absent: Absent,
     /// How many more changes may be listed.
     room: u64,
 }
 
 impl<'a> Screen<'a> {
-    pub(super) fn new(file: &'a StockFile, database: &DatabaseUrl) -> anyhow::Result<Self> {
+    pub(super) fn new(
+        file: &'a StockFile,
+        database: &DatabaseUrl,
+        absent: Absent,
+    ) -> anyhow::Result<Self> {
         say(format_args!(
             "database: {database}\ncolumns: {}",
             file.columns()
@@ -40,6 +47,8 @@ impl<'a> Screen<'a> {
                 .with_message("checking")
                 .with_finish(ProgressFinish::AndClear),
             tally: Tally::default(),
+            messages: Messages::default(),
+            absent,
             room: if is_terminal {
                 LISTED_ON_TERMINAL
             } else {
@@ -63,32 +72,35 @@ impl<'a> Screen<'a> {
             .suspend(|| complain(format_args!("warning: {text}")));
     }
 
-    /// Counts the rows of a batch, and prints their problems.
+    /// Counts the rows of a batch, and collects their problems.
     pub(super) fn show(&mut self, report: &Report) {
-        report
-            .outcomes
-            .iter()
-            .for_each(|outcome| self.tally.add(outcome));
-        self.bar.suspend(|| {
-            for outcome in &report.outcomes {
-                match outcome {
-                    Outcome::Invalid(problem) => complain(format_args!("invalid: {problem}")),
-                    Outcome::Refused(problem) => complain(format_args!("refused: {problem}")),
-                    _ => {}
-                }
+        for outcome in &report.outcomes {
+            self.tally.add(outcome);
+            match outcome {
+                Outcome::Invalid(problem) => self.messages.add(Kind::Invalid, problem),
+                Outcome::Refused(problem) => self.messages.add(Kind::Refused, problem),
+                _ => {}
             }
-            for warning in &report.warnings {
-                complain(format_args!("warning: {warning}"));
-            }
-        });
+        }
+        for warning in &report.warnings {
+            self.messages.add(Kind::Warning, warning);
+        }
+        for message in self.messages.take_surplus() {
+            self.bar.suspend(|| complain(message));
+        }
         self.advance();
     }
 
     pub(super) fn list_changes(&mut self, report: &Report) {
         let mut lines = Vec::new();
         for outcome in &report.outcomes {
-            if let (Outcome::Changed(plan), 1..) = (outcome, self.room) {
-                lines.push(plan.to_string());
+            let change: &dyn Display = match outcome {
+                Outcome::Changed(plan) => plan,
+                Outcome::Removed(removal) => removal,
+                _ => continue,
+            };
+            if self.room > 0 {
+                lines.push(change.to_string());
                 self.room -= 1;
             }
         }
@@ -97,13 +109,18 @@ impl<'a> Screen<'a> {
         }
     }
 
-    pub(super) fn sum_up_applied(&self, survey: &Survey) {
+    /// Whether anything that the file and the flags ask for is left undone.
+    pub(super) fn has_problems(&self, survey: &Survey) -> bool {
+        self.tally.has_problems() || self.line_that_stops_removals(survey).is_some()
+    }
+
+    pub(super) fn sum_up_applied(&mut self, survey: &Survey) {
         self.end(survey);
         say(self.tally.summary(APPLIED));
     }
 
     /// `is_allowed` is false if invalid rows keep the file from being applied.
-    pub(super) fn sum_up_planned(&self, survey: &Survey, is_allowed: bool) {
+    pub(super) fn sum_up_planned(&mut self, survey: &Survey, is_allowed: bool) {
         self.end(survey);
         if self.room == 0 && self.tally.changes() > LISTED_ON_TERMINAL {
             say("… and more changes, which are listed if the output is a file or a pipe");
@@ -117,14 +134,15 @@ impl<'a> Screen<'a> {
     }
 
     /// Removes the bar, and prints what concerns the whole file.
-    fn end(&self, survey: &Survey) {
+    fn end(&mut self, survey: &Survey) {
         self.bar.finish_and_clear();
+        self.messages.take_all().into_iter().for_each(complain);
         if let Some(first) = survey.unnumbered.first() {
             let names: Vec<_> = survey.unnumbered.iter().map(|name| shown(name)).collect();
             complain(format_args!(
                 "these warehouses need a number: {}. Give each one a flag such as --warehouse {}",
                 names.join(", "),
-                flag_value(first),
+                argument(&format!("{first}=1")).unwrap_or_else(|| "NAME=1".into()),
             ));
         }
         if self.tally.is_blank() {
@@ -132,17 +150,32 @@ impl<'a> Screen<'a> {
                 "warning: no row has a quantity; --column quantity=HEADER reads another column",
             );
         }
+        self.count_absent(survey);
     }
-}
 
-/// The value of `--warehouse` for this name, if a shell takes it as it is.
-fn flag_value(name: &str) -> String {
-    let is_plain = |character: char| character.is_alphanumeric() || "-_.".contains(character);
-    let is_word = name.starts_with(char::is_alphanumeric) && name.chars().all(is_plain);
-    if is_word {
-        format!("{name}=1")
-    } else {
-        "'NAME=1'".into()
+    fn count_absent(&self, survey: &Survey) {
+        let Some(first) = &survey.stock.first_absent else {
+            return;
+        };
+        let records = match survey.stock.absent.len() {
+            1 => format!("1 record with available units is not in the file: {first}"),
+            count => {
+                format!("{count} records with available units are not in the file, such as {first}")
+            }
+        };
+        if self.absent == Absent::Keep {
+            say(format_args!("{records}. --absent zero removes these units"));
+        } else if let Some(line) = self.line_that_stops_removals(survey) {
+            complain(format_args!(
+                "refused: {records}. But line {line} cannot be read and may be meant for such a \
+                 record, so --absent zero removes nothing"
+            ));
+        }
+    }
+
+    fn line_that_stops_removals(&self, survey: &Survey) -> Option<u64> {
+        let has_removals = self.absent == Absent::Zero && !survey.stock.absent.is_empty();
+        survey.unreadable.filter(|_| has_removals)
     }
 }
 

@@ -2,18 +2,25 @@
 
 use crate::files::Outcome;
 
-/// The words for created records, reset records and given SKUs.
-pub(super) type Tense = [&'static str; 3];
+/// The words for created records, reset records, given SKUs and absent records without available units.
+pub(super) type Tense = [&'static str; 4];
 
-pub(super) const PLANNED: Tense = ["to create", "to reset", "to get a SKU"];
-pub(super) const APPLIED: Tense = ["created", "reset", "got a SKU"];
+pub(super) const PLANNED: Tense = [
+    "to create",
+    "to reset",
+    "to get a SKU",
+    "absent and to set to zero",
+];
+pub(super) const APPLIED: Tense = ["created", "reset", "got a SKU", "absent and set to zero"];
 
 /// Each row is counted once.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
     creations: u64,
-    pub(super) resets: u64,
+    resets: u64,
     namings: u64,
+    removals: u64,
+    existing: u64,
     unchanged: u64,
     blank: u64,
     repeated: u64,
@@ -27,6 +34,8 @@ impl Tally {
             Outcome::Changed(plan) if plan.creates() => &mut self.creations,
             Outcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
             Outcome::Changed(_) => &mut self.namings,
+            Outcome::Removed(_) => &mut self.removals,
+            Outcome::Existing => &mut self.existing,
             Outcome::Unchanged => &mut self.unchanged,
             Outcome::Blank => &mut self.blank,
             Outcome::Repeated => &mut self.repeated,
@@ -36,7 +45,12 @@ impl Tally {
     }
 
     pub(super) fn changes(&self) -> u64 {
-        self.creations + self.resets + self.namings
+        self.creations + self.resets + self.namings + self.removals
+    }
+
+    /// Whether caches may have old levels.
+    pub(super) fn has_changed_levels(&self) -> bool {
+        self.resets + self.removals > 0
     }
 
     pub(super) fn has_problems(&self) -> bool {
@@ -45,11 +59,13 @@ impl Tally {
 
     /// Whether there are rows, and none has a quantity.
     pub(super) fn is_blank(&self) -> bool {
-        self.blank > 0 && self.changes() + self.unchanged == 0 && !self.has_problems()
+        let changed = self.creations + self.resets + self.namings;
+        let with_quantity = changed + self.unchanged + self.existing;
+        self.blank > 0 && with_quantity == 0 && !self.has_problems()
     }
 
     /// One line. It leaves out rare outcomes that no row had.
-    pub(super) fn summary(&self, [create, reset, name]: Tense) -> String {
+    pub(super) fn summary(&self, [create, reset, name, remove]: Tense) -> String {
         let usual = [
             (self.creations, create),
             (self.resets, reset),
@@ -57,6 +73,8 @@ impl Tally {
         ];
         let rare = [
             (self.namings, name),
+            (self.removals, remove),
+            (self.existing, "left alone"),
             (self.blank, "without a quantity"),
             (self.repeated, "repeated"),
             (self.invalid, "invalid"),

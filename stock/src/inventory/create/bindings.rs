@@ -21,7 +21,9 @@ impl Bindings {
     /// Reads the bindings from the database, never from a cache. Adds those of lines with both a SKU and a variant.
     pub(super) async fn read(store: &Store, lines: &[Line]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
-        let skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
+        let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
+        // In this order, the database reads each page of its index once.
+        skus.sort_unstable();
         let variant_ids: Vec<_> = with_sku().filter_map(|line| line.variant_id).collect();
         let mut stored = store.bindings_of_skus(&skus).await?;
         stored.extend(store.bindings_of_variants(&variant_ids).await?);

@@ -84,16 +84,7 @@ pub(super) struct Line {
 }
 
 /// Checks everything that does not depend on the database.
-pub(super) fn check(
-    records: impl IntoIterator<Item = impl Into<NewRecord>>,
-) -> Result<Vec<Line>, Error> {
-    let records: Vec<NewRecord> = records.into_iter().map(Into::into).collect();
-    if !(1..=MAX_NEW_RECORDS).contains(&records.len()) {
-        return Err(Error::invalid(format!(
-            "{} records in one request; expected 1 to {MAX_NEW_RECORDS}",
-            records.len()
-        )));
-    }
+pub(super) fn check(records: &[NewRecord]) -> Result<Vec<Line>, Error> {
     let lines = records.iter().enumerate();
     lines
         .map(|(index, record)| record.check().map_err(|error| error.at(index)))

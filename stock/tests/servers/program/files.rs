@@ -115,6 +115,35 @@ async fn a_shipment_between_reading_and_writing_does_not_keep_a_variant_from_its
 }
 
 #[tokio::test]
+async fn an_old_sheet_does_not_raise_shipped_records_silently() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    files::an_old_sheet_does_not_raise_shipped_records_silently(&shop).await;
+}
+
+#[tokio::test]
+async fn an_order_between_reading_and_removing_keeps_its_units() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
+    let mut seller = MySqlConnection::connect(&backend.url).await.unwrap();
+    seller.execute("BEGIN").await.unwrap();
+    let order = "UPDATE product_stocks SET locked_stock = 3, available_stock = 7, version = 1
+        WHERE variant_id = 2 AND warehouse_id = 0";
+    seller.execute(order).await.unwrap();
+    let commit = async {
+        let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
+            WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
+        eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
+        seller.execute("COMMIT").await.unwrap();
+    };
+    let import = shop.apply_with("sku,stock\nA,10\n", &["--absent", "zero"]);
+    let (said, ()) = tokio::join!(import, commit);
+    said.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 10), ("B", 3)]));
+}
+
+#[tokio::test]
 async fn an_import_warns_if_the_caches_cannot_be_told() {
     let unused = Port::draw().unwrap();
     let port = unused.number().to_string();

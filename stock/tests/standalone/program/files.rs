@@ -1,5 +1,11 @@
 //! `stock import` and `stock export` on SQLite.
 
+mod names;
+mod numbers;
+mod rules;
+mod shapes;
+mod systems;
+
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -10,29 +16,6 @@ use crate::checks::files;
 use crate::support::backends::Backend;
 use crate::support::command::command;
 use crate::support::files::{Shop, counted, levels};
-
-#[tokio::test]
-async fn the_files_of_six_systems_give_their_records() {
-    for (file, warehouse_of_pen) in [
-        (include_str!("../../fixtures/export.csv"), 2),
-        (include_str!("../../fixtures/magento.csv"), 2),
-        (include_str!("../../fixtures/shopify.csv"), 2),
-        (include_str!("../../fixtures/medusa.csv"), 0),
-        (include_str!("../../fixtures/vendure.csv"), 0),
-        (include_str!("../../fixtures/woocommerce.csv"), 0),
-    ] {
-        let shop = Shop::sqlite();
-        let mut flags = vec!["--apply"];
-        if file.contains("Main Street") {
-            flags.extend(["--warehouse", "Main Street=0", "--warehouse", "Depot=2"]);
-        }
-        let said = shop.import(file, &flags).await;
-        assert_eq!((said.status, &*said.errors), (Some(0), ""), "{file}");
-        let mut right = levels(&[("MÜTZE-M", 1_200), ("CAP, red", 0)]);
-        right.insert(("007".into(), warehouse_of_pen), 5);
-        assert_eq!(shop.levels().await, right, "{file}");
-    }
-}
 
 #[tokio::test]
 async fn a_german_spreadsheet_comes_through_standard_input() {
@@ -84,11 +67,9 @@ async fn one_invalid_row_stops_all_unless_it_is_skipped() {
     assert_eq!(shop.levels().await, levels(&[]));
 
     let skip = ["--apply", "--skip-invalid"];
-    let cut = shop.import(format!("{file}\"D,1\n"), &skip).await;
-    cut.complains(
-        "stock: nothing of file.csv is applied: line 1004",
-        "never closed",
-    );
+    let damaged = [file.as_bytes(), b"D\xFF,1\n"].concat();
+    let said = shop.import(damaged, &skip).await;
+    said.complains("stock: file.csv: line 1004", "the text is not UTF-8");
     let said = shop.import(&file, &skip).await;
     said.is(1, "1000 created, 0 reset, 0 unchanged, 2 invalid");
 }
@@ -242,10 +223,10 @@ async fn any_skus_survive_export_and_import() {
 #[tokio::test]
 async fn an_interrupted_import_says_where_to_continue() {
     let shop = Shop::sqlite();
-    // The messages of each batch overfill the pipe, so the import waits for this test.
+    // The messages about contradicting rows overfill the pipe, so the import waits for this test.
     let row = |line: u64| match line % 100 {
         0 => format!("L{line},1\n"),
-        _ => format!("L{line},{}\n", "x".repeat(130)),
+        _ => format!("{}-{},{line}\n", "x".repeat(100), line / 4),
     };
     let file = format!(
         "sku,stock\n{}L100,1\n",
@@ -322,7 +303,7 @@ async fn a_delimiter_after_the_header_does_not_hide_a_split_number() {
     let file = "sku,stock,\nA,1,000\nB,2,\nC,3\n";
     let said = Shop::sqlite().import(file, &[]).await;
     said.is(1, "2 to create, 0 to reset, 0 unchanged, 1 invalid")
-        .complains("invalid: line 2", "`000` is in a column without a header");
+        .complains("invalid: line 2", "is in a column without a header");
 }
 
 #[tokio::test]

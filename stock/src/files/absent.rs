@@ -1,0 +1,43 @@
+//! Records that no row of a file names.
+
+use std::fmt;
+
+use super::rows::Name;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRecord;
+use crate::inventory::{Error, Inventory};
+
+/// The removal of all available units of an absent record.
+#[derive(Debug)]
+pub(crate) struct Removal {
+    pub(super) key: StockKey,
+    name: Name,
+    /// As they were read.
+    pub(super) units: u64,
+}
+
+impl fmt::Display for Removal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, units, .. } = self;
+        write!(f, "not in the file: remove {units} available of {name}")
+    }
+}
+
+/// The removals for those of these records that have available units.
+pub(super) async fn removals(
+    inventory: &Inventory,
+    keys: &[StockKey],
+) -> Result<Vec<Removal>, Error> {
+    let stored = inventory.stored_records(keys).await?;
+    let records = keys.iter().filter_map(|key| stored.get(key).copied());
+    let records: Vec<StockRecord> = records
+        .filter(|record| record.levels.available() > 0)
+        .collect();
+    let records = inventory.with_skus(records, |record| record.key).await?;
+    let removals = records.into_iter().map(|record| Removal {
+        key: record.item.key,
+        name: Name::of(&record),
+        units: record.item.levels.available(),
+    });
+    Ok(removals.collect())
+}

@@ -1,0 +1,285 @@
+//! Turns the cells of one row into values. `shape` checks that they are in their columns.
+//!
+//! NOTE: a cause should not contain the value, because rows with the same cause share a message.
+
+mod shape;
+
+use std::fmt::Display;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+use super::columns::{Columns, Role};
+use super::error::Problem;
+use super::escape::sku_of;
+use super::file::StockFile;
+use super::number::{NumberError, may_be_rounded, whole_number};
+use super::options::Negative;
+use super::rows::{Entry, Name, Row, Share};
+use super::sku_lists;
+use super::sums::{self, Sum};
+use super::table::{Doubt, TextRow};
+use crate::domain::operation::{Id, Quantity};
+use crate::domain::sku::Sku;
+
+/// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
+const NO_QUANTITY: [&str; 5] = ["", "not stocked", "parent", "instock", "in stock"];
+
+/// What Wix writes for 0.
+const SOLD_OUT: [&str; 2] = ["outofstock", "out of stock"];
+
+const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id; give the article a SKU, \
+    or leave out such rows with --skip-invalid";
+
+const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
+
+const ROUNDED: &str = "the number lacks its last digits, which are read as zeros; if a spreadsheet \
+    has rounded it, format the column as plain numbers";
+
+/// Whether a cell is something that a column of quantities may have, even an invalid number.
+pub(super) fn may_be_units(text: &str) -> bool {
+    is_one_of(text, &NO_QUANTITY)
+        || is_one_of(text, &SOLD_OUT)
+        || whole_number(text, None) != Err(NumberError::Text)
+}
+
+fn is_one_of(text: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| word.eq_ignore_ascii_case(text))
+}
+
+/// The text of one row.
+pub(super) struct Cells<'a> {
+    file: &'a StockFile,
+    columns: &'a Columns,
+    line: u64,
+    cells: Vec<&'a str>,
+    doubt: Option<Doubt>,
+    /// The quantities of the rows above.
+    above: Sum,
+}
+
+impl<'a> Cells<'a> {
+    pub(super) fn new(file: &'a StockFile, row: &'a TextRow, above: Sum) -> Self {
+        Self {
+            file,
+            columns: file.columns(),
+            line: row.line,
+            cells: row.cells(),
+            doubt: row.doubt,
+            above,
+        }
+    }
+
+    pub(super) fn is_header(&self) -> bool {
+        self.cells == self.columns.headers()
+    }
+
+    pub(super) fn entry(&self) -> Entry<Row> {
+        let mut content = self.check_shape().and_then(|()| self.row());
+        if content.is_err() && self.is_row_of_sums() {
+            content = Err(self.problem_of_row(sums::CAUSE));
+        }
+        let mut warnings = Vec::from_iter(self.doubtful_shape().filter(|_| content.is_ok()));
+        let name = if let Ok(Some(row)) = &content {
+            warnings.extend(self.doubtful_values(row));
+            Some(row.name.clone())
+        } else {
+            self.check_shape().and_then(|()| self.name()).ok()
+        };
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        Entry {
+            line: self.line,
+            content,
+            name,
+            text: hasher.hash_one(&self.cells),
+            warnings,
+        }
+    }
+
+    /// The quantity, even if other cells are invalid.
+    pub(super) fn readable_quantity(&self) -> Option<Quantity> {
+        self.units(self.position(Role::Quantity)).ok()?
+    }
+
+    /// The warehouse, if it is a name without a number.
+    pub(super) fn unnumbered_warehouse(&self) -> Option<&str> {
+        let text = self.text(self.position(Role::Warehouse));
+        let is_one = self.check_shape().is_ok() && self.is_unnumbered(text);
+        is_one.then_some(text)
+    }
+
+    /// Whether a row without a readable name may be meant for a record.
+    pub(super) fn may_name_a_record(&self) -> bool {
+        (self.check_shape().is_err() || self.has_name()) && !self.is_row_of_sums()
+    }
+
+    fn row(&self) -> Result<Option<Row>, Problem> {
+        let quantity = self.units(self.position(Role::Quantity));
+        let expected = self.units(self.position(Role::Expected));
+        if quantity == Ok(None) && expected == Ok(None) {
+            return Ok(None);
+        }
+        Ok(Some(Row {
+            line: self.line,
+            name: self.name()?,
+            product_id: self.id(Role::ProductId)?,
+            quantity: quantity?,
+            expected: expected?,
+            committed: self.share(self.columns.committed())?,
+            // It only causes a warning, so it cannot make a row invalid.
+            unavailable: self.share(self.columns.unavailable()).unwrap_or(None),
+        }))
+    }
+
+    fn name(&self) -> Result<Name, Problem> {
+        let sku = self.sku()?;
+        let variant_id = self.id(Role::VariantId)?;
+        if sku.is_none() && variant_id.is_none() {
+            let position = self.position(Role::Sku).or(self.position(Role::VariantId));
+            return Err(self.problem(position, NO_NAME));
+        }
+        Ok(Name {
+            sku,
+            variant_id,
+            warehouse_id: self.warehouse()?,
+        })
+    }
+
+    fn has_name(&self) -> bool {
+        let has = |role| !self.text(self.position(role)).is_empty();
+        has(Role::Sku) || has(Role::VariantId)
+    }
+
+    fn is_row_of_sums(&self) -> bool {
+        let is_labelled = |role| sums::is_label(self.text(self.position(role)));
+        if is_labelled(Role::Sku) || is_labelled(Role::VariantId) {
+            return true;
+        }
+        if self.has_name() && self.check_shape().is_ok() {
+            return false;
+        }
+        sums::is_unnamed_row(&self.cells, self.readable_quantity(), self.above)
+    }
+
+    /// Warnings about a valid row.
+    fn doubtful_values(&self, row: &Row) -> Vec<Problem> {
+        let mut warnings = Vec::new();
+        if let (Some(sku), None) = (&row.name.sku, row.name.variant_id) {
+            let position = self.position(Role::Sku);
+            if sku_lists::is_list(sku.as_str()) {
+                warnings.push(self.problem(position, sku_lists::CAUSE));
+            }
+            if sums::has_word(sku.as_str()) && self.above.equals(row.quantity) {
+                warnings.push(self.problem(position, sums::WARNING));
+            }
+        }
+        let positions = [Role::Quantity, Role::Expected].map(|role| self.position(role));
+        let rounded = positions.into_iter();
+        let rounded = rounded.filter(|position| may_be_rounded(self.text(*position)));
+        warnings.extend(rounded.map(|position| self.problem(position, ROUNDED)));
+        warnings
+    }
+
+    fn warehouse(&self) -> Result<Id, Problem> {
+        let position = self.position(Role::Warehouse);
+        let text = self.text(position);
+        if let Some(id) = self.given_warehouse(text) {
+            return Ok(id);
+        }
+        if position.is_some() && text.is_empty() {
+            let cause = "no warehouse; fill it in, or give all such rows one, as in --warehouse 0";
+            return Err(self.problem(position, cause));
+        }
+        if self.is_unnumbered(text) {
+            let cause = "the warehouse has no number; give it one with --warehouse NAME=NUMBER. If \
+                these are shelves, ignore the column with --column warehouse=";
+            return Err(self.problem(position, cause));
+        }
+        Ok(self.id(Role::Warehouse)?.unwrap_or_default())
+    }
+
+    /// The number that a flag gives to this warehouse.
+    fn given_warehouse(&self, text: &str) -> Option<Id> {
+        let name = text.to_lowercase();
+        let mut warehouses = self.file.options.warehouse.iter();
+        Some(warehouses.rfind(|named| named.name == name)?.id)
+    }
+
+    fn is_unnumbered(&self, warehouse: &str) -> bool {
+        let number = whole_number(warehouse, None);
+        let is_name = matches!(number, Err(NumberError::Text | NumberError::Fraction));
+        is_name && !warehouse.is_empty() && self.given_warehouse(warehouse).is_none()
+    }
+
+    fn sku(&self) -> Result<Option<Sku>, Problem> {
+        let position = self.position(Role::Sku);
+        match sku_of(self.text(position)).map_err(|cause| self.problem(position, cause))? {
+            "" => Ok(None),
+            text => match Sku::new(text) {
+                Ok(sku) => Ok(Some(sku)),
+                Err(_) if sku_lists::is_list(text) => Err(self.problem(position, sku_lists::CAUSE)),
+                Err(error) => Err(self.problem(position, error.cause())),
+            },
+        }
+    }
+
+    fn id(&self, role: Role) -> Result<Option<Id>, Problem> {
+        let position = self.position(role);
+        let text = self.text(position);
+        if text.is_empty() {
+            return Ok(None);
+        }
+        if may_be_rounded(text) {
+            return Err(self.problem(position, NumberError::Rounded));
+        }
+        let number = self.number(position);
+        let id = Id::new(number.map_err(|error| self.problem(position, error))?);
+        id.map(Some).map_err(|error| self.problem(position, error))
+    }
+
+    fn units(&self, position: Option<usize>) -> Result<Option<Quantity>, Problem> {
+        let text = self.text(position);
+        let number = match self.number(position) {
+            Ok(number) => number,
+            Err(_) if is_one_of(text, &NO_QUANTITY) => return Ok(None),
+            Err(_) if is_one_of(text, &SOLD_OUT) => 0,
+            Err(NumberError::Negative) if self.file.options.negative == Negative::Zero => 0,
+            Err(NumberError::Negative) => return Err(self.problem(position, NEGATIVE)),
+            Err(error) => return Err(self.problem(position, error)),
+        };
+        let units = Quantity::new(number).map_err(|error| self.problem(position, error))?;
+        Ok(Some(units))
+    }
+
+    /// The first of these columns that has any units.
+    fn share(&self, positions: &[usize]) -> Result<Option<Share>, Problem> {
+        for &position in positions {
+            if let Some(units @ 1..) = self.units(Some(position))?.map(Quantity::get) {
+                return Ok(Some(Share { position, units }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn number(&self, position: Option<usize>) -> Result<u64, NumberError> {
+        let decimal = position.and_then(|position| self.file.decimal(position));
+        whole_number(self.text(position), decimal)
+    }
+
+    fn position(&self, role: Role) -> Option<usize> {
+        self.columns.position(role)
+    }
+
+    fn text(&self, position: Option<usize>) -> &str {
+        let cell = position.and_then(|position| self.cells.get(position));
+        cell.copied().unwrap_or_default()
+    }
+
+    fn problem(&self, position: Option<usize>, cause: impl Display) -> Problem {
+        self.columns
+            .problem(self.line, position, self.text(position), cause)
+    }
+
+    fn problem_of_row(&self, cause: impl Display) -> Problem {
+        let text = self.cells.join(&self.file.header.delimiter.to_string());
+        self.columns.problem(self.line, None, text, cause)
+    }
+}

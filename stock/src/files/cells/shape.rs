@@ -1,0 +1,59 @@
+//! Checks that the cells of a row are in their columns.
+
+use super::Cells;
+use crate::files::error::{Problem, shown};
+use crate::files::table::Doubt;
+
+const BROKEN: &str = "a quote is never closed, or text follows it; write a quote inside a quoted \
+    cell twice, or add --quotes text if the file quotes no cells";
+
+const HOLDS_ROWS: &str = "a quoted cell holds whole rows; add --quotes text if its quotes belong \
+    to the text, or --quotes csv if it is one cell";
+
+const MAY_HOLD_ROWS: &str = "a quoted cell may hold whole rows, which are not read; add --quotes \
+    text if its quotes belong to the text, or --quotes csv if it is one cell";
+
+const REPAIRED: &str = "a quote is not closed or not written twice, and is read as text; check \
+    that the file is whole";
+
+const SHORT: &str = "the row has fewer cells than the header; that is harmless if its last ones \
+    are missing, but otherwise its values are read from wrong columns";
+
+impl Cells<'_> {
+    /// Refuses a row whose cells are in wrong columns, or may be.
+    pub(super) fn check_shape(&self) -> Result<(), Problem> {
+        match self.doubt {
+            Some(Doubt::Broken) => return Err(self.problem_of_row(BROKEN)),
+            Some(Doubt::HoldsRows) => return Err(self.problem_of_row(HOLDS_ROWS)),
+            Some(Doubt::Repaired | Doubt::MayHoldRows) | None => {}
+        }
+        let headers = self.columns.headers();
+        let found = self.cells.len();
+        let expected = headers.len();
+        let unnamed = headers.iter().rev().take_while(|header| header.is_empty());
+        let mut beyond = self.cells.iter().skip(expected - unnamed.count());
+        let quotes = "a cell that contains the delimiter needs quotes";
+        let cause = if found > expected {
+            format!("expected {expected} cells, found {found}; {quotes}")
+        } else if let Some(lacking) = headers.get(found).filter(|_| !self.columns.can_read(found)) {
+            let lacking = shown(lacking);
+            format!("the row ends before the column {lacking}; add its cells, or delete the row")
+        } else if beyond.any(|cell| !cell.is_empty()) {
+            format!("a value is in a column without a header; {quotes}")
+        } else {
+            return Ok(());
+        };
+        Err(self.problem_of_row(cause))
+    }
+
+    /// The warning for a row that is read although its shape is unusual.
+    pub(super) fn doubtful_shape(&self) -> Option<Problem> {
+        let cause = match self.doubt {
+            Some(Doubt::Repaired) => REPAIRED,
+            Some(Doubt::MayHoldRows) => MAY_HOLD_ROWS,
+            _ if !self.columns.is_complete(self.cells.len()) => SHORT,
+            _ => return None,
+        };
+        Some(self.problem_of_row(cause))
+    }
+}

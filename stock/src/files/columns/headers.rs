@@ -1,0 +1,79 @@
+//! The headers that other systems write, in the form that [`simplified`] gives them.
+
+use unicode_normalization::UnicodeNormalization as _;
+
+use crate::files::escape::INVISIBLE;
+
+pub(super) const SKUS: &[&str] = &["sku", "variantsku"];
+pub(super) const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];
+
+/// Units that were counted. Beside such a column, a level is the stock before the count.
+pub(super) const COUNTS: &[&str] = &["counted", "onhandnew"];
+
+pub(super) const LEVELS: &[&str] = &[
+    "stock",
+    "quantity",
+    "qty",
+    "onhand",
+    "onhandcurrent",
+    "stockonhand",
+    "variantinventoryquantity",
+    "variantinventoryqty",
+];
+
+pub(super) const EXPECTED: &[&str] = &["expected", "expectedstock"];
+
+/// Headers that show a file of `stock export`, also if some of its columns were deleted.
+pub(super) const OF_EXPORT: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
+
+/// Units of open orders.
+pub(super) const COMMITTED: &[&str] = &[
+    "locked",
+    "lockedstock",
+    "reserved",
+    "reservedstock",
+    "committed",
+    "committednoteditable",
+];
+
+/// Units that are on hand, but damaged or held back.
+pub(super) const UNAVAILABLE: &[&str] = &["unavailable", "unavailablenoteditable"];
+
+/// Units that are for sale.
+pub(super) const AVAILABLE: &[&str] = &[
+    "available",
+    "availablenoteditable",
+    "availablestock",
+    "availablequantity",
+    "availableqty",
+    "quantityavailable",
+    "qtyavailable",
+];
+
+/// How the headers of Loyverse and Square begin, before the name of a store.
+const OF_STORES: &[&str] = &["instock[", "currentquantity", "newquantity"];
+
+/// Makes `On hand (new)`, `On hand（new）`, `on_hand_new` and `OnHandNew*` the same.
+pub(super) fn simplified(header: &str) -> String {
+    let matters = |character: &char| {
+        !character.is_whitespace()
+            && !"_-().:*".contains(*character)
+            && !INVISIBLE.contains(character)
+    };
+    let characters = header.nfkc().filter(matters);
+    characters.flat_map(char::to_lowercase).collect()
+}
+
+/// Whether a column may have quantities, which only the user can confirm.
+pub(super) fn may_have_units(header: &str) -> bool {
+    let header = simplified(header);
+    AVAILABLE.contains(&header.as_str()) || OF_STORES.iter().any(|start| header.starts_with(start))
+}
+
+/// Whether WooCommerce adds this column when it meets the first product that needs it. Earlier rows lack the cell.
+pub(super) fn is_added_on_demand(header: &str) -> bool {
+    let mut words = header.split_whitespace();
+    let first = words.next().unwrap_or_default().to_lowercase();
+    let is_numbered = words.next().is_some_and(|word| word.parse::<u32>().is_ok());
+    first == "meta:" || (is_numbered && ["attribute", "download"].contains(&first.as_str()))
+}

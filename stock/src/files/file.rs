@@ -1,0 +1,85 @@
+//! A file whose header has been found, and the format of its numbers.
+
+use std::collections::HashMap;
+
+use super::columns::{Columns, Role};
+use super::error::FileError;
+use super::header::Header;
+use super::number::proven_decimal;
+use super::options::{Decimal, Options};
+use super::source::Source;
+use super::table::Table;
+
+/// A file that is ready to be read.
+#[derive(Debug)]
+pub(crate) struct StockFile {
+    source: Source,
+    pub(super) header: Header,
+    pub(super) options: Options,
+    /// The decimal mark that the values of a column show, by its position. `None` if they contradict each other.
+    decimals: HashMap<usize, Option<Decimal>>,
+    /// How many rows are below the header.
+    pub(super) rows: usize,
+}
+
+impl StockFile {
+    pub(crate) fn new(source: Source, options: &Options) -> Result<Self, FileError> {
+        let header = Header::find(&source, options)?;
+        let has_names = options.warehouse.iter().any(|named| !named.name.is_empty());
+        if has_names && header.columns.position(Role::Warehouse).is_none() {
+            return Err(FileError::NoWarehouses { line: header.line });
+        }
+        let mut file = Self {
+            source,
+            header,
+            options: options.clone(),
+            decimals: HashMap::new(),
+            rows: 0,
+        };
+        file.measure()?;
+        Ok(file)
+    }
+
+    pub(crate) fn source(&self) -> &Source {
+        &self.source
+    }
+
+    pub(crate) fn columns(&self) -> &Columns {
+        &self.header.columns
+    }
+
+    /// The decimal mark of the column at this position, if it is known.
+    pub(super) fn decimal(&self, position: usize) -> Option<Decimal> {
+        let shown = self.decimals.get(&position).copied().flatten();
+        self.options.decimal.or(shown)
+    }
+
+    /// Starts to read below the header. Earlier readers must not be used any more.
+    pub(super) fn table(&self) -> Result<Table, FileError> {
+        let mut table = Table::new(&self.source, self.header.delimiter, self.options.quotes)?;
+        while let Some(title) = table.next_row(None)?
+            && title.line < self.header.line
+        {}
+        Ok(table)
+    }
+
+    /// Counts the rows, and finds the decimal marks.
+    fn measure(&mut self) -> Result<(), FileError> {
+        let mut table = self.table()?;
+        let columns = &self.header.columns;
+        while let Some(row) = table.next_row(Some(columns))? {
+            self.rows += 1;
+            let cells = row.cells();
+            if !columns.can_read(cells.len()) {
+                continue;
+            }
+            for position in columns.read_positions() {
+                if let Some(shown) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
+                    let decimal = self.decimals.entry(position).or_insert(Some(shown));
+                    decimal.take_if(|decimal| *decimal != shown);
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,100 @@
+//! The flags that say how a file is read, and what its rows do.
+
+use std::str::FromStr;
+
+use clap::{Args, ValueEnum};
+
+use super::columns::NamedColumn;
+use crate::domain::operation::Id;
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Options {
+    /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
+    #[arg(long, value_name = "NAME=HEADER")]
+    pub(super) column: Vec<NamedColumn>,
+    /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.
+    #[arg(long, value_name = "NAME=NUMBER")]
+    pub(super) warehouse: Vec<NamedWarehouse>,
+    /// The decimal mark, if a column with numbers like 1.200 does not show it: point or comma.
+    #[arg(long, value_name = "MARK", hide_possible_values = true)]
+    pub(super) decimal: Option<Decimal>,
+    /// What quotes are, if the file does not show it: csv (they enclose cells) or text.
+    #[arg(long, value_name = "KIND", hide_possible_values = true)]
+    pub(super) quotes: Option<Quotes>,
+    /// What a negative quantity is: invalid or zero.
+    #[arg(long, value_name = "RULE", hide_possible_values = true)]
+    #[arg(default_value = "invalid")]
+    pub(super) negative: Negative,
+    /// What several rows of one record do: agree on its quantity, or add their quantities.
+    #[arg(long, value_name = "RULE", hide_possible_values = true)]
+    #[arg(default_value = "agree")]
+    pub(super) repeats: Repeats,
+    /// What happens to available units of records that the file lacks, in its warehouses: keep or zero.
+    #[arg(long, value_name = "RULE", hide_possible_values = true)]
+    #[arg(default_value = "keep")]
+    pub(crate) absent: Absent,
+    /// Only create records, and leave those alone that exist.
+    #[arg(long, conflicts_with = "absent")]
+    pub(super) create_only: bool,
+}
+
+/// The character before the decimals of a number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Decimal {
+    Point,
+    Comma,
+}
+
+/// What a quote at the start of a cell means.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Quotes {
+    Csv,
+    Text,
+}
+
+/// What a negative quantity is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Negative {
+    #[default]
+    Invalid,
+    Zero,
+}
+
+/// What several rows of one record do.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub(super) enum Repeats {
+    #[default]
+    Agree,
+    Add,
+}
+
+/// What happens to the available units of a record that no row names.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Absent {
+    #[default]
+    Keep,
+    Zero,
+}
+
+/// The number that the user gives to a warehouse: `Berlin=1`. Without a name, it is for rows that
+/// name no warehouse.
+#[derive(Debug, Clone)]
+pub(super) struct NamedWarehouse {
+    /// In lower case.
+    pub(super) name: String,
+    pub(super) id: Id,
+}
+
+impl FromStr for NamedWarehouse {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (name, number) = text.rsplit_once('=').unwrap_or(("", text));
+        let number = number.trim().parse();
+        let number = number.map_err(|_| "expected NAME=NUMBER, such as Berlin=1")?;
+        Ok(Self {
+            name: name.trim().to_lowercase(),
+            id: Id::new(number).map_err(|error| error.to_string())?,
+        })
+    }
+}

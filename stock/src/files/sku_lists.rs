@@ -1,0 +1,25 @@
+//! Recognises a cell with several SKUs, as Etsy writes it for a listing with variations.
+
+pub(super) const CAUSE: &str = "this looks like a list of SKUs with the sum of their quantities; \
+    give each SKU a row of its own";
+
+/// Whether this is like `TEE-S,TEE-M` or `TEE-S; TEE-M`, and unlike `6,5Y` and `CAP, red`.
+pub(super) fn is_list(text: &str) -> bool {
+    let mut separators = text.match_indices([',', ';', '|']);
+    separators.any(|(position, separator)| {
+        let before = &text[..position];
+        let after = &text[position + 1..];
+        if before.is_empty() || after.is_empty() || is_decimal_mark(before, after) {
+            return false;
+        }
+        let is_bare_comma = separator == "," && !after.starts_with(' ');
+        let begins_alike = text.chars().take(2).eq(after.trim_start().chars().take(2));
+        is_bare_comma || begins_alike
+    })
+}
+
+/// Sizes and volumes have one or two decimals.
+fn is_decimal_mark(before: &str, after: &str) -> bool {
+    let decimals = after.bytes().take_while(u8::is_ascii_digit).count();
+    before.ends_with(|last: char| last.is_ascii_digit()) && (1..=2).contains(&decimals)
+}

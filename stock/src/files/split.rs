@@ -1,0 +1,112 @@
+//! Splits lines into cells, in each of the ways in which programs write quotes.
+//!
+//! CSV libraries know one way, and accept anything: an unclosed quote takes all further rows with it.
+
+/// How a program writes quotes. Spaces around a quoted cell are padding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Style {
+    /// RFC 4180: a quote inside a quoted cell is written twice.
+    Csv,
+    /// It may also follow a backslash, as PHP and MySQL write it.
+    Backslash,
+    /// It is written as it is. Only a quote before a delimiter or at the end of a line closes the cell.
+    Undoubled,
+    /// A cell is plain text unless it is quoted properly within its line.
+    Mixed,
+    /// Every cell is plain text.
+    Text,
+}
+
+/// Why a line does not end its row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// A quoted cell goes on in the next line.
+    Open,
+    /// Text follows a closing quote.
+    Broken,
+}
+
+/// Collects the cells of one row.
+#[derive(Debug)]
+pub(super) struct Splitter {
+    delimiter: char,
+    style: Style,
+    /// They keep the padding inside their quotes.
+    pub(super) cells: Vec<String>,
+    /// The start of a quoted cell that earlier lines have left open.
+    open: Option<String>,
+}
+
+impl Splitter {
+    pub(super) fn new(delimiter: char, style: Style) -> Self {
+        Self {
+            delimiter,
+            style,
+            cells: Vec::new(),
+            open: None,
+        }
+    }
+
+    /// Adds the cells of a line. This never fails with [`Style::Mixed`] and [`Style::Text`].
+    pub(super) fn add(&mut self, line: &str) -> Result<(), Stop> {
+        let mut rest = self.take_cell(line)?;
+        while let Some(next) = rest.strip_prefix(self.delimiter) {
+            rest = self.take_cell(next)?;
+        }
+        Ok(())
+    }
+
+    /// Takes the first cell of a text. Returns the rest, which is empty or begins with the delimiter.
+    fn take_cell<'a>(&mut self, text: &'a str) -> Result<&'a str, Stop> {
+        let inside = match (&self.open, self.unpadded(text).strip_prefix('"')) {
+            (Some(_), _) => text,
+            (None, Some(inside)) if self.style != Style::Text => inside,
+            (None, _) => return Ok(self.take_plain_cell(text)),
+        };
+        let start = self.open.take().unwrap_or_default();
+        let joined = |more: &str| start + more.replace("\"\"", "\"").as_str();
+        match self.closing_quote(inside) {
+            Ok(quote) => {
+                self.cells.push(joined(&inside[..quote]));
+                Ok(self.unpadded(&inside[quote + 1..]))
+            }
+            Err(_) if self.style == Style::Mixed => Ok(self.take_plain_cell(text)),
+            Err(stop) => {
+                self.open = Some(joined(inside) + "\n");
+                Err(stop)
+            }
+        }
+    }
+
+    fn take_plain_cell<'a>(&mut self, text: &'a str) -> &'a str {
+        let (cell, rest) = text.split_at(text.find(self.delimiter).unwrap_or(text.len()));
+        self.cells.push(cell.to_owned());
+        rest
+    }
+
+    /// The position of the quote that closes a cell, in the text after the opening one.
+    fn closing_quote(&self, inside: &str) -> Result<usize, Stop> {
+        let mut bytes = inside.bytes().enumerate().peekable();
+        while let Some((position, byte)) = bytes.next() {
+            if byte == b'\\' && self.style == Style::Backslash {
+                bytes.next();
+            }
+            if byte != b'"' {
+                continue;
+            }
+            let rest = self.unpadded(&inside[position + 1..]);
+            if rest.is_empty() || rest.starts_with(self.delimiter) {
+                return Ok(position);
+            }
+            let is_doubled = |(_, next): &(usize, u8)| *next == b'"';
+            if self.style != Style::Undoubled && bytes.next_if(is_doubled).is_none() {
+                return Err(Stop::Broken);
+            }
+        }
+        Err(Stop::Open)
+    }
+
+    fn unpadded<'a>(&self, text: &'a str) -> &'a str {
+        text.trim_start_matches(|first: char| first.is_whitespace() && first != self.delimiter)
+    }
+}

@@ -1,0 +1,77 @@
+//! Recognises the row of sums below a list.
+
+use crate::domain::operation::Quantity;
+
+pub(super) const CAUSE: &str = "this looks like a row of sums; delete it, or leave it out with \
+    --skip-invalid. If it is a SKU, put an apostrophe before it";
+
+pub(super) const WARNING: &str =
+    "this may be a row of sums, because it has the total of the rows above; then delete it";
+
+/// NOTE: the export marks SKUs that are one of these, so a further label would make earlier exports invalid.
+const LABELS: [&str; 7] = [
+    "total",
+    "totals",
+    "subtotal",
+    "grand total",
+    "sum",
+    "summe",
+    "gesamt",
+];
+
+/// Parts of other labels.
+const WORDS: [&str; 13] = [
+    "total",
+    "totaal",
+    "sum",
+    "som",
+    "gesamt",
+    "ergebnis",
+    "razem",
+    "celkem",
+    "toplam",
+    "итого",
+    "合計",
+    "合计",
+    "总计",
+];
+
+/// The sum of the quantities of some rows.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Sum {
+    units: u64,
+    rows: u64,
+}
+
+impl Sum {
+    pub(super) fn add(&mut self, quantity: Option<Quantity>) {
+        if let Some(units @ 1..) = quantity.map(Quantity::get) {
+            self.units = self.units.saturating_add(units);
+            self.rows += 1;
+        }
+    }
+
+    /// Whether this quantity is the sum of at least two rows.
+    pub(super) fn equals(self, quantity: Option<Quantity>) -> bool {
+        self.rows > 1 && quantity.map(Quantity::get) == Some(self.units)
+    }
+}
+
+/// Whether a cell is what a row of sums has in the place of a SKU.
+pub(super) fn is_label(cell: &str) -> bool {
+    let text = cell.trim_end_matches(':');
+    LABELS.iter().any(|label| label.eq_ignore_ascii_case(text))
+}
+
+/// Whether a cell may be such a label.
+pub(super) fn has_word(cell: &str) -> bool {
+    let text = cell.to_lowercase();
+    WORDS.iter().any(|word| text.contains(word))
+}
+
+/// Whether a row without a SKU is a row of sums.
+pub(super) fn is_unnamed_row(cells: &[&str], quantity: Option<Quantity>, above: Sum) -> bool {
+    let is_no_title = |cell: &&str| has_word(cell) || !cell.contains(char::is_alphabetic);
+    cells.iter().any(|cell| is_label(cell))
+        || (above.equals(quantity) && cells.iter().all(is_no_title))
+}

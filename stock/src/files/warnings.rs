@@ -1,0 +1,128 @@
+//! Warnings about rows that are applied, although the inventory suggests that they are wrong.
+
+use std::collections::HashMap;
+
+use super::columns::{Columns, Role};
+use super::error::Problem;
+use super::number::KEPT_DIGITS;
+use super::plan::{Outcome, Plan};
+use super::rows::Share;
+use super::survey::Survey;
+use crate::domain::operation::Operation;
+use crate::domain::record::StockRecord;
+use crate::inventory::{Error, Inventory};
+
+/// The warnings about the changes of a batch.
+pub(super) async fn of_changes(
+    inventory: &Inventory,
+    columns: &Columns,
+    survey: &Survey,
+    outcomes: &[Outcome],
+) -> Result<Vec<Problem>, Error> {
+    let plans: Vec<_> = outcomes.iter().filter_map(Outcome::plan).collect();
+    let raised = plans.iter().filter_map(|plan| raised_unchecked(plan));
+    let raised: Vec<_> = raised.map(|record| record.id).collect();
+    let store = inventory.instance().store();
+    let last_actions = store.last_counts_or_shipments(&raised).await?;
+    let mut warnings = Vec::new();
+    for plan in plans {
+        warnings.extend(doubtful_name(plan, columns, survey));
+        if plan.creates() || plan.resets().is_some() {
+            warnings.extend(units_not_for_sale(plan, columns));
+            warnings.extend(orders_taken_twice(plan, columns));
+            warnings.extend(shipped_units(plan, columns, &last_actions));
+        }
+    }
+    Ok(warnings)
+}
+
+/// A new SKU or a new record may be a damaged name of a known one, which then keeps its old stock.
+fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Problem> {
+    let row = &plan.row;
+    if let Some(other) = survey.lookalikes.get(&row.line) {
+        let cause = format!(
+            "this new SKU differs from {other} only in what typing, a spreadsheet or a wrong \
+             encoding can change; if it is the same article, correct it"
+        );
+        return Some(row.problem(columns, Role::Sku, cause));
+    }
+    if !plan.creates() {
+        return None;
+    }
+    let digits = row.name.variant_id.unwrap_or_default().to_string();
+    let lost = digits.get(KEPT_DIGITS..).unwrap_or_default();
+    if lost.len() > 1 && lost.bytes().all(|digit| digit == b'0') {
+        let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
+        return Some(row.problem(columns, Role::VariantId, cause));
+    }
+    if !columns.is_stock_take() || !survey.stock.has_records {
+        return None;
+    }
+    let role = match row.name.sku {
+        Some(_) => Role::Sku,
+        None => Role::VariantId,
+    };
+    let cause = format!(
+        "the count creates {}; check that a spreadsheet has not changed its name",
+        row.name
+    );
+    Some(row.problem(columns, role, cause))
+}
+
+/// Another system holds back units that the quantity includes.
+fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
+    let held = plan.record.map_or(0, ordered_units);
+    let is_foreign = |committed: &Share| committed.units > held && !columns.is_export();
+    let share = plan.row.unavailable;
+    let Share { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
+    let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
+    if let Some(flag) = columns.flag_for_available_units() {
+        cause = format!("{cause}; read only the available units with {flag}");
+    }
+    Some(columns.problem(plan.row.line, Some(position), units, cause))
+}
+
+fn orders_taken_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
+    let ordered = plan.record.map_or(0, ordered_units);
+    (ordered > 0 && columns.reads_available_units()).then(|| {
+        let cause = format!(
+            "the column has only available units, but becomes the whole stock of {}, of which \
+             orders hold {ordered}",
+            plan.row.name
+        );
+        plan.row.problem(columns, Role::Quantity, cause)
+    })
+}
+
+/// An old file brings back the units that were shipped since.
+fn shipped_units(
+    plan: &Plan,
+    columns: &Columns,
+    last_actions: &HashMap<u64, Operation>,
+) -> Option<Problem> {
+    let record = raised_unchecked(plan)?;
+    let shipments = match last_actions.get(&record.id) {
+        Some(Operation::Reset) => return None,
+        Some(_) => "units were shipped",
+        // The log was pruned.
+        None => "units may have been shipped",
+    };
+    let cause = format!(
+        "this raises {} from {}, and {shipments} since its stock was last set; if the file is \
+         older than that, add --create-only",
+        plan.row.name,
+        record.levels.stock()
+    );
+    Some(plan.row.problem(columns, Role::Quantity, cause))
+}
+
+/// The record, if a row without `expected` raises its stock.
+fn raised_unchecked(plan: &Plan) -> Option<StockRecord> {
+    let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
+    let record = plan.record.filter(is_raised);
+    record.filter(|_| plan.row.expected.is_none())
+}
+
+fn ordered_units(record: StockRecord) -> u64 {
+    record.levels.locked() + record.levels.reserved()
+}

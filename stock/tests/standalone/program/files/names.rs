@@ -1,0 +1,117 @@
+//! Cells that are not the SKU of one article.
+
+use crate::support::files::Shop;
+
+fn list<'a>(skus: impl IntoIterator<Item = &'a str>) -> String {
+    let rows = skus.into_iter().map(|sku| format!("{sku}\t30\n"));
+    format!("sku\tqty\n{}", rows.collect::<String>())
+}
+
+#[tokio::test]
+async fn a_list_of_skus_gets_a_warning() {
+    let lists = ["TEE-S,TEE-M,TEE-L", "1001,1002", "RED,BLUE", "TEE-S; TEE-M"];
+    let skus = ["6,5Y", "SHOE-10,5", "CAP, red", "1,5x2,25"];
+    let long = "TEE-S,".repeat(30);
+    let file = list(lists.into_iter().chain(skus).chain([&*long]));
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.complains("warning: line 2", "a list of SKUs")
+        .complains("warning: line 2", "(4 rows: lines 2, 3 `1001,1002`, 4")
+        .complains("invalid: line 10", "a list of SKUs")
+        .has_messages(2);
+}
+
+#[tokio::test]
+async fn a_new_sku_that_may_be_a_known_one_gets_a_warning() {
+    let pairs = [
+        ("90.750", "90.75"),
+        ("80.250", "80,25"),
+        ("70.125", "70125"),
+        ("60.5", "60.50"),
+        ("12E3", "12000"),
+        ("+49", "49"),
+        ("1234567890123456789", "1234567890123450000"),
+        ("KÄSE", "KÃ„SE"),
+        ("MÜTZE", "MU\u{308}TZE"),
+        ("GRÜN", "GR√úN"),
+        ("ŁÓDŹ", "??D?"),
+        ("TEE-M", "TEE–M"),
+        ("AB1", "ＡＢ１"),
+        ("MAR1", "1-Mar"),
+        ("10-12", "2026-10-12"),
+        ("4/5", "04. Mai"),
+    ];
+    let shop = Shop::sqlite();
+    shop.apply(list(pairs.map(|(known, _)| known)))
+        .await
+        .is_clean();
+    let said = shop.import(list(pairs.map(|(_, new)| new)), &[]).await;
+    for (line, (known, _)) in (2..).zip(pairs) {
+        said.complains(&format!("warning: line {line},"), &format!("`{known}`"));
+    }
+    let others = [
+        "90.751",
+        "9075",
+        "12E4",
+        "1234567890123456788",
+        "KASE",
+        "12-10",
+        "MAR2",
+    ];
+    shop.import(list(others), &[]).await.is_clean();
+}
+
+#[tokio::test]
+async fn each_record_that_a_count_creates_gets_a_warning() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock,counted\nA,5,\nB,5,\n")
+        .await
+        .is_clean();
+    let said = shop.apply("sku,stock,counted\nA,5,4\nX,5,4\nY,5,\n").await;
+    said.is(0, "2 created, 1 reset, 0 unchanged")
+        .complains("warning: line 3", "the count creates `X`")
+        .complains("warning: line 4", "the count creates `Y`")
+        .has_messages(2);
+    let said = shop.import("sku,counted\nZ,1\n", &[]).await;
+    said.complains("warning: line 2", "the count creates `Z`");
+}
+
+#[tokio::test]
+async fn rows_with_one_cause_share_a_message() {
+    let rows = ",Mug,1,-1\nA,Mug,Main Street,1\n".repeat(1_200);
+    let file = format!("sku,title,location,qty\n{rows}");
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.is(1, "0 to create, 0 to reset, 0 unchanged, 2400 invalid")
+        .complains("invalid: line 2", "no SKU or variant_id")
+        .complains(
+            "invalid: line 2",
+            "--skip-invalid (1200 rows: lines 2, 4, 6",
+        )
+        .complains("invalid: line 3", "--warehouse NAME=NUMBER")
+        .complains("invalid: line 3", "(1200 rows: lines 3, 5, 7")
+        .has_messages(3);
+}
+
+#[tokio::test]
+async fn a_row_of_sums_is_named_as_such() {
+    let rows = "title,sku,warehouse,qty\nMug,A,1,4\nPen,B,1,5\n";
+    for last in [
+        ",Total,,9",
+        "Total:,,,9",
+        ",,,9",
+        "Gesamtsumme,,,9",
+        "Total,9",
+    ] {
+        let said = Shop::sqlite().import(format!("{rows}{last}\n"), &[]).await;
+        said.complains("invalid: line 4", "a row of sums")
+            .has_messages(1);
+    }
+    let said = Shop::sqlite()
+        .import(format!("{rows}Total Gym,,1,9x\n"), &[])
+        .await;
+    said.complains("invalid: line 4", "no SKU");
+    let said = Shop::sqlite()
+        .import("sku,qty\nA,4\nSUM-1,5\n合計,9\n", &[])
+        .await;
+    said.complains("warning: line 4", "may be a row of sums")
+        .has_messages(1);
+}

@@ -1,0 +1,129 @@
+//! What a file does to records that it names twice, that it does not name, or that exist.
+
+use std::time::SystemTime;
+
+use crate::checks::files;
+use crate::support::backends::Backend;
+use crate::support::files::{Shop, levels};
+
+const ADD: [&str; 2] = ["--repeats", "add"];
+const ZERO: [&str; 2] = ["--absent", "zero"];
+
+#[tokio::test]
+async fn rows_of_several_shelves_get_a_warning_or_are_added_up() {
+    let shop = Shop::sqlite();
+    let file = "sku,bin,qty\nMUG,shelf,4\nPEN,box,1\nMUG,back room,4\nPEN,box,1\n";
+    let said = shop.apply(file).await;
+    said.is(0, "2 created, 0 reset, 0 unchanged, 2 repeated")
+        .complains("warning: line 4", "line 2 also has `MUG`")
+        .complains("warning: line 4", "--repeats add")
+        .has_messages(1);
+    assert_eq!(shop.levels().await, levels(&[("MUG", 4), ("PEN", 1)]));
+    shop.apply_with(file, &ADD).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 8), ("PEN", 2)]));
+
+    let far_apart = format!("sku,qty\nMUG,1\n{}MUG,5\n", "X,\n".repeat(1_500));
+    let said = shop.apply(&far_apart).await;
+    said.complains("invalid: line 2", "--repeats add");
+    shop.apply_with(far_apart, &ADD).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("MUG", 6), ("PEN", 2)]));
+    let huge = "sku,qty\nA,9007199254740991\nA,1\n";
+    let said = shop.import(huge, &ADD).await;
+    said.complains("invalid: line 2", "the sum of the rows");
+}
+
+#[tokio::test]
+async fn counts_of_several_shelves_are_checked_against_the_whole_stock() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nMUG,8\n").await;
+    let shelves = "sku,bin,expected,counted\nMUG,shelf,5,4\nMUG,back room,3,\n";
+    let said = shop.import(shelves, &ADD).await;
+    said.is(0, "line 2: reset `MUG` in warehouse 0 from 8 to 7");
+    let export = "sku,stock,available_stock,counted\nMUG,8,8,4\nMUG,8,8,2\n";
+    let said = shop.import(export, &ADD).await;
+    said.is(0, "line 2: reset `MUG` in warehouse 0 from 8 to 6");
+}
+
+#[tokio::test]
+async fn records_that_a_file_lacks_are_counted_or_set_to_zero() {
+    let shop = Shop::sqlite();
+    let all = "sku,warehouse,qty\nA,0,1\nB,0,5\nBLANK,0,2\nBAD,0,2\nGONE,0,0\nC,0,3\nB,7,9\n";
+    shop.apply(all).await;
+    let inventory = shop.inventory().await;
+    inventory.order("42").lock([("B", 2)]).await.unwrap();
+    inventory.close().await;
+    let before = shop.levels().await;
+
+    let file = "sku,qty\nA,1\nBLANK,\nBAD,many\n,4\n";
+    let said = shop.apply_with(file, &["--skip-invalid"]).await;
+    said.is(
+        1,
+        "2 records with available units are not in the file, such as `B` in warehouse 0. \
+         --absent zero removes these units",
+    );
+    let said = shop.import(file, &ZERO).await;
+    said.is(
+        1,
+        "not in the file: remove 3 available of `B` in warehouse 0",
+    );
+    shop.apply_with(file, &ZERO).await;
+    shop.apply_with("sku,qty\n", &ZERO).await;
+    assert_eq!(shop.levels().await, before);
+
+    let flags = ["--skip-invalid", "--absent", "zero"];
+    let said = shop.apply_with(file, &flags).await;
+    assert!(said.out.contains("2 absent and set to zero"), "{said:#?}");
+    let mut right = before;
+    right.extend(levels(&[("B", 2), ("C", 0)]));
+    assert_eq!(shop.levels().await, right);
+}
+
+#[tokio::test]
+async fn no_record_is_absent_while_a_row_cannot_be_read() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nA,1\n4006381333931,5\n").await;
+    let before = shop.levels().await;
+    for row in ["4.00638E+12,5", "4.00638E+12,", "4006381333931,1,000"] {
+        let flags = ["--skip-invalid", "--absent", "zero"];
+        let said = shop
+            .apply_with(format!("sku,qty\nA,1\n{row}\n"), &flags)
+            .await;
+        said.complains("refused: 1 record", "line 3 cannot be read");
+        assert_eq!(said.status, Some(1));
+    }
+    assert_eq!(shop.levels().await, before);
+}
+
+#[tokio::test]
+async fn an_old_sheet_does_not_raise_shipped_records_silently() {
+    files::an_old_sheet_does_not_raise_shipped_records_silently(&Shop::sqlite()).await;
+}
+
+#[tokio::test]
+async fn a_pruned_log_does_not_hide_shipments() {
+    let backend = Backend::sqlite().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,qty\nA,1\n").await;
+    shop.ship("1", &[("A", 1)]).await;
+    backend.store.prune(SystemTime::now()).await.unwrap();
+    let said = shop.import("sku,qty\nA,1\n", &[]).await;
+    said.complains("warning: line 2", "may have been shipped");
+}
+
+/// SQLite writes a page of the index of SKUs once for each transaction that changes it.
+#[tokio::test]
+async fn a_large_file_has_large_transactions() {
+    let backend = Backend::sqlite().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    let file = |units: u64| {
+        let rows: String = (0..1_100).map(|row| format!("S{row},{units},\n")).collect();
+        format!("sku,qty,note\n{rows}{}", ",,x\n".repeat(110_000))
+    };
+    shop.apply(file(2)).await.is_clean();
+    // Each transaction picks consecutive ids from a random start.
+    let ids = "SELECT MAX(variant_id) - MIN(variant_id) + 1 FROM product_stocks";
+    assert_eq!(backend.by_hand(ids).await, [Some(1_100)]);
+    shop.apply(file(1)).await.is_clean();
+    let units = "SELECT SUM(stock) FROM product_stocks";
+    assert_eq!(backend.by_hand(units).await, [Some(1_100)]);
+}

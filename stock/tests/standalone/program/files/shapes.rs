@@ -1,0 +1,153 @@
+//! Files with unusual quotes, and with short rows.
+
+use std::collections::BTreeMap;
+
+use proptest::strategy::{Strategy as _, ValueTree as _};
+use proptest::string::string_regex;
+use proptest::test_runner::TestRunner;
+
+use crate::support::files::{Shop, levels};
+
+const RIGHT: [(&str, u64); 3] = [("A", 5), ("B", 7), ("C", 90)];
+
+/// Three rows whose titles are not quoted, in this order of the columns.
+fn unquoted(header: &str, titles: [&str; 3], delimiter: &str) -> String {
+    let mut file = format!("{header}\n").replace(',', delimiter);
+    for ((sku, units), title) in RIGHT.into_iter().zip(titles) {
+        let row = header.replace(',', delimiter).replace("sku", sku);
+        let row = row.replace("qty", &units.to_string());
+        file += &(row.replace("title", title) + "\n");
+    }
+    file
+}
+
+const STRAY: [&str; 3] = ["\"Best mug", "Plate", "Monitor 27\""];
+
+#[tokio::test]
+async fn stray_quotes_between_tabs_are_text() {
+    for (header, titles) in [
+        ("sku,title,qty", STRAY),
+        ("title,sku,qty", STRAY),
+        ("sku,qty,title", STRAY),
+        ("sku,qty,title", ["\"", "\"", "x"]),
+        ("sku,title,qty", ["\"Best\" mug", "\"Plate", "\"Cup\""]),
+    ] {
+        let shop = Shop::sqlite();
+        let said = shop.apply(unquoted(header, titles, "\t")).await;
+        said.is(0, "3 created, 0 reset, 0 unchanged")
+            .complains("warning: line 2", "is read as text")
+            .has_messages(1);
+        assert_eq!(shop.levels().await, levels(&RIGHT), "{header}");
+    }
+}
+
+#[tokio::test]
+async fn a_flag_decides_about_a_cell_that_holds_whole_rows() {
+    for delimiter in [",", ";", "|"] {
+        let shop = Shop::sqlite();
+        let file = unquoted("sku,title,qty", STRAY, delimiter);
+        let said = shop.apply(&file).await;
+        said.is(1, "0 to create, 0 to reset, 0 unchanged, 1 invalid")
+            .complains("invalid: line 2", "holds whole rows; add --quotes text");
+        let said = shop.import(&file, &["--quotes", "csv"]).await;
+        said.is(0, "line 2: create `A` in warehouse 0 with 90");
+        shop.apply_with(file, &["--quotes", "text"])
+            .await
+            .is_clean();
+        assert_eq!(shop.levels().await, levels(&RIGHT));
+    }
+    let file = unquoted("sku,qty,title", STRAY, ",");
+    let said = Shop::sqlite().import(file, &[]).await;
+    said.is(0, "line 2: create `A` in warehouse 0 with 5")
+        .complains("warning: line 2", "may hold whole rows");
+}
+
+#[tokio::test]
+async fn descriptions_of_several_lines_stay_one_cell() {
+    for file in [
+        "sku,note,qty\nA,\"red, green\nblue, grey\",5\n",
+        "sku,qty,note\nA,5,\"Colours:\nred, green, blue\"\n",
+        "sku,qty,note\nA,5,\"Sizes:\n10,20,30\nWash by hand.\nDry flat.\"\n",
+        "sku\tnote\tqty\nA\t\"one\ttwo\nthree\"\t5\n",
+    ] {
+        let said = Shop::sqlite().import(file, &[]).await;
+        said.is(0, "line 2: create `A` in warehouse 0 with 5")
+            .is(0, "1 to create, 0 to reset, 0 unchanged")
+            .is_clean();
+    }
+}
+
+#[tokio::test]
+async fn quotes_that_are_not_doubled_are_read_if_the_cells_fit() {
+    let titles = [
+        r#""Webcam, 1/2" sensor""#,
+        r#""Webcam, 1/2\" sensor""#,
+        r#""Pipe 1/2\", brass""#,
+        r#""Monitor, 27"""#,
+        r#""Best" mug"#,
+        "\"<a href=\"x\">Mug</a>\nin two lines\"",
+    ];
+    let rows = titles.iter().enumerate();
+    let rows = rows.map(|(row, title)| format!("S{row},{title},{row}\nT{row},\"a, b\",9\n"));
+    let shop = Shop::sqlite();
+    let said = shop
+        .apply(format!("sku,title,qty\n{}", rows.collect::<String>()))
+        .await;
+    said.is(0, "12 created, 0 reset, 0 unchanged")
+        .complains("warning: line 2", "(6 rows: lines 2, 4, 6, 8, 10, 12)");
+    let levels = shop.levels().await;
+    for row in 0..6 {
+        assert_eq!(levels[&(format!("S{row}"), 0)], row);
+        assert_eq!(levels[&(format!("T{row}"), 0)], 9);
+    }
+}
+
+#[tokio::test]
+async fn a_broken_quote_makes_only_its_row_invalid() {
+    let shop = Shop::sqlite();
+    let file = "sku,title,qty\nA,x,5\nX,\"1\", 2\" x,3\nB,x,7\n\"Y,x,1\nC,\"x\",90\nZ,\"cut";
+    let said = shop.apply_with(file, &["--skip-invalid"]).await;
+    said.is(1, "3 created, 0 reset, 0 unchanged, 3 invalid")
+        .complains("invalid: line 3", "expected 3 cells, found 4")
+        .complains("invalid: line 5", "(2 rows: lines 5, 7)");
+    assert_eq!(shop.levels().await, levels(&RIGHT));
+}
+
+#[tokio::test]
+async fn a_row_may_lack_cells_that_are_not_read() {
+    let shop = Shop::sqlite();
+    let file = "sku,title,qty,price,note\nA,x,5\nB,x,7,1.50\nC,x,90,2.00,new\nD,x\n";
+    let said = shop.apply_with(file, &["--skip-invalid"]).await;
+    said.is(1, "3 created, 0 reset, 0 unchanged, 1 invalid")
+        .complains("warning: line 2", "fewer cells than the header")
+        .complains("invalid: line 5", "ends before the column `qty`")
+        .has_messages(2);
+    assert_eq!(shop.levels().await, levels(&RIGHT));
+    let said = shop.import("sku,qty,committed\nE,5\n", &[]).await;
+    said.complains("invalid: line 2", "ends before the column `committed`");
+}
+
+#[tokio::test]
+async fn what_a_csv_library_writes_is_read_back() {
+    let title = string_regex(r#"[a ,;|"\\\n]{0,8}"#).unwrap();
+    let sku = string_regex(r#"S[a,;|"\\]{0,4}"#).unwrap();
+    let mut seeded = TestRunner::deterministic();
+    for delimiter in *b",;\t|" {
+        let mut builder = csv::WriterBuilder::new();
+        let mut file = builder.delimiter(delimiter).from_writer(Vec::new());
+        file.write_record(["title", "sku", "note", "qty"]).unwrap();
+        let mut right = BTreeMap::new();
+        for units in 0..300 {
+            let [title, sku, note] =
+                [&title, &sku, &title].map(|text| text.new_tree(&mut seeded).unwrap().current());
+            let sku = format!("{sku}-{units}");
+            file.write_record([&title, &sku, &note, &units.to_string()])
+                .unwrap();
+            right.insert((sku, 0), units);
+        }
+        let shop = Shop::sqlite();
+        let said = shop.apply(file.into_inner().unwrap()).await;
+        said.is(0, "300 created, 0 reset, 0 unchanged");
+        assert_eq!(shop.levels().await, right);
+    }
+}

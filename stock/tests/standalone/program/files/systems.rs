@@ -1,0 +1,112 @@
+//! The files of other systems, with the flags that the manual gives for them.
+
+use crate::support::files::{Shop, levels};
+
+const MANUAL: &str = include_str!("../../../../docs/files.md");
+
+macro_rules! fixture {
+    ($name:literal) => {
+        include_str!(concat!("../../../fixtures/", $name, ".csv"))
+    };
+}
+
+/// The flags in the second cell of a system's row.
+fn flags_of(system: &str) -> Vec<&'static str> {
+    let start = format!("| {system} | ");
+    let row = MANUAL.lines().find_map(|line| line.strip_prefix(&start));
+    let cell = row.expect(system).split(" | ").next().unwrap();
+    let flags = cell.split('`').skip(1).step_by(2);
+    let words = flags.flat_map(|flag| flag.splitn(2, ' '));
+    words.map(|word| word.trim_matches('\'')).collect()
+}
+
+#[tokio::test]
+async fn the_file_of_each_system_gives_its_records_with_the_flags_of_the_manual() {
+    for (system, file, warehouse_of_pen) in [
+        ("`stock export`", fixture!("export"), 2),
+        ("Shopify", fixture!("shopify"), 2),
+        ("Magento", fixture!("magento"), 2),
+        ("WooCommerce", fixture!("woocommerce"), 0),
+        ("WooCommerce", fixture!("woocommerce-attributes"), 0),
+        ("Medusa", fixture!("medusa"), 0),
+        ("Vendure", fixture!("vendure"), 0),
+        ("Wix", fixture!("wix"), 0),
+        ("Etsy", fixture!("etsy"), 0),
+        ("eBay", fixture!("ebay"), 0),
+        ("Loyverse", fixture!("loyverse"), 0),
+        ("Square", fixture!("square"), 0),
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply_with(file, &flags_of(system)).await.is_clean();
+        let mut right = levels(&[("MÜTZE-M", 1_200), ("CAP, red", 0)]);
+        right.insert(("007".into(), warehouse_of_pen), 5);
+        assert_eq!(shop.levels().await, right, "{system}");
+    }
+}
+
+#[tokio::test]
+async fn a_file_without_its_flags_names_them() {
+    for (file, flag) in [
+        (fixture!("shopify"), "--warehouse 'Main Street=1'"),
+        (fixture!("ebay"), "--column 'quantity=Available quantity'"),
+        (fixture!("loyverse"), "--column 'quantity=In stock [Store]'"),
+        (fixture!("square"), "--column 'quantity=New Quantity Main'"),
+    ] {
+        let said = Shop::sqlite().import(file, &[]).await;
+        assert_eq!(said.complains("", flag).status, Some(1));
+    }
+}
+
+const SHOPIFY: &str = "SKU,Unavailable (not editable),Committed (not editable),\
+    Available (not editable),On hand (current),On hand (new)";
+
+const AVAILABLE: [&str; 2] = ["--column", "quantity=Available (not editable)"];
+
+#[tokio::test]
+async fn the_available_units_of_shopify_leave_out_those_of_its_orders() {
+    let shop = Shop::sqlite();
+    let file = format!("{SHOPIFY}\nA,0,2,8,10,\nB,3,0,4,7,\n");
+    let offer = "--column 'quantity=Available (not editable)'";
+    let said = shop.apply(&file).await;
+    said.complains("invalid: line 2, column `Committed", offer)
+        .complains("warning: line 3, column `Unavailable", offer);
+    assert!(!said.errors.contains("backup"), "{said:#?}");
+
+    shop.apply_with(&file, &AVAILABLE).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 8), ("B", 4)]));
+    let later = format!("{SHOPIFY}\nA,0,3,6,9,\n");
+    shop.apply_with(later, &AVAILABLE).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 6), ("B", 4)]));
+
+    let said = shop.import(format!("{SHOPIFY}\nA,0,2,4,6,9\n"), &[]).await;
+    said.complains("warning: line 2, column `Committed", "will be for sale");
+}
+
+#[tokio::test]
+async fn available_units_get_a_warning_beside_open_orders() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock\nA,10\n").await;
+    let inventory = shop.inventory().await;
+    inventory.order("42").lock([("A", 2)]).await.unwrap();
+    inventory.close().await;
+    let file = format!("{SHOPIFY}\nA,0,2,8,10,\n");
+    let said = shop.import(file, &AVAILABLE).await;
+    said.complains("warning: line 2", "of which orders hold 2");
+}
+
+#[tokio::test]
+async fn a_header_may_have_full_width_brackets() {
+    let shop = Shop::sqlite();
+    let file = "SKU,On hand (current),On hand（new）\nA,10,7\n";
+    shop.apply(file).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 7)]));
+}
+
+#[tokio::test]
+async fn in_stock_leaves_a_record_alone() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,stock\nA,4\nB,4\n").await;
+    let file = "sku,inventory\nA,InStock\nB,OutOfStock\n";
+    shop.apply(file).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 4), ("B", 0)]));
+}

@@ -1,6 +1,6 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
-//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `order`, `goods` and
+//! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `rename`, `order`, `goods` and
 //! `requests` (changing records), `reads`, `lists`, `changes` (the feed), `error`.
 
 #![allow(
@@ -19,6 +19,7 @@ mod lists;
 mod name;
 mod order;
 mod reads;
+mod rename;
 mod requests;
 mod skus;
 

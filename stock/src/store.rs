@@ -54,7 +54,7 @@ pub use self::error::StoreError;
 pub use self::lock_nodes::LockNodes;
 pub use self::page::{Filter, MAX_PAGE, Page, PageSize};
 pub(crate) use self::records::writes::NewRow;
-pub(crate) use self::records::{LockWait, Search};
+pub(crate) use self::records::{LockWait, PrefixSearch, Search};
 pub(crate) use self::skus::Binding;
 pub use self::transaction::Transaction;
 

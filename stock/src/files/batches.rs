@@ -153,7 +153,8 @@ impl Known {
             return Ok(());
         };
         let cause = format!(
-            "variant {named} has the SKU {}, which never changes; --column sku= ignores this column",
+            "variant {named} has the SKU {}; to rename it, send POST /v1/skus/rename with `from` and \
+             `to`, or ignore this column with --column sku=",
             shown(other.as_str())
         );
         Err(found.row.problem(columns, Role::Sku, cause))

@@ -207,7 +207,10 @@ impl Table {
         let rows = lines.iter().filter(|line| is_row(line, columns)).count();
         let holds_rows = begins_like_a_row && 2 * rows > lines.len();
         let has_tabs = self.delimiter == '\t';
-        Ok(if holds_rows && (has_tabs || position < needed) {
+        let numbers = lines.iter().map(|line| quantity(line, columns));
+        let has_numbers = numbers.filter(|text| !text.is_empty()).count() > 1;
+        let has_foreign_values = position < needed && has_numbers;
+        Ok(if holds_rows && (has_tabs || has_foreign_values) {
             Some(Doubt::HoldsRows)
         } else {
             (holds_rows || has_tabs).then_some(Doubt::MayHoldRows)
@@ -215,9 +218,13 @@ impl Table {
     }
 }
 
-fn is_row(line: &TextRow, columns: &Columns) -> bool {
+fn quantity<'a>(line: &'a TextRow, columns: &Columns) -> &'a str {
     let position = columns.position(Role::Quantity);
-    let quantity = position.map_or("", |position| line.cell(position));
+    position.map_or("", |position| line.cell(position))
+}
+
+fn is_row(line: &TextRow, columns: &Columns) -> bool {
+    let quantity = quantity(line, columns);
     let has_its_cells = if quantity.is_empty() {
         columns.is_complete(line.cells.len())
     } else {

@@ -36,7 +36,7 @@ const RETRY_FOR: Duration = Duration::from_secs(15);
 pub struct Created {
     /// The record as the database has it now.
     pub record: StockRecord,
-    /// The SKU, if the line named one.
+    /// The present SKU, if the line named a SKU.
     pub sku: Option<Sku>,
     /// False if the record existed. It is unchanged then.
     pub is_new: bool,
@@ -79,16 +79,7 @@ impl Inventory {
     /// Like [`create_all`](Self::create_all), for any number of records.
     pub(crate) async fn create_many(&self, records: &[NewRecord]) -> Result<Vec<Created>, Error> {
         let lines = check(records)?;
-        let until = Instant::now() + RETRY_FOR;
-        loop {
-            match self.try_to_create(&lines).await {
-                Err(error) if error.code() == Code::StoreConflict && Instant::now() < until => {
-                    let pause = Duration::from_millis(rand::random_range(1..20));
-                    tokio::time::sleep(pause).await;
-                }
-                outcome => return outcome,
-            }
-        }
+        despite_conflicts(|| self.try_to_create(&lines)).await
     }
 
     /// Creates a single record by its ids, and keeps it in the cache. Can be repeated like
@@ -131,7 +122,7 @@ impl Inventory {
         let missing: Vec<_> = missing
             .filter(|row| !existing.contains_key(&row.key))
             .collect();
-        let new_bindings = bindings.into_new();
+        let new_bindings = bindings.take_new();
         let inserted = by_key(self.store().insert(&new_bindings, &missing).await?);
         for binding in &new_bindings {
             self.skus.forget(&binding.sku, binding.variant_id);
@@ -143,7 +134,7 @@ impl Inventory {
         }
         let created = |(line, key): (&Line, &StockKey)| Created {
             record: *inserted.get(key).unwrap_or_else(|| &existing[key]),
-            sku: line.sku.clone(),
+            sku: line.sku.as_ref().and(bindings.sku_of(key.variant_id)),
             is_new: inserted.contains_key(key),
         };
         Ok(lines.iter().zip(&keys).map(created).collect())
@@ -185,6 +176,22 @@ impl Inventory {
             }
         }
         Ok(())
+    }
+}
+
+/// Repeats an attempt while other writers are in the way.
+pub(super) async fn despite_conflicts<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let until = Instant::now() + RETRY_FOR;
+    loop {
+        match attempt().await {
+            Err(error) if error.code() == Code::StoreConflict && Instant::now() < until => {}
+            outcome => return outcome,
+        }
+        let pause = Duration::from_millis(rand::random_range(1..20));
+        tokio::time::sleep(pause).await;
     }
 }
 

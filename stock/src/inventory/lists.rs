@@ -11,8 +11,8 @@ use crate::domain::log::NotedEntry;
 use crate::domain::operation::{Id, MAX_INTEGER, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
-use crate::domain::sku::{Sku, WithSku};
-use crate::store::{Filter, Page, PageSize, Search};
+use crate::domain::sku::{MAX_SKU, Sku, WithSku};
+use crate::store::{Filter, Page, PageSize, PrefixSearch, Search};
 
 /// The records that [`Inventory::list`] returns. They are in all warehouses unless one is set.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +25,8 @@ pub struct Selection {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Records {
     AvailableBelow(u64),
-    Sku(String),
+    Skus(Vec<String>),
+    SkuPrefix(String),
     Variant(u64),
     Variants(Vec<u64>),
     Product(u64),
@@ -45,7 +46,18 @@ impl Selection {
 
     /// The records of the variant with this SKU. An unknown SKU has none.
     pub fn sku(sku: impl Into<String>) -> Self {
-        Self::of(Records::Sku(sku.into()))
+        Self::skus([sku])
+    }
+
+    /// The records of the variants with these SKUs.
+    pub fn skus(skus: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self::of(Records::Skus(skus.into_iter().map(Into::into).collect()))
+    }
+
+    /// The records whose present SKU begins with this text, compared byte by byte. They are sorted by SKU and warehouse.
+    /// With a warehouse, a page can be short, as for [`available_below`](Self::available_below).
+    pub fn sku_prefix(prefix: impl Into<String>) -> Self {
+        Self::of(Records::SkuPrefix(prefix.into()))
     }
 
     /// The records of a variant.
@@ -78,7 +90,8 @@ impl Selection {
 }
 
 impl Inventory {
-    /// Returns a page of records from the database, oldest first. `cursor` is the `next` of the previous page.
+    /// Returns a page of records from the database, oldest first unless the selection has another order.
+    /// `cursor` is the `next` of the previous page.
     pub async fn list(
         &self,
         selection: &Selection,
@@ -94,24 +107,63 @@ impl Inventory {
                 variant_ids: ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?,
                 warehouse_id: warehouse_id.unwrap_or_default(),
             },
-            Records::Sku(sku) => {
-                let variants = self.variants_of(&[Sku::new(sku)?]).await?;
-                let Some(variant_id) = variants.into_values().next() else {
-                    return Ok(Page {
-                        items: Vec::new(),
-                        next: None,
-                    });
-                };
-                Filter::Variant(variant_id)
+            Records::Skus(skus) => return self.list_skus(skus, warehouse_id, cursor, size).await,
+            Records::SkuPrefix(prefix) => {
+                return self
+                    .list_by_prefix(prefix, warehouse_id, cursor, size)
+                    .await;
             }
         };
         let search = Search {
             filter: &filter,
             warehouse_id,
-            until: Some(Instant::now() + self.instance.config().request_timeout / 2),
+            until: Some(self.end_of_search()),
         };
         let page = self.store().search(&search, cursor, size);
         self.read_stored(Awaited::Nothing, page).await
+    }
+
+    async fn list_skus(
+        &self,
+        skus: &[String],
+        warehouse_id: Option<Id>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, Error> {
+        let skus: Result<Vec<_>, _> = skus.iter().map(|sku| Sku::new(sku)).collect();
+        let variants = self.variants_of(&skus?).await?;
+        let ids: Vec<_> = variants.into_values().collect();
+        let page = self.store().list_variants(&ids, warehouse_id, cursor, size);
+        self.read_stored(Awaited::Nothing, page).await
+    }
+
+    async fn list_by_prefix(
+        &self,
+        prefix: &str,
+        warehouse_id: Option<Id>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, Error> {
+        if !(1..=MAX_SKU).contains(&prefix.len()) || prefix.contains(char::is_control) {
+            return Err(Error::invalid(format!(
+                "sku_prefix: expected 1 to {MAX_SKU} bytes without control characters"
+            )));
+        }
+        let search = PrefixSearch {
+            prefix,
+            warehouse_id,
+            until: self.end_of_search(),
+        };
+        let Some(page) = self.store().search_by_prefix(&search, cursor, size).await? else {
+            let reason =
+                "the cursor belongs to another list, or its SKU was renamed: start without it";
+            return Err(Error::invalid(reason));
+        };
+        self.read_stored(Awaited::Nothing, async { Ok(page) }).await
+    }
+
+    fn end_of_search(&self) -> Instant {
+        Instant::now() + self.instance.config().request_timeout / 2
     }
 
     /// Returns a page of the changes of a record, newest first.

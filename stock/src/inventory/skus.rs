@@ -1,11 +1,13 @@
 //! Finds the variants of SKUs and the SKUs of variants, in a cache or else in the database.
 //!
-//! A binding never changes, so instances need not tell each other of one. Only a restored database can have other
+//! The variant of a SKU never changes, so instances need not tell each other of one. The SKU of a variant changes with a
+//! rename, which other instances see when their entry expires. Only a restored database can have other
 //! bindings. So they are dropped with the cached records by `stock cache clear`, and after five minutes. That a binding
 //! is missing is never cached.
 
 use std::collections::HashMap;
 use std::hash::Hash;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use moka::sync::Cache;
@@ -30,6 +32,8 @@ const TTL: Duration = Duration::from_secs(300);
 pub(super) struct SkuCache {
     variants: Direction<Sku, Id>,
     skus: Direction<Id, Sku>,
+    /// How many renames this inventory has tried.
+    renames: AtomicU64,
 }
 
 impl SkuCache {
@@ -37,7 +41,13 @@ impl SkuCache {
         Self {
             variants: Direction::new(),
             skus: Direction::new(),
+            renames: AtomicU64::new(0),
         }
+    }
+
+    /// Outdates the SKUs of all variants, also those that are being read.
+    pub(super) fn note_rename(&self) {
+        self.renames.fetch_add(1, Ordering::SeqCst);
     }
 
     /// Drops what is cached about a SKU and a variant that were just bound. It is from before a restore.
@@ -99,15 +109,15 @@ impl Inventory {
         }
     }
 
-    /// Returns the variants of these SKUs. Unknown SKUs are left out.
+    /// Returns the variants of these SKUs, which may be former ones. Unknown SKUs are left out.
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
         let cache = &self.skus.variants;
         let clearings = self.clearings();
         let (mut found, missing) = cache.split(skus, clearings);
         for skus in missing.chunks(MAX_PAGE as usize) {
-            for binding in Box::pin(self.store().bindings_of_skus(skus)).await? {
-                cache.keep(binding.sku.clone(), binding.variant_id, clearings);
-                found.insert(binding.sku, binding.variant_id);
+            for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
+                cache.keep(sku.clone(), binding.variant_id, clearings);
+                found.insert(sku, binding.variant_id);
             }
         }
         Ok(found)
@@ -116,7 +126,7 @@ impl Inventory {
     /// Returns the SKUs of these variants. Variants without one are left out.
     pub async fn skus_of(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
         let cache = &self.skus.skus;
-        let clearings = self.clearings();
+        let clearings = self.clearings_of_skus();
         let (mut found, missing) = cache.split(variant_ids, clearings);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
             for binding in self.store().bindings_of_variants(variant_ids).await? {
@@ -140,6 +150,11 @@ impl Inventory {
             item,
         };
         Ok(items.into_iter().map(with_sku).collect())
+    }
+
+    /// How often the cached SKUs of variants were outdated.
+    fn clearings_of_skus(&self) -> u64 {
+        self.clearings() + self.skus.renames.load(Ordering::SeqCst)
     }
 
     /// How often the cache was cleared.

@@ -1,6 +1,6 @@
 //! The routes of the API. Handlers turn JSON into the library's types, and call the inventory.
 //!
-//! Reading order: `input` and `numbers` (requests), `stocks`, `creation`, `operations`, `orders`, `changes`, `answer`,
+//! Reading order: `input` and `numbers` (requests), `stocks`, `creation`, `skus`, `operations`, `orders`, `changes`, `answer`,
 //! `health`, `room`. `description` makes the OpenAPI description from the handlers.
 
 mod answer;
@@ -15,6 +15,7 @@ mod operation;
 mod operations;
 mod orders;
 mod room;
+mod skus;
 mod stocks;
 
 use std::sync::Arc;

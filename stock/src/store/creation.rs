@@ -94,6 +94,8 @@ impl Transaction {
         let mut statements = Vec::from_iter(skus::insert(bindings));
         statements.extend(writes::insert(rows));
         self.execute_all(statements).await?;
+        let skus: Vec<_> = bindings.iter().map(|binding| &binding.sku).collect();
+        self.refuse_former_skus(&skus).await?;
         if rows.is_empty() {
             return Ok(Vec::new());
         }

@@ -39,7 +39,7 @@ macro_rules! by_keys {
 mod lists;
 pub(super) mod writes;
 
-pub(crate) use self::lists::Search;
+pub(crate) use self::lists::{PrefixSearch, Search};
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
 use super::{Store, StoreError, Transaction};

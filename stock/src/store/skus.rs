@@ -1,4 +1,8 @@
-//! The table `stock_skus`: the variant of each SKU.
+//! The table `stock_skus`: the present SKU of each variant.
+
+mod former;
+
+use std::collections::HashMap;
 
 use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, unhex};
@@ -14,12 +18,22 @@ const INSERT: Sql = Sql {
         SELECT ", unhex!(sqlite, "value ->> 0"), ", value ->> 1 FROM json_each(?)"),
 };
 
+/// One statement reads both tables, so a rename cannot hide a SKU.
 const OF_SKUS: Sql = Sql {
-    mysql: concat!("SELECT sku, variant_id
+    mysql: concat!("SELECT COALESCE(p.sku, f.sku) AS asked, COALESCE(p.sku, r.sku) AS sku,
+            COALESCE(p.variant_id, r.variant_id) AS variant_id
         FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(256) CHARACTER SET ascii PATH '$[0]')) AS listed
-        STRAIGHT_JOIN stock_skus FORCE INDEX (PRIMARY) ON sku = ", unhex!(utf8, "wanted")),
-    sqlite: concat!("SELECT sku, variant_id
-        FROM json_each(?) CROSS JOIN stock_skus ON sku = ", unhex!(sqlite, "value ->> 0")),
+        LEFT JOIN stock_skus AS p FORCE INDEX (PRIMARY) ON p.sku = ", unhex!(utf8, "wanted"), "
+        LEFT JOIN stock_former_skus AS f FORCE INDEX (PRIMARY) ON f.sku = ", unhex!(utf8, "wanted"), "
+        LEFT JOIN stock_skus AS r FORCE INDEX (stock_skus_variant) ON r.variant_id = f.variant_id
+        WHERE p.sku IS NOT NULL OR r.sku IS NOT NULL"),
+    sqlite: concat!("SELECT COALESCE(p.sku, f.sku) AS asked, COALESCE(p.sku, r.sku) AS sku,
+            COALESCE(p.variant_id, r.variant_id) AS variant_id
+        FROM json_each(?)
+        LEFT JOIN stock_skus AS p ON p.sku = ", unhex!(sqlite, "value ->> 0"), "
+        LEFT JOIN stock_former_skus AS f ON f.sku = ", unhex!(sqlite, "value ->> 0"), "
+        LEFT JOIN stock_skus AS r ON r.variant_id = f.variant_id
+        WHERE p.sku IS NOT NULL OR r.sku IS NOT NULL"),
 };
 
 const OF_VARIANTS: Sql = Sql {
@@ -37,14 +51,21 @@ pub(crate) struct Binding {
 }
 
 impl Store {
-    /// The bindings of those SKUs that have one.
-    pub(crate) async fn bindings_of_skus(&self, skus: &[Sku]) -> Result<Vec<Binding>, StoreError> {
+    /// The present binding of the variant of each known SKU, which may be a former one.
+    pub(crate) async fn bindings_of_skus(
+        &self,
+        skus: &[Sku],
+    ) -> Result<HashMap<Sku, Binding>, StoreError> {
         if skus.is_empty() {
-            return Ok(Vec::new());
+            return Ok(HashMap::new());
         }
         let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
         let statement = Statement::new(&OF_SKUS, []).rows(skus);
-        self.find(statement, binding).await
+        let read = |row: &Row| {
+            let asked = Sku::new(&row.string("asked")?).map_err(damaged)?;
+            Ok((asked, binding(row)?))
+        };
+        Ok(self.find(statement, read).await?.into_iter().collect())
     }
 
     /// The bindings of those variants that have one.
@@ -75,7 +96,7 @@ pub(super) fn sku(row: &Row) -> Result<Option<Sku>, StoreError> {
     sku.map_err(damaged)
 }
 
-fn binding(row: &Row) -> Result<Binding, StoreError> {
+pub(super) fn binding(row: &Row) -> Result<Binding, StoreError> {
     Ok(Binding {
         sku: Sku::new(&row.string("sku")?).map_err(damaged)?,
         variant_id: Id::new(row.unsigned("variant_id")?).map_err(damaged)?,

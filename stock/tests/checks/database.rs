@@ -5,6 +5,7 @@ mod inventory;
 mod records;
 mod retention;
 mod schema;
+mod skus;
 mod transactions;
 
 /// Runs an `async fn(&Backend)` on a new database of each kind.

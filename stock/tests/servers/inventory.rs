@@ -118,3 +118,37 @@ async fn a_list_reads_about_a_page() {
     let read = rows_read().await - before;
     assert!((1..500).contains(&read), "{read} rows were read");
 }
+
+/// The writer has read that its SKU is free. Then another variant gets this SKU, and is renamed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sku_that_becomes_a_former_one_meanwhile_is_not_given_away() {
+    use sqlx::{Connection as _, Executor as _, MySqlConnection};
+
+    let backend = Backend::mariadb().await;
+    let inventory = Inventory::builder(&backend.url).open().await.unwrap();
+    let owner = inventory.create("OWNER", 1).await.unwrap().key.variant_id;
+    inventory.create("OTHER", 1).await.unwrap();
+    let mut rival = MySqlConnection::connect(&backend.url).await.unwrap();
+    let rename = format!(
+        "BEGIN; INSERT INTO stock_skus VALUES ('X', 1), ('Y', 2); DELETE FROM stock_skus WHERE sku IN ('X', 'Y');
+        INSERT INTO stock_former_skus VALUES ('X', {owner}), ('Y', {owner})"
+    );
+    rival.execute(sqlx::AssertSqlSafe(rename)).await.unwrap();
+    let commit = async {
+        let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE db = DATABASE()
+            AND (info LIKE 'INSERT INTO stock_skus%' OR info LIKE 'UPDATE stock_skus%')";
+        let both_wait = async || backend.by_hand(waiting).await == [Some(2)];
+        testkit::eventually(std::time::Duration::from_secs(30), both_wait).await;
+        rival.execute("COMMIT").await.unwrap();
+    };
+    let (created, renamed, ()) = tokio::join!(
+        inventory.create("X", 1),
+        inventory.rename_sku("OTHER", "Y"),
+        commit
+    );
+    assert_eq!(created.unwrap().key.variant_id, owner);
+    assert_eq!(
+        renamed.unwrap_err().code(),
+        stock::code::Code::AlreadyExists
+    );
+}

@@ -51,7 +51,7 @@ def pay_and_ship(shop):
 
 
 def look_back(warehouse, shop):
-    (mug,) = list_records.sync(client=shop, sku="MUG").items
+    (mug,) = list_records.sync(client=shop, sku=["MUG"]).items
     assert (mug.variant_id, levels(mug)) == (SNOWFLAKE, ("MUG", 2, 0, 0)), mug
     assert read_record.sync(SNOWFLAKE, 0, client=shop).stock == 2
     log = list_logs.sync(SNOWFLAKE, 0, client=warehouse).items

@@ -116,6 +116,12 @@ async fn reads(jobs: &mut Jobs, client: &Client) {
         ("/v1/stocks?variant_ids=5,50000,90000", 3),
         ("/v1/stocks?sku=10050000", 1),
         ("/v1/stocks?sku=unknown", 0),
+        ("/v1/stocks?sku=10000005&sku=10050000&sku=unknown", 2),
+        ("/v1/stocks?sku_prefix=100", 100),
+        ("/v1/stocks?sku_prefix=100&cursor=50000", 100),
+        ("/v1/stocks?sku_prefix=100&warehouse_id=0", 100),
+        ("/v1/stocks?sku_prefix=1005000", 10),
+        ("/v1/stocks?sku_prefix=%25", 0),
         ("/v1/stocks/1/0/logs", 100),
         ("/v1/stocks/1/0/logs?cursor=5000", 100),
         ("/v1/stocks/2/0/logs", 1),
@@ -168,6 +174,16 @@ async fn running_out(jobs: &mut Jobs, client: &Client, settings: &Settings) {
         }
         assert_eq!(found, expected, "{path}, page by page");
     }
+    let selection = Selection::sku_prefix("101").warehouse(9);
+    let mut found = Vec::new();
+    let mut cursor = Some(100_000);
+    while cursor.is_some_and(|cursor| cursor < 125_000) {
+        let page = hurried.list(&selection, cursor, PageSize::default());
+        let page = jobs.run("a prefix", 1, page).await.unwrap();
+        found.extend(page.items.iter().map(|it| it.item.key.variant_id.get()));
+        cursor = page.next;
+    }
+    assert_eq!(found, Vec::from_iter(cursor.is_none().then_some(last)));
     hurried.close().await;
 }
 
@@ -200,6 +216,10 @@ async fn changes(jobs: &mut Jobs, client: &Client) {
             json!({"request_id": "e", "expires_in": 900}),
         ),
         ("/v1/orders/d/reserve", json!({"request_id": "f"})),
+        (
+            "/v1/skus/rename",
+            json!({"from": "10060000", "to": "renamed"}),
+        ),
         ("/v1/orders/d/deduct", json!({"request_id": "g"})),
         (
             "/v1/stocks",

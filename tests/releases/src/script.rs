@@ -6,6 +6,7 @@ mod files;
 mod monitoring;
 mod orders;
 mod scopes;
+mod skus;
 
 use serde_json::{Value, json};
 
@@ -135,7 +136,7 @@ pub(crate) fn after_cursor() -> Vec<Value> {
 
 /// Stored then: records with SKUs, and whole orders.
 pub(crate) fn with_skus() -> Vec<Value> {
-    [vec![orders::catalog()], orders::stored()].concat()
+    [vec![orders::catalog()], orders::stored(), skus::stored()].concat()
 }
 
 /// Stored last, with resident records. At least the last orders wait in Redis.
@@ -185,6 +186,7 @@ pub(crate) fn questions(cursor: &str) -> Vec<Value> {
         refusals(),
         orders::questions(),
         scopes::questions(),
+        skus::questions(),
         vec![files::export()],
     ]
     .concat()

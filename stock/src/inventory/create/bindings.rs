@@ -25,12 +25,14 @@ impl Bindings {
         // In this order, the database reads each page of its index once.
         skus.sort_unstable();
         let variant_ids: Vec<_> = with_sku().filter_map(|line| line.variant_id).collect();
-        let mut stored = store.bindings_of_skus(&skus).await?;
-        stored.extend(store.bindings_of_variants(&variant_ids).await?);
         let mut bindings = Self::default();
-        stored
-            .into_iter()
-            .for_each(|binding| bindings.know(binding));
+        for binding in store.bindings_of_variants(&variant_ids).await? {
+            bindings.know(binding);
+        }
+        for (sku, present) in store.bindings_of_skus(&skus).await? {
+            bindings.variants.insert(sku, present.variant_id);
+            bindings.know(present);
+        }
         for (index, line) in lines.iter().enumerate() {
             if let (Some(sku), Some(variant_id)) = (&line.sku, line.variant_id) {
                 let bound = bindings.bind(sku, variant_id);
@@ -76,9 +78,14 @@ impl Bindings {
     }
 
     /// The bindings that the database does not have, sorted by SKU.
-    pub(super) fn into_new(mut self) -> Vec<Binding> {
+    pub(super) fn take_new(&mut self) -> Vec<Binding> {
         self.new.sort_unstable_by(|a, b| a.sku.cmp(&b.sku));
-        self.new
+        std::mem::take(&mut self.new)
+    }
+
+    /// The present SKU of a variant that a line names by a SKU.
+    pub(super) fn sku_of(&self, variant_id: Id) -> Option<Sku> {
+        self.skus.get(&variant_id).cloned()
     }
 
     fn bind(&mut self, sku: &Sku, variant_id: Id) -> Result<(), Error> {

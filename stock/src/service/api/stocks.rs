@@ -1,10 +1,11 @@
 //! Reads and lists records, their change log, and holds.
 
 use axum::Json;
-use axum::extract::State;
-use axum::http::{HeaderName, HeaderValue};
+use axum::extract::{Query, State};
+use axum::http::{HeaderName, HeaderValue, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use url::form_urlencoded;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -21,10 +22,14 @@ use crate::store::PageSize;
 /// The header with the cache level that had the record.
 const CACHE: HeaderName = HeaderName::from_static("x-cache");
 
+/// Most SKUs in the parameters of a list.
+const MAX_SKUS: usize = 100;
+
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(read_record, super::creation::put_record))
         .routes(routes!(list_records, super::creation::create_records))
+        .routes(routes!(super::skus::rename_sku))
         .routes(routes!(list_logs))
         .routes(routes!(list_open_holds))
         .routes(routes!(list_holds))
@@ -53,9 +58,12 @@ async fn read_record(
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ListQuery {
-    /// Lists the variant with this SKU.
+    /// Lists the variants with these SKUs, which may be former ones. Repeat the parameter for each.
+    #[param(style = Form, explode, min_items = 1, max_items = 100)]
+    sku: Option<Vec<String>>,
+    /// Lists the records whose SKU begins with this text, sorted by SKU. Letter case matters, and no character is special.
     #[param(min_length = 1, max_length = 128)]
-    sku: Option<String>,
+    sku_prefix: Option<String>,
     /// Lists this variant.
     #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
     #[serde(default, deserialize_with = "id")]
@@ -87,10 +95,33 @@ pub(super) struct ListQuery {
 }
 
 impl ListQuery {
+    /// Parses the parameters. Only `sku` may be repeated.
+    fn of(uri: &Uri) -> Result<Self, Problem> {
+        let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+        let (skus, others): (Vec<_>, Vec<_>) = pairs.partition(|(name, _)| name == "sku");
+        if skus.len() > MAX_SKUS {
+            let detail = format!("sku: {} values; expected 1 to {MAX_SKUS}", skus.len());
+            return Err(Problem::invalid(detail));
+        }
+        let others = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(others)
+            .finish();
+        let others = Uri::try_from(format!("/?{others}"));
+        let others = others.map_err(|error| Problem::invalid(error.to_string()))?;
+        let query = Query::<Self>::try_from_uri(&others);
+        let Query(query) = query.map_err(|error| Problem::invalid(error.body_text()))?;
+        let skus: Vec<_> = skus.into_iter().map(|(_, sku)| sku.into_owned()).collect();
+        Ok(Self {
+            sku: Some(skus).filter(|skus| !skus.is_empty()),
+            ..query
+        })
+    }
+
     fn selection(&self) -> Result<Selection, Problem> {
         let variants = |ids: &Vec<Id>| Selection::variants(ids.iter().map(|id| id.get()));
         let selections = [
-            self.sku.as_deref().map(Selection::sku),
+            self.sku.as_ref().map(Selection::skus),
+            self.sku_prefix.as_ref().map(Selection::sku_prefix),
             self.variant_id.map(Id::get).map(Selection::variant),
             self.variant_ids.as_ref().map(variants),
             self.product_id.map(Id::get).map(Selection::product),
@@ -101,8 +132,7 @@ impl ListQuery {
         let mut selections = selections.into_iter().flatten();
         let selection = selections.next().unwrap_or_else(Selection::all);
         if selections.next().is_some() {
-            let detail =
-                "use only one of sku, variant_id, variant_ids, product_id and available_below";
+            let detail = "use only one of sku, sku_prefix, variant_id, variant_ids, product_id and available_below";
             return Err(Problem::invalid(detail));
         }
         Ok(match self.warehouse_id {
@@ -114,17 +144,15 @@ impl ListQuery {
 
 /// List records
 ///
-/// Lists all records, or those of a SKU, of a variant, of a product, of several variants, or with few available units.
-/// `warehouse_id` narrows each of these lists. The search for a page of `available_below` ends after half the request
-/// timeout. Then the page can be short or empty although `next_cursor` is not null.
+/// Lists all records, or those of some SKUs, of SKUs with a prefix, of a variant, of a product, of several variants, or
+/// with few available units. `warehouse_id` narrows each of these lists. The search for a page of `available_below` or
+/// `sku_prefix` ends after half the request timeout. Then the page can be short or empty although `next_cursor` is not null.
 #[utoipa::path(
     get, path = "/v1/stocks", tag = "stocks", params(ListQuery),
     responses((status = 200, description = "A page of records", body = List<Record>))
 )]
-async fn list_records(
-    State(app): State<App>,
-    InQuery(query): InQuery<ListQuery>,
-) -> Result<Json<List<Record>>, Problem> {
+async fn list_records(State(app): State<App>, uri: Uri) -> Result<Json<List<Record>>, Problem> {
+    let query = ListQuery::of(&uri)?;
     let selection = query.selection()?;
     let page = app
         .inventory

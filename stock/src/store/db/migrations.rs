@@ -41,6 +41,7 @@ const ALL: &[Files] = &[
     files!("0013_stock_holds_live"),
     files!("0014_stock_customer_orders"),
     files!("0015_product_stock_logs_lost_lines"),
+    files!("0016_stock_former_skus"),
 ];
 
 pub(in crate::store) static MYSQL: LazyLock<Migrator> =

@@ -30,6 +30,10 @@ macro_rules! with_skus {
     };
 }
 
+mod prefix;
+
+pub(crate) use self::prefix::PrefixSearch;
+
 /// How many numbers of records one statement of [`Filter::AvailableBelow`] examines. An index of the available units would
 /// have to be written by every order.
 const EXAMINED: u64 = 20_000;
@@ -69,6 +73,14 @@ const OF_VARIANTS: Sql = with_skus!(
         WHERE s.warehouse_id = ? AND s.id > ? ORDER BY s.id LIMIT ?",
     "FROM json_each(?) CROSS JOIN product_stocks AS s ON s.variant_id = value ->> 0
         WHERE s.warehouse_id = ? AND +s.id > ? ORDER BY +s.id LIMIT ?"
+);
+
+const OF_VARIANTS_ANYWHERE: Sql = with_skus!(
+    "FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]')) AS listed
+        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = wanted
+        WHERE s.id > ? ORDER BY s.id LIMIT ?",
+    "FROM json_each(?) CROSS JOIN product_stocks AS s ON s.variant_id = value ->> 0
+        WHERE +s.id > ? ORDER BY +s.id LIMIT ?"
 );
 
 const RESIDENTS: Sql = Sql::same(concat!(
@@ -148,6 +160,18 @@ impl Store {
         }
     }
 
+    /// A page of the records of these variants, by number. Without a warehouse, it has those of all.
+    pub(crate) async fn list_variants(
+        &self,
+        variant_ids: &[Id],
+        warehouse_id: Option<Id>,
+        after: Option<u64>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
+        let statement = of_variants(variant_ids, warehouse_id).bind(after.unwrap_or(0));
+        self.page(statement, size, record, number).await
+    }
+
     /// A page of resident records, by number. The cursor is the number of the last record.
     pub async fn residents(
         &self,
@@ -178,14 +202,18 @@ fn statement(search: &Search<'_>) -> Statement<'static> {
         Filter::Variants {
             variant_ids,
             warehouse_id,
-        } => {
-            // A variant that is named twice is listed once.
-            let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
-            ids.sort_unstable();
-            ids.dedup();
-            let statement = Statement::new(&OF_VARIANTS, []).rows(ids);
-            statement.bind(warehouse_id.get())
-        }
+        } => of_variants(variant_ids, Some(*warehouse_id)),
+    }
+}
+
+fn of_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement<'static> {
+    // A variant that is named twice is listed once.
+    let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    match warehouse_id {
+        Some(id) => Statement::new(&OF_VARIANTS, []).rows(ids).bind(id.get()),
+        None => Statement::new(&OF_VARIANTS_ANYWHERE, []).rows(ids),
     }
 }
 

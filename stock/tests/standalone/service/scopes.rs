@@ -35,6 +35,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("GET /readyz", OPEN),
     ("GET /v1/stocks", READ),
     ("GET /v1/stocks?sku=A", READ),
+    ("GET /v1/stocks?sku_prefix=A", READ),
     ("GET /v1/stocks/1/1", READ),
     ("GET /v1/stocks/1/1/holds", READ_ORDERS),
     ("GET /v1/orders/1/holds", READ_ORDERS),
@@ -62,6 +63,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("POST /v1/stocks/1/1/remove", ADMIN),
     ("PUT /v1/stocks/1/1", ADMIN),
     ("POST /v1/stocks", ADMIN),
+    ("POST /v1/skus/rename", ADMIN),
     ("POST /v1/room/nodes/1/unfreeze", ADMIN),
 ];
 

@@ -246,3 +246,36 @@ async fn a_used_request_id_is_a_conflict_also_with_an_unknown_sku() {
             .is_problem(status, code);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lists_take_up_to_a_hundred_skus_or_a_prefix() {
+    let running = Running::start().await;
+    let client = &running.client;
+    let records = ["B&sku=A", "A", "A+ %"].map(|sku| json!({"sku": sku, "stock": 1}));
+    create(client, records.into()).await;
+    let hundred = "sku=A&".repeat(100);
+    for (query, right) in [
+        ("sku=A&limit=5&sku=B%26sku%3DA", &["B&sku=A", "A"][..]),
+        (&hundred, &["A"]),
+        ("sku_prefix=A", &["A", "A+ %"]),
+        ("sku_prefix=A%2B+%25", &["A+ %"]),
+    ] {
+        let page = client.get(&format!("/v1/stocks?{query}")).await.ok();
+        let items = page["items"].as_array().unwrap().iter();
+        let skus: Vec<_> = items.map(|item| item["sku"].as_str().unwrap()).collect();
+        assert_eq!(skus, right, "{query}");
+    }
+    for (query, cause) in [
+        (&*format!("{hundred}sku=A"), "101 values"),
+        ("sku=A&sku=", "is empty"),
+        ("sku=A&sku_prefix=A", "only one of"),
+        ("sku_prefix=", "1 to 128 bytes"),
+        ("sku_prefix=A&sku_prefix=B", "duplicate"),
+        ("sku_prefix=A&cursor=1", "another list"),
+    ] {
+        let refused = client.get(&format!("/v1/stocks?{query}")).await;
+        refused.is_problem(422, "invalid_request");
+        let detail = refused.body["detail"].as_str().unwrap();
+        assert!(detail.contains(cause), "{detail}");
+    }
+}

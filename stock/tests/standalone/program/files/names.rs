@@ -1,5 +1,7 @@
 //! Cells that are not the SKU of one article.
 
+use serde_json::json;
+
 use crate::support::files::Shop;
 
 fn list<'a>(skus: impl IntoIterator<Item = &'a str>) -> String {
@@ -114,4 +116,38 @@ async fn a_row_of_sums_is_named_as_such() {
         .await;
     said.complains("warning: line 4", "may be a row of sums")
         .has_messages(1);
+}
+
+#[tokio::test]
+async fn a_renamed_article_keeps_its_record_and_its_orders() {
+    let shop = Shop::sqlite();
+    shop.apply(include_str!("../../../../sample.csv")).await;
+    let program = shop.serve().await;
+    let client = &program.client;
+    let lock = json!({"request_id": "1", "lines": [{"sku": "TEE-L", "quantity": 2}]});
+    let locked = client.post("/v1/orders/44/lock", lock.clone()).await.ok();
+    let variant = &locked["records"][0]["variant_id"];
+    let with_id = format!("sku,variant_id,qty\nTEE-RED-L,{variant},6\n");
+    let said = shop.apply(&with_id).await;
+    said.complains("invalid: line 2", "POST /v1/skus/rename");
+
+    let description = client.get("/openapi.json").await.ok();
+    let example = &description["components"]["schemas"]["Rename"]["example"];
+    for _ in 0..2 {
+        let renamed = client.post("/v1/skus/rename", example.clone()).await.ok();
+        assert_eq!(renamed, json!({"sku": "TEE-RED-L", "variant_id": variant}));
+    }
+    let taken = json!({"from": "MUG", "to": "TEE-L"});
+    let refused = client.post("/v1/skus/rename", taken).await;
+    refused.is_problem(409, "already_exists");
+    client.post("/v1/orders/44/lock", lock).await.replayed();
+    let holds = client.get("/v1/orders/44/holds").await.ok();
+    assert_eq!(holds["items"][0]["sku"], "TEE-RED-L");
+
+    for file in [&with_id, "sku,qty\nTEE-RED-L,6\n", "sku,qty\nTEE-L,6\n"] {
+        let said = shop.apply(file).await;
+        said.is(0, "0 created, 0 reset, 1 unchanged").is_clean();
+    }
+    let row = format!("\nTEE-RED-L,{variant},0,{variant},6,4,2,0,\n");
+    assert!(shop.export().await.contains(&row));
 }

@@ -1,0 +1,57 @@
+//! Gives a variant another SKU.
+
+use axum::Json;
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::input::{Body, CheckedInUrl};
+use crate::service::app::App;
+use crate::service::problem::Problem;
+
+/// A new SKU for a variant.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields, expecting = "a JSON object")]
+#[schema(example = json!({"from": "TEE-L", "to": "TEE-RED-L"}))]
+pub(super) struct Rename {
+    /// The present SKU.
+    #[schema(min_length = 1, max_length = 128, example = "TEE-L")]
+    from: String,
+    /// The new SKU: at most 128 bytes, without control characters or outer spaces.
+    #[schema(min_length = 1, max_length = 128, example = "TEE-RED-L")]
+    to: String,
+}
+
+impl CheckedInUrl for Rename {
+    const FIELDS: &[&str] = &["from", "to"];
+}
+
+/// A variant and its present SKU.
+#[derive(Debug, Serialize, ToSchema)]
+pub(super) struct Renamed {
+    #[schema(example = "TEE-RED-L")]
+    sku: String,
+    variant_id: u64,
+}
+
+/// Rename a SKU
+///
+/// The former SKU keeps naming the variant. A SKU that another variant has or had is `already_exists`. Other instances
+/// show the new SKU within five minutes. Can be repeated safely: if `from` is a former SKU and `to` names the same
+/// variant, nothing changes.
+#[utoipa::path(
+    post, path = "/v1/skus/rename", tag = "stocks", request_body = Rename,
+    responses((status = 200, description = "The variant and its present SKU", body = Renamed))
+)]
+pub(super) async fn rename_sku(
+    State(app): State<App>,
+    Body(rename, permit): Body<Rename>,
+) -> Result<Json<Renamed>, Problem> {
+    let inventory = app.inventory.clone();
+    let rename = async move { inventory.rename(&rename.from, &rename.to).await };
+    let binding = app.finish(permit, rename).await?;
+    Ok(Json(Renamed {
+        sku: binding.sku.to_string(),
+        variant_id: binding.variant_id.get(),
+    }))
+}

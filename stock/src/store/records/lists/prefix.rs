@@ -1,0 +1,129 @@
+//! Pages of the records whose SKUs begin with a text, sorted by SKU and warehouse.
+//!
+//! The SKUs are a range of their index, so no character of the text has a meaning, as it would have with `LIKE`. The
+//! cursor is the number of a record, like that of any other list.
+
+use std::time::Instant;
+
+use super::{number, of_variants, record};
+use crate::domain::operation::{Id, MAX_INTEGER};
+use crate::domain::record::StockRecord;
+use crate::domain::sku::{MAX_SKU, Sku, WithSku};
+use crate::store::db::statement::{Sql, Statement, Value};
+use crate::store::{MAX_PAGE, Page, PageSize, Store, StoreError, skus};
+
+const BY_NUMBER: Sql = with_skus!("FROM product_stocks AS s WHERE id = ?");
+
+const SKUS_BETWEEN: Sql = Sql {
+    mysql: "SELECT sku, variant_id FROM stock_skus FORCE INDEX (PRIMARY)
+        WHERE sku >= ? AND sku <= ? ORDER BY sku LIMIT ?",
+    sqlite: "SELECT sku, variant_id FROM stock_skus WHERE sku >= ? AND sku <= ? ORDER BY sku LIMIT ?",
+};
+
+/// A search by the start of the SKU.
+#[derive(Debug)]
+pub(crate) struct PrefixSearch<'a> {
+    pub(crate) prefix: &'a str,
+    /// `None` for all warehouses.
+    pub(crate) warehouse_id: Option<Id>,
+    /// After this time, a page ends although it is not full.
+    pub(crate) until: Instant,
+}
+
+/// The place of a record in the list.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    sku: Sku,
+    warehouse_id: Id,
+}
+
+impl PrefixSearch<'_> {
+    /// `None` if the SKU does not match. In a list of one warehouse, any record of a SKU stands for the one there.
+    fn place(&self, found: &WithSku<StockRecord>) -> Option<Place> {
+        let sku = found.sku.clone()?;
+        sku.as_str().starts_with(self.prefix).then(|| Place {
+            sku,
+            warehouse_id: self.warehouse_id.unwrap_or(found.item.key.warehouse_id),
+        })
+    }
+
+    /// How many SKUs are read at once. Each has a record, but not in each warehouse.
+    fn window(&self, size: PageSize) -> usize {
+        let wanted = match self.warehouse_id {
+            Some(_) => MAX_PAGE,
+            None => size.get(),
+        };
+        // The first was on the previous page, and one more shows that a page follows.
+        wanted as usize + 2
+    }
+
+    fn skus_from(&self, after: Option<&Place>) -> Statement<'_> {
+        let first = after.map_or(self.prefix, |after| after.sku.as_str());
+        let highest = char::MAX.to_string().repeat(MAX_SKU / 4);
+        let bounds = [first.to_owned(), format!("{}{highest}", self.prefix)];
+        Statement::new(
+            &SKUS_BETWEEN,
+            bounds.map(|text| Value::Text(Some(text.into()))),
+        )
+    }
+}
+
+impl Store {
+    /// A page of records. `None` if the record of the cursor does not match the search.
+    pub(crate) async fn search_by_prefix(
+        &self,
+        search: &PrefixSearch<'_>,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Option<Page<WithSku<StockRecord>>>, StoreError> {
+        let Some(number @ 1..) = cursor else {
+            return self.page_after(search, None, size).await.map(Some);
+        };
+        let last = self.find(Statement::new(&BY_NUMBER, [number.into()]), record);
+        let Some(after) = last.await?.first().and_then(|last| search.place(last)) else {
+            return Ok(None);
+        };
+        self.page_after(search, Some(after), size).await.map(Some)
+    }
+
+    async fn page_after(
+        &self,
+        search: &PrefixSearch<'_>,
+        mut after: Option<Place>,
+        size: PageSize,
+    ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
+        let window = search.window(size);
+        let mut found = Vec::new();
+        loop {
+            let statement = search.skus_from(after.as_ref()).bind(window as u64);
+            let mut bindings = self.find(statement, skus::binding).await?;
+            let variant_ids: Vec<_> = bindings.iter().map(|it| it.variant_id).collect();
+            let mut records = self.records_of(&variant_ids, search.warehouse_id).await?;
+            records.retain(|record| search.place(record) > after);
+            records.sort_by_cached_key(|record| search.place(record));
+            found.extend(records);
+            let has_more = bindings.len() == window && found.len() <= size.get() as usize;
+            let Some(last) = bindings.pop().filter(|_| has_more) else {
+                return Ok(Page::new(found, size, number));
+            };
+            if Instant::now() >= search.until {
+                let of_last = self.records_of(&[last.variant_id], None).await?;
+                let next = of_last.iter().max_by_key(|it| it.item.key).map(number);
+                return Ok(Page { items: found, next });
+            }
+            after = Some(Place {
+                sku: last.sku,
+                warehouse_id: Id::MAX,
+            });
+        }
+    }
+
+    async fn records_of(
+        &self,
+        variant_ids: &[Id],
+        warehouse_id: Option<Id>,
+    ) -> Result<Vec<WithSku<StockRecord>>, StoreError> {
+        let all = of_variants(variant_ids, warehouse_id).bind(0_u64);
+        self.find(all.bind(MAX_INTEGER), record).await
+    }
+}

@@ -1,0 +1,72 @@
+//! The table `stock_former_skus`: the SKUs that variants had before they were renamed.
+//!
+//! No key spans both tables of SKUs. So a writer first puts its SKU into `stock_skus`, which makes it wait for a rename
+//! that takes this SKU out. Then it looks for the SKU here.
+
+use super::Binding;
+use crate::domain::sku::Sku;
+use crate::store::conflict::Cause;
+use crate::store::db::statement::{Hex, Sql, Statement, unhex};
+use crate::store::{Store, StoreError, Transaction};
+
+const RENAME: Sql = Sql::same("UPDATE stock_skus SET sku = ? WHERE sku = ? AND variant_id = ?");
+
+const INSERT: Sql = Sql::same("INSERT INTO stock_former_skus (sku, variant_id) VALUES (?, ?)");
+
+const DELETE: Sql = Sql::same("DELETE FROM stock_former_skus WHERE sku = ? AND variant_id = ?");
+
+const ANY_OF: Sql = Sql {
+    mysql: concat!("SELECT variant_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(256) CHARACTER SET ascii PATH '$[0]')) AS listed
+        STRAIGHT_JOIN stock_former_skus FORCE INDEX (PRIMARY) ON sku = ", unhex!(utf8, "wanted"), " LIMIT 1"),
+    sqlite: concat!("SELECT variant_id
+        FROM json_each(?) CROSS JOIN stock_former_skus ON sku = ", unhex!(sqlite, "value ->> 0"), " LIMIT 1"),
+};
+
+impl Store {
+    /// Gives a variant another SKU. [`StoreError::Conflict`] if `present` is outdated, or another variant has or had
+    /// that SKU.
+    pub(crate) async fn rename(&self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
+        let mut transaction = self.begin().await?;
+        let Err(error) = transaction.rename(present, to).await else {
+            return transaction.commit().await;
+        };
+        transaction.rollback().await;
+        if error.is_unique_violation() {
+            return Err(Cause::CreatedMeanwhile.into());
+        }
+        Err(error)
+    }
+}
+
+impl Transaction {
+    async fn rename(&mut self, present: &Binding, to: &Sku) -> Result<(), StoreError> {
+        let from = present.sku.as_str();
+        let variant_id = present.variant_id.get();
+        let rename = Statement::new(&RENAME, [to.as_str().into(), from.into()]);
+        self.execute_all([
+            rename.bind(variant_id).must_write(1),
+            Statement::new(&INSERT, [from.into(), variant_id.into()]),
+            // The variant may get one of its own former SKUs back.
+            Statement::new(&DELETE, [to.as_str().into(), variant_id.into()]),
+        ])
+        .await?;
+        self.refuse_former_skus(&[to]).await
+    }
+
+    /// [`StoreError::Conflict`] if one of these SKUs, which this transaction has just written, is a former one.
+    pub(in crate::store) async fn refuse_former_skus(
+        &mut self,
+        skus: &[&Sku],
+    ) -> Result<(), StoreError> {
+        if skus.is_empty() {
+            return Ok(());
+        }
+        let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
+        let statement = Statement::new(&ANY_OF, []).rows(skus);
+        if self.find(statement, |_| Ok(())).await?.is_empty() {
+            return Ok(());
+        }
+        Err(Cause::CreatedMeanwhile.into())
+    }
+}

@@ -16,7 +16,7 @@
 //! instances may read the old version for twice [`Settings::ttl`]: once in Redis, and once in their process.
 //!
 //! **A restored database** has older versions than the cache. [`clear`] raises the generation, which the key
-//! `product_stock:generation` contains. From then on records have the keys
+//! `product_stock:generation` contains, and so does an instance that notices the loss. From then on records have the keys
 //! `product_stock:g{generation}:{variant_id}:{warehouse_id}`, so that no older record is found. Every read and write
 //! compares the generation. So the Redis must be a single server and no Redis Cluster.
 

@@ -20,6 +20,7 @@ pub use self::local_node::LocalNode;
 pub use self::lock_nodes::{Locks, lock_nodes};
 pub use self::mode::Mode;
 
+use self::background::Jobs;
 pub(crate) use self::config::{Config, LockSource};
 use self::repository::Uncached;
 use self::requirements::prepare;
@@ -77,11 +78,15 @@ impl Instance {
     }
 
     async fn over(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
-        prepare(config, &store).await?;
+        // The service waits until only one host takes writes. A command fails at once.
+        let is_postponed = config.has_background_jobs && store.identity().is_none();
+        if !is_postponed {
+            prepare(config, &store).await?;
+        }
         let uncached = Uncached::open(config, &store, &locks).await?;
         let cache_settings = cache::Settings {
             redis: config.redis.clone(),
-            database: Some(config.database.to_string()),
+            database: store.identity(),
             capacity: config.cache_capacity,
             ..cache::Settings::default()
         };
@@ -94,9 +99,15 @@ impl Instance {
         if let Some(cache) = cache.clone().filter(|_| !config.cache_warm.is_empty()) {
             tokio::spawn(warm_up(cache, config.cache_warm.clone()));
         }
-        let background = config
-            .has_background_jobs
-            .then(|| background::start(repository.clone(), config.retention));
+        let background = config.has_background_jobs.then(|| {
+            let jobs = Jobs {
+                config: config.clone(),
+                repository: repository.clone(),
+                cache: cache.clone(),
+                is_prepared: !is_postponed,
+            };
+            jobs.start()
+        });
         Ok(Self {
             config: config.clone(),
             store,

@@ -18,6 +18,7 @@ pub(crate) mod copy;
 mod creation;
 mod db;
 pub mod error;
+mod facts;
 mod holds;
 #[cfg(feature = "service")]
 pub(crate) mod instances;
@@ -37,10 +38,13 @@ use std::time::Duration;
 
 use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
+use tokio::sync::{Mutex, watch};
 
+use self::changes::Seen;
 use self::db::mysql;
 use self::db::pool::Pool;
 use self::db::row::Row;
+use self::db::setbacks::Setbacks;
 use self::db::statement::Statement;
 use crate::domain::log::Audit;
 use crate::domain::operation::StockKey;
@@ -64,6 +68,9 @@ pub struct Store {
     url: DatabaseUrl,
     writers: Pool,
     readers: Pool,
+    setbacks: Setbacks,
+    /// How far the log had come at the latest head of the feed.
+    seen: Mutex<Seen>,
 }
 
 /// The settings of a database connection.
@@ -105,11 +112,14 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
 
 /// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
-    let [writers, readers] = Pool::open(url, access).await?;
+    let setbacks = Setbacks::default();
+    let [writers, readers] = Pool::open(url, access, &setbacks).await?;
     Ok(Arc::new(Store {
         url: url.clone(),
         writers,
         readers,
+        setbacks,
+        seen: Mutex::default(),
     }))
 }
 
@@ -160,6 +170,19 @@ impl Store {
     /// Its URL. `Display` hides the password.
     pub fn url(&self) -> &DatabaseUrl {
         &self.url
+    }
+
+    /// Names the database, whichever address leads to it. `None` while two hosts take writes, and so neither is in use.
+    pub(crate) fn identity(&self) -> Option<String> {
+        match &self.readers {
+            Pool::MySql(server) => server.identity(),
+            Pool::Sqlite(_) => Some(self.url.to_string()),
+        }
+    }
+
+    /// Changes whenever the database may have lost changes.
+    pub(crate) fn setbacks(&self) -> watch::Receiver<()> {
+        self.setbacks.subscribe()
     }
 
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
@@ -218,7 +241,7 @@ impl Store {
     /// Always granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
         match &self.writers {
-            Pool::MySql(server) => mysql::expiry_lock(&server.pool).await,
+            Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
             Pool::Sqlite(_) => Ok(Some(DatabaseLock(None))),
         }
     }
@@ -226,7 +249,7 @@ impl Store {
     /// The server's settings under which it may lose commits in a crash, each with its value and what is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
         match &self.readers {
-            Pool::MySql(server) => mysql::durability_warnings(&server.pool).await,
+            Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,
             Pool::Sqlite(_) => Ok(Vec::new()),
         }
     }

@@ -2,8 +2,11 @@
 //!
 //! In `copy`, `database`, `feed` and `repository`, an attribute turns a check into tests. Their names end
 //! with the tier and the setup, such as `a_transfer_is_carried_out_once::servers::row_lock`. The
-//! checks in the other files take arguments, and the tests of the tiers call them.
+//! checks in `clusters` have their tiers inside. Those in the other files take arguments, and the tests
+//! of the tiers call them.
 
+#[cfg(feature = "server-tests")]
+mod clusters;
 #[cfg(feature = "server-tests")]
 mod copy;
 mod database;

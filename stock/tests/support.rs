@@ -5,6 +5,8 @@ pub(crate) mod backends;
 pub(crate) mod browser;
 pub(crate) mod cache;
 pub(crate) mod changes;
+#[cfg(feature = "server-tests")]
+pub(crate) mod cluster;
 pub(crate) mod command;
 #[cfg(feature = "server-tests")]
 pub(crate) mod control_room;

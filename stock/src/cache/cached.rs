@@ -96,6 +96,11 @@ impl Cached {
         self.shared.has_redis && timeout(within, self.shared.connected()).await.is_ok()
     }
 
+    /// Clears the caches of all instances, because the database may have lost changes.
+    pub(crate) fn clear(&self) {
+        self.shared.clear_everywhere();
+    }
+
     /// How often the cache was cleared.
     pub(crate) fn clearings(&self) -> u64 {
         self.shared.local.clearings()

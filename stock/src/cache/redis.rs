@@ -11,7 +11,7 @@ use redis::{IntoConnectionInfo as _, RedisResult, Script, Value};
 use super::Settings;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
-use crate::redis::connection::{Connection, DATABASE};
+use crate::redis::connection::{Connection, DATABASE, DATABASE_ADDRESS};
 use crate::redis::record::{self, FIELDS, Hint, channel};
 use crate::redis_address::RedisAddress;
 
@@ -195,7 +195,7 @@ pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
         .atomic()
         .cmd("INCR")
         .arg(GENERATION)
-        .del(DATABASE)
+        .del(&[DATABASE, DATABASE_ADDRESS])
         .ignore();
     begin
         .publish(channel(address.db.into()), Hint::Cleared.to_string())

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use metrics::counter;
@@ -82,6 +82,7 @@ async fn heartbeat(
 ) -> RedisResult<Infallible> {
     loop {
         shared.adopt(shared.redis.heartbeat(&mut link).await?);
+        clear_after(&shared.setbacks, shared, &mut link).await?;
         shared.set_connection(Some(link.clone()));
         tokio::time::sleep(interval).await;
     }
@@ -105,17 +106,22 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
             .count() as u64;
         older.increment(refused);
         written.increment(answers.len() as u64 - refused);
-        clear_if_dropped(shared, &mut link).await?;
+        // This instance could not remember which records have changed.
+        clear_after(&shared.dropped, shared, &mut link).await?;
         shared.pending.done(&writes);
     }
 }
 
-/// Has all instances drop their records if this one could not remember which ones have changed.
-async fn clear_if_dropped(shared: &Shared, link: &mut MultiplexedConnection) -> RedisResult<()> {
-    let dropped = shared.dropped.load(Ordering::SeqCst);
-    if dropped > 0 {
+/// Has all instances drop their records if there were any such events since the last call.
+async fn clear_after(
+    events: &AtomicU64,
+    shared: &Shared,
+    link: &mut MultiplexedConnection,
+) -> RedisResult<()> {
+    let count = events.load(Ordering::SeqCst);
+    if count > 0 {
         shared.adopt(shared.redis.next_generation(link).await?);
-        shared.dropped.fetch_sub(dropped, Ordering::SeqCst);
+        events.fetch_sub(count, Ordering::SeqCst);
     }
     Ok(())
 }

@@ -25,6 +25,8 @@ pub(super) struct Shared {
     pub(super) pending: PendingWrites,
     /// How many writes were dropped since the other instances were last told so.
     pub(super) dropped: AtomicU64,
+    /// How often the database may have lost changes since the other instances were last told so.
+    pub(super) setbacks: AtomicU64,
     pub(super) single_flight: SingleFlight,
     /// Reads by the level that has answered.
     pub(super) reads: [Counter; 3],
@@ -39,6 +41,7 @@ impl Shared {
             has_redis: settings.redis.is_some(),
             pending: PendingWrites::new(settings.ttl),
             dropped: AtomicU64::new(0),
+            setbacks: AtomicU64::new(0),
             single_flight: SingleFlight::default(),
             reads: Level::ALL
                 .map(|level| counter!("stock_cache_reads_total", "level" => level.name())),
@@ -93,6 +96,12 @@ impl Shared {
         if self.redis.adopt(generation) {
             self.clear();
         }
+    }
+
+    /// Drops all records now, and has all instances drop theirs with the next heartbeat.
+    pub(super) fn clear_everywhere(&self) {
+        self.clear();
+        self.setbacks.fetch_add(1, Ordering::SeqCst);
     }
 
     fn clear(&self) {

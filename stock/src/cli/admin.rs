@@ -22,14 +22,23 @@ const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cache {
-    /// Clears the caches of all instances. Needed after the database was restored from a backup.
-    #[command(mut_args = help::show_only_settings(&["redis"]))]
-    Clear(Settings),
+    /// Clears the caches of all instances. After a restore of the database, add --restored.
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "no-migrate", "redis"]))]
+    Clear(Clear),
     /// Loads records into the shared Redis.
     ///
     /// With STOCK_CACHE_WARM each instance does this at its start, also for its own cache.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password", "redis", "cache-warm"]))]
     Warm(Warm),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Clear {
+    /// The database was restored: also make all cursors of the change feed invalid. Works without REDIS_HOST.
+    #[arg(long)]
+    restored: bool,
+    #[command(flatten)]
+    settings: Settings,
 }
 
 #[derive(Debug, Args)]
@@ -79,16 +88,23 @@ pub(crate) struct Migrate {
 impl Cache {
     pub(crate) fn settings(&self) -> &Settings {
         match self {
-            Self::Clear(settings) | Self::Warm(Warm { settings, .. }) => settings,
+            Self::Clear(Clear { settings, .. }) | Self::Warm(Warm { settings, .. }) => settings,
         }
     }
 
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<()> {
+        let address = settings.redis()?;
+        if let Self::Clear(Clear { restored: true, .. }) = self {
+            end_cursors(settings).await?;
+            if address.is_none() {
+                return Ok(());
+            }
+        }
         let missing = || SettingsError::NotSet {
             variable: "REDIS_HOST",
             reason: "expected the host name of the shared cache".into(),
         };
-        let address = settings.redis()?.ok_or_else(missing)?;
+        let address = address.ok_or_else(missing)?;
         match self {
             Self::Clear(_) => {
                 let (generation, removed) = cache::clear(&address)
@@ -116,6 +132,20 @@ impl Cache {
         }
         Ok(())
     }
+}
+
+async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
+    let (url, store) = open_existing(settings).await?;
+    // The backup may be from an older version.
+    if settings.migrates() {
+        store.migrate().await.with_context(|| url.to_string())?;
+    }
+    store.end_cursors().await.with_context(|| url.to_string())?;
+    store.close().await;
+    say(format_args!(
+        "consumers of the changes of {url} get 410, and start again"
+    ))?;
+    Ok(())
 }
 
 /// Loads the records through a cache that exists only for this command.

@@ -24,14 +24,21 @@ const CACHE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Like [`open`], for a command that only reads: tables of an older version are refused, not migrated.
 pub(super) async fn open_to_read(settings: &Settings) -> anyhow::Result<Inventory> {
-    let mut settings = settings.clone();
-    settings.migrate = false;
-    open(&settings).await
+    let config = Config {
+        migrates: false,
+        only_reads: true,
+        ..config(settings)?
+    };
+    open_with(&config).await
 }
 
 /// Opens the inventory, and waits until the database has the orders that were answered so far.
 /// Expired holds and old log entries are left to the instances.
 pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
+    open_with(&config(settings)?).await
+}
+
+fn config(settings: &Settings) -> anyhow::Result<Config> {
     let mut settings = settings.clone();
     // Requests for many records take no leases, so lock nodes would only be one more thing to fail.
     if settings.repository == RepositoryKind::Redlock {
@@ -39,11 +46,14 @@ pub(super) async fn open(settings: &Settings) -> anyhow::Result<Inventory> {
     }
     settings.cache_capacity = 0;
     settings.cache_warm.clear();
-    let config = Config {
+    Ok(Config {
         has_background_jobs: false,
         ..Config::of(&settings, Mode::Service)?
-    };
-    let instance = Instance::open_with(&config).await?;
+    })
+}
+
+async fn open_with(config: &Config) -> anyhow::Result<Inventory> {
+    let instance = Instance::open_with(config).await?;
     let inventory = Inventory::from(instance);
     inventory.write_back().await?;
     Ok(inventory)

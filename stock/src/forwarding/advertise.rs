@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use anyhow::Context as _;
+use sqlx::mysql::MySqlConnectOptions;
 use tokio::net::{UdpSocket, lookup_host};
 
 use crate::store::DatabaseUrl;
@@ -38,11 +39,21 @@ impl Advertised {
 
     /// The local address from which the database is reached. Other instances are probably in that network too.
     async fn ip_towards(&self, database: &DatabaseUrl) -> Option<IpAddr> {
-        let options = match database {
-            DatabaseUrl::MySql(url) if url.options.get_socket().is_none() => &url.options,
+        let hosts = match database {
+            DatabaseUrl::MySql(url) if url.options.get_socket().is_none() => url.hosts(),
             _ if self.bound.is_ipv4() => return Some(Ipv4Addr::LOCALHOST.into()),
             _ => return Some(Ipv6Addr::LOCALHOST.into()),
         };
+        // The name of a host that is down may be unknown.
+        for options in &hosts {
+            if let Some(ip) = self.ip_towards_host(options).await {
+                return Some(ip);
+            }
+        }
+        None
+    }
+
+    async fn ip_towards_host(&self, options: &MySqlConnectOptions) -> Option<IpAddr> {
         let host = options.get_host().trim_matches(['[', ']']);
         for server in lookup_host((host, options.get_port())).await.ok()? {
             let any: IpAddr = match server {

@@ -3,8 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::sleep;
 
+use super::config::Config;
+use super::requirements::{CACHE_NOTE_LASTS, note_shared_cache, prepare};
+use crate::cache::Cached;
 use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
 use crate::retention;
@@ -14,27 +19,69 @@ use crate::store::changes::Head;
 /// The pause between two moves of the feed's head.
 const HEAD_PAUSE: Duration = Duration::from_secs(1);
 
-/// Unlocks expired holds, deletes old log entries, and moves the head of the feed, until the task is aborted.
-pub(super) fn start(
-    repository: Arc<dyn StockRepository>,
-    retention: Option<Duration>,
-) -> JoinHandle<()> {
-    let store = repository.store().clone();
-    let expiry = HoldExpiry::new(repository);
-    tokio::spawn(async move {
-        tokio::join!(
-            expiry.run(),
-            retention::run(store.clone(), retention),
-            move_head(&store)
-        );
-    })
+/// The pause between two checks of whether a host was chosen.
+const HOST_PAUSE: Duration = Duration::from_millis(100);
+
+/// What the jobs work on.
+pub(super) struct Jobs {
+    pub(super) config: Config,
+    pub(super) repository: Arc<dyn StockRepository>,
+    pub(super) cache: Option<Cached>,
+    /// False if the start could not check the database, because two hosts took writes.
+    pub(super) is_prepared: bool,
 }
 
-/// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long log.
+impl Jobs {
+    /// Runs the jobs until the task is aborted.
+    pub(super) fn start(self) -> JoinHandle<()> {
+        let store = self.repository.store().clone();
+        let setbacks = store.setbacks();
+        let expiry = HoldExpiry::new(self.repository.clone());
+        tokio::spawn(async move {
+            if !self.is_prepared {
+                self.prepare_later(&store).await;
+            }
+            tokio::join!(
+                expiry.run(),
+                retention::run(store.clone(), self.config.retention),
+                move_head(&store),
+                self.clear_cache_after(setbacks),
+                self.renew_cache_note(&store),
+            );
+        })
+    }
+
+    async fn prepare_later(&self, store: &Store) {
+        while store.identity().is_none() {
+            sleep(HOST_PAUSE).await;
+        }
+        if let Err(error) = prepare(&self.config, store).await {
+            tracing::error!("{error:#}");
+        }
+    }
+
+    async fn clear_cache_after(&self, mut setbacks: watch::Receiver<()>) {
+        while let Some(cache) = &self.cache
+            && setbacks.changed().await.is_ok()
+        {
+            cache.clear();
+        }
+    }
+
+    async fn renew_cache_note(&self, store: &Store) {
+        while self.config.redis.is_some() {
+            sleep(CACHE_NOTE_LASTS / 3).await;
+            note_shared_cache(store).await;
+        }
+    }
+}
+
+/// Keeps the stored head up to date. So the first consumer of the feed does not have to read a long log, and a loss of
+/// changes is noticed without consumers.
 async fn move_head(store: &Store) {
     let mut head = Head::default();
     while store.has_log_gaps() {
-        tokio::time::sleep(HEAD_PAUSE).await;
+        sleep(HEAD_PAUSE).await;
         match store.feed_head(&head).await {
             Ok(newer) => head = newer,
             Err(error) => tracing::debug!(%error, "cannot move the head of the change feed"),

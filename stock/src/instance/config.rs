@@ -30,6 +30,8 @@ pub(crate) struct Config {
     pub(crate) request_timeout: Duration,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,
+    /// True for a command that changes nothing.
+    pub(crate) only_reads: bool,
 }
 
 /// Where leases come from.
@@ -72,6 +74,7 @@ impl Default for Config {
             retention: None,
             request_timeout: Duration::from_secs(30),
             has_background_jobs: true,
+            only_reads: false,
         }
     }
 }
@@ -101,6 +104,7 @@ impl Config {
             retention: settings.retention,
             request_timeout: settings.request_timeout,
             has_background_jobs: true,
+            only_reads: false,
         };
         if config.lacks_redis() {
             return Err(no_redis());

@@ -41,7 +41,7 @@ impl Uncached {
             }
             (RepositoryKind::Resident, Some(address)) => {
                 let config = ResidentConfig {
-                    database: Some(config.database.to_string()),
+                    database: store.identity(),
                     lag: config.resident_lag,
                     ..ResidentConfig::new(address.clone())
                 };

@@ -1,12 +1,17 @@
 //! What must hold before an instance starts: usable tables, and the lock nodes of the other instances.
 
+use std::time::Duration;
+
 use anyhow::Context;
 
 use super::config::{Config, LockSource};
 use super::lock_nodes::lock_nodes;
 use super::mode::Mode;
 use crate::settings::{RepositoryKind, SettingsError};
-use crate::store::{DatabaseUrl, Store};
+use crate::store::{DatabaseUrl, Store, StoreError};
+
+/// How long the database remembers that an instance has a shared cache.
+pub(super) const CACHE_NOTE_LASTS: Duration = Duration::from_secs(600);
 
 /// Creates or updates the tables, or checks them. For a service, also checks the other requirements.
 pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()> {
@@ -14,7 +19,11 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
     let tables = if config.migrates {
         store.migrate().await
     } else {
-        store.check_schema().await.map(drop)
+        match store.check_schema().await {
+            // The tables are right, and a writer may follow.
+            Ok(_) | Err(StoreError::ReadOnly(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
     };
     tables.with_context(|| format!("the tables of {database} cannot be used"))?;
     // The demo has its own record.
@@ -22,11 +31,34 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         return Ok(());
     }
     warn_of_forgetfulness(store, database).await;
+    if config.redis.is_none() && !config.only_reads {
+        warn_of_unused_cache(store, database).await;
+    } else if config.has_background_jobs {
+        note_shared_cache(store).await;
+    }
     match (config.repository, &config.locks) {
         // Row locks need no lock nodes, and those of a caller's lock manager are unknown.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
         (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
         _ => agree(&config.node_urls(), store, database).await,
+    }
+}
+
+/// Tells programs without the shared cache that it is in use.
+pub(super) async fn note_shared_cache(store: &Store) {
+    if let Err(error) = store.note_shared_cache().await {
+        tracing::debug!(%error, "cannot note that a shared cache is in use");
+    }
+}
+
+/// Logs a warning if other instances have a shared cache, which will not hear of the changes of this one.
+async fn warn_of_unused_cache(store: &Store, database: &DatabaseUrl) {
+    if matches!(store.has_shared_cache(CACHE_NOTE_LASTS).await, Ok(true)) {
+        tracing::warn!(
+            %database,
+            "other instances use a shared cache, and this program has none (REDIS_HOST): they can show the old stock for ten \
+             minutes after its changes. Set their REDIS_HOST, or run `stock cache clear` afterwards"
+        );
     }
 }
 
@@ -46,10 +78,11 @@ async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::
 /// Refuses lock nodes that differ from those of the other instances.
 async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
-    let agreed = store
-        .agree_on_lock_nodes(&mine)
-        .await
-        .with_context(|| format!("cannot query {database}"))?;
+    let agreed = match store.agree_on_lock_nodes(&mine).await {
+        // The database has no list yet, and cannot store one now.
+        Err(StoreError::ReadOnly(_)) => return Ok(()),
+        agreed => agreed.with_context(|| format!("cannot query {database}"))?,
+    };
     if agreed == mine {
         return Ok(());
     }

@@ -1,18 +1,21 @@
 //! Connections to the Redis that instances share, for the cache and for resident records.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
 use std::time::Duration;
 
 use redis::aio::MultiplexedConnection;
 use redis::{
-    AsyncConnectionConfig, Client, ConnectionInfo, ProtocolVersion, PushInfo, PushKind, RedisError,
-    RedisResult, Value,
+    AsyncConnectionConfig, Client, ConnectionInfo, ErrorKind, ProtocolVersion, PushInfo, PushKind,
+    RedisError, RedisResult, Value,
 };
 use tokio_util::sync::CancellationToken;
 
-/// The key that names the database whose records this Redis has.
-pub(crate) const DATABASE: &str = "product_stock:database";
+/// The key that names the database whose records this Redis has, by its server or cluster.
+pub(crate) const DATABASE: &str = "product_stock:identity";
+
+/// The key in which releases name that database, by its address.
+pub(crate) const DATABASE_ADDRESS: &str = "product_stock:database";
 
 /// The pause after the first failure. It doubles with each further one.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -61,10 +64,9 @@ impl Connection {
         let commands = client
             .get_multiplexed_async_connection_with_config(&config)
             .await;
-        Ok(Self {
-            commands: commands.map_err(without_arguments)?,
-            end,
-        })
+        let mut commands = commands.map_err(without_arguments)?;
+        check_mode(&mut commands).await?;
+        Ok(Self { commands, end })
     }
 
     /// Warns if the records in this Redis belong to another database. An empty Redis gets the name of this one.
@@ -84,7 +86,7 @@ impl Connection {
                 database,
                 other,
                 "this Redis has the records of another database, and they get mixed up: give each database a REDIS_DB of \
-                 its own; if the other name is an old one of the same database, run `stock cache clear`"
+                 its own; if this database has moved from the other server, run `stock cache clear`"
             ),
             Ok(_) => {}
             Err(error) => {
@@ -92,6 +94,20 @@ impl Connection {
             }
         }
     }
+}
+
+/// Refuses a node of Redis Cluster, and a Sentinel. Both accept a connection, and then refuse most commands.
+async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
+    let mut hello = redis::cmd("HELLO");
+    let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
+    let mode = facts.get("mode").map(redis::from_redis_value_ref::<String>);
+    let why = match mode.transpose()?.as_deref() {
+        Some("cluster") => "it is a node of Redis Cluster; use a single server",
+        Some("sentinel") => "it is a Sentinel; use the address of the Redis server itself",
+        _ => return Ok(()),
+    };
+    let kind = ErrorKind::InvalidClientConfig;
+    Err((kind, "this server is not supported", why.to_owned()).into())
 }
 
 /// A server that does not know a command repeats its arguments. Those of the login contain the password.
@@ -127,7 +143,7 @@ impl Failures {
 
 #[cfg(test)]
 mod tests {
-    use redis::{ErrorKind, IntoConnectionInfo as _};
+    use redis::IntoConnectionInfo as _;
 
     use super::*;
 

@@ -102,7 +102,13 @@ async fn check_parts(instance: &Instance) -> Condition {
         Ok(())
     };
     let database = answers("database", instance.store().url(), schema);
-    let (database, levels, locks) = tokio::join!(database, levels(instance), locks(instance));
+    let (database, commits, levels, locks) = tokio::join!(
+        database,
+        commits(instance),
+        levels(instance),
+        locks(instance)
+    );
+    let database = database.or(commits);
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
     let faults = database.into_iter().chain(levels).chain(missing).collect();
     Condition {
@@ -110,6 +116,21 @@ async fn check_parts(instance: &Instance) -> Condition {
         is_schema_newer,
         faults,
     }
+}
+
+/// The problem of a database that answers, but finishes no commit. Errors are left to the check of the schema.
+async fn commits(instance: &Instance) -> Option<Fault> {
+    let store = instance.store();
+    timeout(TIME_LIMIT, store.try_commit()).await.err()?;
+    Some(Fault {
+        why: "database: commits do not finish".to_owned(),
+        cause: format!(
+            "{}: a commit takes longer than {TIME_LIMIT:?}; the server may have lost its replica, or most of its cluster",
+            store.url()
+        ),
+        retry_after: Duration::from_secs(1),
+        effect: Effect::NoWrites,
+    })
 }
 
 /// The problem of the Redis of resident records, if it has one.

@@ -7,6 +7,7 @@
 mod cursor;
 mod head;
 pub(super) mod pruned;
+mod setback;
 mod stored;
 mod writers;
 
@@ -18,6 +19,7 @@ use super::{Store, StoreError};
 use crate::domain::log::NotedEntry;
 
 pub(crate) use self::cursor::ChangeCursor;
+pub(super) use self::setback::Seen;
 
 /// Most entries of one answer.
 const PAGE: usize = 1_000;
@@ -26,7 +28,8 @@ const PAGE: usize = 1_000;
 /// are visible.
 const SQLITE_ENDS: Sql = Sql::same(
     "SELECT (SELECT MIN(id) FROM product_stock_logs) AS oldest,
-        COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest",
+        COALESCE((SELECT seq FROM sqlite_sequence WHERE name = 'product_stock_logs'), 0) AS newest,
+        (SELECT number FROM stock_facts WHERE name = 'skipped') AS skipped",
 );
 
 /// How far consumers can read the log.
@@ -66,13 +69,21 @@ impl Store {
     pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
         // One connection for everything: if the server restarts between a read and the commit, the call fails.
         let mut session = self.readers.session().await?;
-        let head = if self.has_log_gaps() {
-            head::advance(&mut session, earlier).await?
-        } else {
-            sqlite_head(&mut session).await?
-        };
+        let mut head = self.checked_head(&mut session).await?;
+        if self.has_log_gaps() {
+            head = head::advance(&mut session, head, earlier).await?;
+        }
         session.back();
         Ok(head)
+    }
+
+    /// Returns the head as the database has it, without moving it.
+    async fn stored_head(&self, session: &mut Session) -> Result<Head, StoreError> {
+        if self.has_log_gaps() {
+            head::read(session).await
+        } else {
+            sqlite_head(session).await
+        }
     }
 
     /// Returns the first entries that are in the head and not in the cursor. `None` if such an entry may have been pruned.
@@ -128,9 +139,10 @@ async fn sqlite_head(session: &mut Session) -> Result<Head, StoreError> {
     let ends = session.one(Statement::new(&SQLITE_ENDS, [])).await?;
     let newest = ends.unsigned("newest")?;
     let oldest = ends.optional("oldest")?.unwrap_or(newest + 1);
+    let skipped = ChangeCursor::of(ends.optional("skipped")?.as_slice());
     Ok(Head {
         decided: ChangeCursor::all(newest),
-        pruned: ChangeCursor::all(oldest.saturating_sub(1)),
+        pruned: ChangeCursor::all(oldest.saturating_sub(1)).union(&skipped),
         newest,
     })
 }

@@ -8,6 +8,7 @@ pub(super) mod pool;
 mod refusals;
 pub(super) mod row;
 pub(super) mod session;
+pub(super) mod setbacks;
 pub(super) mod sqlite;
 pub(super) mod statement;
 mod timeout;

@@ -74,6 +74,14 @@ pub enum StoreError {
     /// Any other error. A retry would fail again.
     #[error("the database refused the statement")]
     Other(#[source] Arc<Driver>),
+    /// The server speaks the protocol of MySQL, but is another product.
+    #[error("the database server {found} is not supported; use {needed}")]
+    Unsupported {
+        /// Its version, with the name of the product.
+        found: String,
+        /// The servers that work.
+        needed: &'static str,
+    },
 }
 
 impl StoreError {
@@ -86,7 +94,7 @@ impl StoreError {
             Self::ReadOnly(_) => Code::StoreReadOnly,
             Self::Conflict(_) | Self::DuplicateRequest(_) => Code::StoreConflict,
             Self::Unknown(_) => Code::OutcomeUnknown,
-            Self::TooOld { .. } => Code::StoreTooOld,
+            Self::TooOld { .. } | Self::Unsupported { .. } => Code::StoreTooOld,
             Self::MissingDatabase(_)
             | Self::MissingTable(_)
             | Self::OlderSchema { .. }
@@ -195,6 +203,8 @@ fn sort_mysql(number: u16, message: &str) -> Sort {
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         1792 | 1836 | 1874 => StoreError::ReadOnly,
         1062 if says(&["product_stock_logs_request"]) => StoreError::DuplicateRequest,
+        // Two Galera nodes that both count in steps of 1 can give two rows the same number.
+        1062 if message.ends_with("PRIMARY'") => conflict,
         1046 | 1049 => StoreError::MissingDatabase,
         1054 | 1146 => StoreError::MissingTable,
         // Disk full, error writing a file, table full, undo log full; error 28 is "no space left on device".

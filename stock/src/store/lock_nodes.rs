@@ -59,6 +59,9 @@ impl LockNodes {
 impl Store {
     /// The lock nodes that the instances on this database have agreed on: `mine`, if there were none.
     pub async fn agree_on_lock_nodes(&self, mine: &LockNodes) -> Result<LockNodes, StoreError> {
+        if let Some(agreed) = self.agreed_lock_nodes().await? {
+            return Ok(agreed);
+        }
         self.execute(of_nodes(&AGREE, mine)).await?;
         let agreed = self.agreed_lock_nodes().await?;
         agreed.ok_or_else(|| Cause::RowMissing.into())

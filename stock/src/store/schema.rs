@@ -41,7 +41,10 @@ impl Store {
             Ok(false) => None,
         };
         match &self.writers {
-            Pool::MySql(server) => mysql::migrate(&server.pool).await,
+            Pool::MySql(server) => match mysql::migrate(server).await {
+                Err(StoreError::ReadOnly(_)) if first.is_none() => Ok(()),
+                migrated => migrated,
+            },
             Pool::Sqlite(pool) => sqlite::migrate(pool, first).await,
         }
     }

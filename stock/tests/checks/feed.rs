@@ -2,6 +2,7 @@
 
 mod gaps;
 mod pruning;
+mod truncation;
 
 /// Runs an `async fn(Followed)` on a new database of each server.
 macro_rules! on_every_server {

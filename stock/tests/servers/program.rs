@@ -1,6 +1,7 @@
 //! The program `stock` as a process.
 
 mod commands;
+mod databases;
 mod demo;
 mod files;
 mod secrets;

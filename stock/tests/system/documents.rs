@@ -9,7 +9,7 @@ use testkit::{Port, RedisServer, SqlServer};
 use crate::support::program;
 
 /// Blocks other than `console`: the file, the language, and the test that runs them.
-const ELSEWHERE: [(&str, &str, &str); 11] = [
+const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("ARCHITECTURE.md", "", "none: drawings"),
     ("redlock/README.md", "rust", "doc tests"),
     ("redlock/README.md", "sql", "this file"),
@@ -19,6 +19,8 @@ const ELSEWHERE: [(&str, &str, &str); 11] = [
     ("redlock/docs/guide.md", "text", "redlock's tests"),
     ("redlock/docs/reference.md", "crontab", "redlock's tests"),
     ("stock/README.md", "rust", "doc tests"),
+    ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
+    ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
     ("stock/docs/operating.md", "sh", "restore.rs"),
     ("stock/docs/operating.md", "sql", "this file"),
 ];

@@ -2,6 +2,7 @@
 
 mod sale;
 mod slow_prepare;
+mod two_nodes;
 
 use testkit::{RedisServer, SqlServer};
 

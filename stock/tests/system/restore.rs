@@ -1,5 +1,7 @@
 //! Backups during a sale, taken and restored by the commands of the manual.
 
+mod setbacks;
+
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
@@ -42,6 +44,13 @@ async fn follow_manual(folder: &TempDir, start: &str, here: &[(&str, String)]) {
     let output = shell.args(["-ec", &script]).current_dir(folder).output();
     let output = output.await.unwrap();
     assert!(output.status.success(), "{commands}: {output:?}");
+}
+
+/// What takes the place of the manual's host.
+fn host_of(server: &testkit::SqlServer) -> (&'static str, String) {
+    let address = server.addr();
+    let here = format!("--host={} --port={}", address.ip(), address.port());
+    ("--host=db", here)
 }
 
 /// Sells before, during and after the backup. Then kills the service, and restores the backup.
@@ -97,12 +106,8 @@ async fn a_backup_of_sqlite_during_a_sale_restores_to_levels_that_its_log_explai
 async fn a_backup_of_mariadb_during_a_sale_restores_to_levels_that_its_log_explains() {
     let server = testkit::SqlServer::start().await.unwrap();
     let database = SqlDatabase::on(server).await.unwrap();
-    let address = database.server().addr();
     let here = [
-        (
-            "--host=db",
-            format!("--host={} --port={}", address.ip(), address.port()),
-        ),
+        host_of(database.server()),
         ("stock", database.name().to_owned()),
     ];
     let folder = TempDir::new().unwrap();

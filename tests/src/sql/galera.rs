@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use crate::error::StartError;
 use crate::port::Port;
 use crate::program;
-use crate::sql::SqlServer;
+use crate::sql::{SqlBuilder, SqlServer};
 
 /// The folder of `wsrep_sst_copy`. MariaDB searches `PATH` for the script of a state transfer.
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/sql/galera");
@@ -24,11 +24,24 @@ impl SqlServer {
     ///
     /// If MariaDB or Galera is not installed, or a node does not join. The error has its log.
     pub async fn galera(nodes: usize) -> Result<Vec<Self>, StartError> {
-        let mut cluster: Vec<Self> = Vec::new();
+        Self::builder().start_galera(nodes).await
+    }
+}
+
+impl SqlBuilder {
+    /// Like [`SqlServer::galera`], with these settings. Addresses and the state transfer are those of the test.
+    ///
+    /// The first node has founded the cluster, so only the others can restart.
+    ///
+    /// # Errors
+    ///
+    /// As [`SqlServer::galera`].
+    pub async fn start_galera(self, nodes: usize) -> Result<Vec<SqlServer>, StartError> {
+        let mut cluster: Vec<SqlServer> = Vec::new();
         for _ in 0..nodes {
             let first = cluster.first().and_then(|node| node.cluster.as_ref());
             let peer = first.map(|ports| ports.group.addr());
-            cluster.push(start_node(peer).await?);
+            cluster.push(start_node(self.clone(), peer).await?);
         }
         for node in &cluster {
             node.host.wait_ready(|| is_synced(node)).await?;
@@ -38,7 +51,10 @@ impl SqlServer {
 }
 
 /// Starts a node that joins the cluster of `peer`. Without a peer, it founds a cluster.
-async fn start_node(peer: Option<SocketAddr>) -> Result<SqlServer, StartError> {
+async fn start_node(
+    builder: SqlBuilder,
+    peer: Option<SocketAddr>,
+) -> Result<SqlServer, StartError> {
     let provider = program::library("libgalera_smm.so", "galera-4")?;
     let ports = ClusterPorts {
         group: Port::draw()?,
@@ -48,7 +64,7 @@ async fn start_node(peer: Option<SocketAddr>) -> Result<SqlServer, StartError> {
     let state_transfer = ports.state_transfer.addr();
     let peer = peer.map(|peer| peer.to_string()).unwrap_or_default();
     let path = std::env::var("PATH").unwrap_or_default();
-    let builder = SqlServer::builder()
+    let builder = builder
         .env("PATH", format!("{SCRIPTS}:{path}"))
         .arg("--wsrep-on=ON")
         .arg(format!("--wsrep-provider={provider}"))

@@ -31,12 +31,26 @@ const STORE: Sql = Sql::same(
     ON DUPLICATE KEY UPDATE numbers = ?, revision = revision + 1",
 );
 
-/// Moves the stored head as far as possible, and returns it when its entries are on disk.
-pub(super) async fn advance(session: &mut Session, earlier: &Head) -> Result<Head, StoreError> {
+/// Reads the stored head.
+pub(super) async fn read(session: &mut Session) -> Result<Head, StoreError> {
     let row = session.one(Statement::new(&READ, [])).await?;
-    let stored = numbers_in(&row, "head")?.union(&numbers_in(&row, "pruned")?);
-    let newest = row.unsigned("newest")?.max(stored.newest());
-    let decided = decide(session, stored, newest).await?;
+    let pruned = numbers_in(&row, "pruned")?;
+    let decided = numbers_in(&row, "head")?.union(&pruned);
+    Ok(Head {
+        newest: row.unsigned("newest")?.max(decided.newest()),
+        decided,
+        pruned,
+    })
+}
+
+/// Moves the stored head as far as possible, and returns it when its entries are on disk.
+pub(super) async fn advance(
+    session: &mut Session,
+    stored: Head,
+    earlier: &Head,
+) -> Result<Head, StoreError> {
+    let newest = stored.newest;
+    let decided = decide(session, stored.decided, newest).await?;
     if decided != earlier.decided {
         store(session, &decided).await?;
     }

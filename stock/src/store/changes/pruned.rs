@@ -112,6 +112,22 @@ impl Account {
         self.write(session).await
     }
 
+    /// The largest number that counts as pruned.
+    pub(super) fn newest_pruned(&self) -> u64 {
+        self.pruned.newest()
+    }
+
+    /// Begins anew at a skipped number. No earlier cursor has it, so smaller numbers need no account.
+    pub(super) async fn restart_at(
+        mut self,
+        session: &mut Session,
+        skipped: u64,
+    ) -> Result<(), StoreError> {
+        self.pruned = ChangeCursor::of(&[skipped]);
+        self.checked = ChangeCursor::all(skipped);
+        self.write(session).await
+    }
+
     async fn read(session: &mut Session) -> Result<Self, StoreError> {
         let row = session.one(Statement::new(&READ, [])).await?;
         Ok(Self {

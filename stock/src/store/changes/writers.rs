@@ -7,7 +7,6 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use crate::store::StoreError;
-use crate::store::db::row::Row;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
 
@@ -24,10 +23,11 @@ const PAUSE: Duration = Duration::from_millis(5);
 const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
     ('read_only', 'innodb_read_only', 'wsrep_on', 'group_replication_single_primary_mode')";
 
-/// The sessions that are adding log entries, or whose statement cannot be seen at the moment. The backslashes keep the
+/// The sessions that may be adding log entries, or whose statement cannot be seen at the moment. The backslashes keep the
 /// pattern from matching this statement. The server's own threads are left out: an idle replication
 /// thread shows no statement for as long as it runs.
-const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id FROM information_schema.PROCESSLIST
+const INSERTING: &str = r"SELECT CAST(ID AS SIGNED) AS id, CAST(INFO AS CHAR) AS text, CAST(DATABASE() AS CHAR) AS here
+    FROM information_schema.PROCESSLIST
     WHERE (DB IS NULL OR DB = DATABASE()) AND USER NOT IN ('system user', 'event_scheduler')
         AND (INFO LIKE '%INSERT%product\_stock\_logs%' OR (INFO IS NULL AND COMMAND IN ('Query', 'Execute', 'Busy')))";
 
@@ -123,6 +123,56 @@ async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
 }
 
 async fn inserting(session: &mut Session) -> Result<HashSet<u64>, StoreError> {
-    let sessions = session.text(INSERTING.to_owned()).await?;
-    sessions.iter().map(Row::serial).collect()
+    let mut writers = HashSet::new();
+    for row in session.text(INSERTING.to_owned()).await? {
+        let database = row.string("here")?;
+        let text = row.text("text")?;
+        if text.is_none_or(|text| inserts_into_log(&text, &database)) {
+            writers.insert(row.serial()?);
+        }
+    }
+    Ok(writers)
+}
+
+/// Whether the log is the target of an `INSERT` in this text, and not only its source.
+fn inserts_into_log(text: &str, database: &str) -> bool {
+    const TABLE: &str = "product_stock_logs";
+    let text = text.to_lowercase().replace(['`', '"'], "");
+    let with_database = format!("{}.{TABLE}", database.to_lowercase());
+    let is_separator = |letter: char| letter.is_whitespace() || "();,/".contains(letter);
+    let mut is_target = false;
+    for word in text.split(is_separator) {
+        match word {
+            "insert" => is_target = true,
+            "select" | "table" | "value" | "values" | "with" => is_target = false,
+            _ if is_target && (word == TABLE || word == with_database) => return true,
+            _ => {}
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_statements_that_write_the_log_count() {
+        for writer in [
+            "INSERT INTO product_stock_logs (stock_id) VALUES (1)",
+            "insert ignore `Shop`.`product_stock_logs`(id) select 1",
+            "INSERT /* import */product_stock_logs\nSET id = 1",
+            "INSERT INTO stock_holds VALUES (1);INSERT INTO product_stock_logs VALUES (1)",
+        ] {
+            assert!(inserts_into_log(writer, "shop"), "{writer}");
+        }
+        for reader in [
+            "INSERT INTO archive SELECT * FROM product_stock_logs",
+            "INSERT INTO archive (SELECT id FROM `product_stock_logs`)",
+            "INSERT INTO product_stock_logs_2025 TABLE product_stock_logs",
+            "INSERT INTO archive.product_stock_logs SELECT * FROM shop.product_stock_logs",
+        ] {
+            assert!(!inserts_into_log(reader, "shop"), "{reader}");
+        }
+    }
 }

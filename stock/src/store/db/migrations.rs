@@ -42,6 +42,7 @@ const ALL: &[Files] = &[
     files!("0014_stock_customer_orders"),
     files!("0015_product_stock_logs_lost_lines"),
     files!("0016_stock_former_skus"),
+    files!("0017_stock_facts"),
 ];
 
 pub(in crate::store) static MYSQL: LazyLock<Migrator> =

@@ -3,6 +3,7 @@
 use sqlx::sqlite::SqlitePool;
 
 use super::session::Session;
+use super::setbacks::Setbacks;
 use super::url::DatabaseUrl;
 use super::{mysql, sqlite};
 use crate::store::{Access, StoreError};
@@ -10,7 +11,7 @@ use crate::store::{Access, StoreError};
 /// Connections are made when they are needed.
 #[derive(Debug)]
 pub(in crate::store) enum Pool {
-    MySql(mysql::Connections),
+    MySql(mysql::Server),
     Sqlite(SqlitePool),
 }
 
@@ -19,9 +20,10 @@ impl Pool {
     pub(in crate::store) async fn open(
         url: &DatabaseUrl,
         access: Access,
+        setbacks: &Setbacks,
     ) -> Result<[Self; 2], StoreError> {
         Ok(match url {
-            DatabaseUrl::MySql(url) => mysql::open(url, access).await?.map(Self::MySql),
+            DatabaseUrl::MySql(url) => mysql::open(url, access, setbacks).await?.map(Self::MySql),
             DatabaseUrl::Sqlite(url) => sqlite::open(url).await?.map(Self::Sqlite),
         })
     }
@@ -30,7 +32,7 @@ impl Pool {
     pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
         // In boxes, because these futures are large, and every request would have room for them.
         Ok(match self {
-            Self::MySql(server) => Session::mysql(Box::pin(server.pool.acquire()).await?, server),
+            Self::MySql(server) => Box::pin(server.session()).await?,
             Self::Sqlite(pool) => Session::sqlite(Box::pin(pool.acquire()).await?),
         })
     }
@@ -38,7 +40,7 @@ impl Pool {
     /// How many connections can be in use at once.
     pub(in crate::store) fn size(&self) -> usize {
         let size = match self {
-            Self::MySql(server) => server.pool.options().get_max_connections(),
+            Self::MySql(server) => server.size(),
             Self::Sqlite(pool) => pool.options().get_max_connections(),
         };
         size as usize
@@ -46,7 +48,7 @@ impl Pool {
 
     pub(in crate::store) async fn close(&self) {
         match self {
-            Self::MySql(server) => server.pool.close().await,
+            Self::MySql(server) => server.close().await,
             Self::Sqlite(pool) => pool.close().await,
         }
     }

@@ -7,6 +7,7 @@ mod exchange;
 
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use sqlx::Executor as _;
 use sqlx::mysql::MySql;
 use sqlx::pool::PoolConnection;
@@ -47,8 +48,8 @@ pub(in crate::store) struct Session {
 }
 
 impl Session {
-    pub(super) fn mysql(connection: PoolConnection<MySql>, server: &Connections) -> Self {
-        Self::new(Driver::MySql(connection, server.clone()))
+    pub(super) fn mysql(connection: PoolConnection<MySql>, server: Connections) -> Self {
+        Self::new(Driver::MySql(connection, server))
     }
 
     pub(super) fn sqlite(connection: PoolConnection<Sqlite>) -> Self {
@@ -86,6 +87,14 @@ impl Session {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
+        let responses = unless(self.abandoned(), self.send_or_repeat(statements)).await;
+        responses.inspect_err(|error| self.note(error))
+    }
+
+    async fn send_or_repeat(
+        &mut self,
+        statements: &[Statement<'_>],
+    ) -> Result<Vec<Response>, StoreError> {
         let is_first = !std::mem::replace(&mut self.is_used, true);
         let mut responses = self.send(statements, is_first).await;
         if let Driver::MySql(connection, server) = &mut self.driver
@@ -95,7 +104,7 @@ impl Session {
             **connection = Box::pin(server.replacement()).await?;
             responses = self.send(statements, is_first).await;
         }
-        responses.inspect_err(|error| self.note(error))
+        responses
     }
 
     async fn send(
@@ -146,17 +155,21 @@ impl Session {
     pub(in crate::store) async fn text(&mut self, text: String) -> Result<Vec<Row>, StoreError> {
         self.is_used = true;
         let text = sqlx::AssertSqlSafe(text);
-        let found = match &mut self.driver {
-            Driver::MySql(connection, _) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
-                .await
-                .map(|rows| rows.into_iter().map(Row::MySql).collect()),
-            Driver::Sqlite(connection) => within(ANSWER_TIMEOUT, connection.fetch_all(text))
-                .await
-                .map(|rows| rows.into_iter().map(Row::Sqlite).collect()),
+        let abandoned = self.abandoned();
+        let found = async {
+            Ok(match &mut self.driver {
+                Driver::MySql(connection, _) => {
+                    let rows = within(ANSWER_TIMEOUT, connection.fetch_all(text)).await?;
+                    rows.into_iter().map(Row::MySql).collect()
+                }
+                Driver::Sqlite(connection) => {
+                    let rows = within(ANSWER_TIMEOUT, connection.fetch_all(text)).await?;
+                    rows.into_iter().map(Row::Sqlite).collect()
+                }
+            })
         };
-        found
-            .map_err(StoreError::from)
-            .inspect_err(|error| self.note(error))
+        let found = unless(abandoned, found).await;
+        found.inspect_err(|error| self.note(error))
     }
 
     /// Ends the transaction that [`begin`](Self::begin) began.
@@ -174,15 +187,22 @@ impl Session {
     }
 
     async fn end(mut self, text: &'static str, limit: Duration) -> Result<(), StoreError> {
-        let ended = match &mut self.driver {
-            // The server has not heard of it.
-            Driver::MySql(..) if !self.is_used => Ok(()),
-            Driver::MySql(connection, _) => within(limit, connection.execute(text)).await.map(drop),
-            Driver::Sqlite(connection) => within(limit, connection.execute(text)).await.map(drop),
+        let abandoned = self.abandoned();
+        let ended = async {
+            match &mut self.driver {
+                // The server has not heard of it.
+                Driver::MySql(..) if !self.is_used => {}
+                Driver::MySql(connection, _) => {
+                    within(limit, connection.execute(text)).await?;
+                }
+                Driver::Sqlite(connection) => {
+                    within(limit, connection.execute(text)).await?;
+                }
+            }
+            Ok(())
         };
-        ended
-            .map_err(StoreError::from)
-            .inspect_err(|error| self.note(error))?;
+        let ended = unless(abandoned, ended).await;
+        ended.inspect_err(|error| self.note(error))?;
         self.back();
         Ok(())
     }
@@ -199,10 +219,30 @@ impl Session {
         }
     }
 
+    /// Resolves when the instance gives up the host of this connection. SQLite has no host.
+    fn abandoned(&self) -> Option<impl Future<Output = StoreError> + use<>> {
+        match &self.driver {
+            Driver::MySql(_, server) => Some(server.abandoned()),
+            Driver::Sqlite(_) => None,
+        }
+    }
+
     fn note(&self, error: &StoreError) {
         if let Driver::MySql(_, server) = &self.driver {
             server.refusals.note(error);
         }
+    }
+}
+
+/// Awaits a response, unless the host is abandoned first. Nothing is sent to an abandoned host.
+async fn unless<T>(
+    abandoned: Option<impl Future<Output = StoreError>>,
+    response: impl Future<Output = Result<T, StoreError>>,
+) -> Result<T, StoreError> {
+    tokio::select! {
+        biased;
+        Some(error) = OptionFuture::from(abandoned) => Err(error),
+        response = response => response,
     }
 }
 

@@ -56,11 +56,13 @@ impl fmt::Display for DatabaseUrl {
     }
 }
 
-/// The address of a MySQL or MariaDB server.
+/// The address of a MySQL or MariaDB server, or those of the servers of a cluster.
 #[derive(Clone)]
 pub struct MySqlUrl {
-    /// The options of the driver. Boxed, because they are large.
+    /// The options of the driver, with the first host. Boxed, because they are large.
     pub options: Box<MySqlConnectOptions>,
+    /// The other hosts, each with its port.
+    other_hosts: Vec<(String, u16)>,
     shown: String,
 }
 
@@ -69,12 +71,26 @@ impl DatabaseUrl {
     #[must_use]
     pub fn password(self, password: &str) -> Self {
         match self {
-            Self::MySql(MySqlUrl { options, shown }) => Self::MySql(MySqlUrl {
-                options: Box::new(options.password(password)),
-                shown,
+            Self::MySql(url) => Self::MySql(MySqlUrl {
+                options: Box::new(url.options.password(password)),
+                ..url
             }),
             sqlite @ Self::Sqlite(_) => sqlite,
         }
+    }
+}
+
+impl MySqlUrl {
+    pub(super) fn has_several_hosts(&self) -> bool {
+        !self.other_hosts.is_empty()
+    }
+
+    /// The options of the driver for each host, in the order of the URL.
+    pub(crate) fn hosts(&self) -> Vec<MySqlConnectOptions> {
+        let first = || (*self.options).clone();
+        let others = self.other_hosts.iter();
+        let others = others.map(|(host, port)| first().host(host).port(*port));
+        std::iter::once(first()).chain(others).collect()
     }
 }
 
@@ -140,7 +156,7 @@ pub fn mask(text: &str) -> String {
         let after_host =
             after_host.filter(|_| !place.starts_with("sqlite:") && !place.ends_with(']'));
         return match after_host {
-            Some((host, port)) if !port.split('/').next().is_some_and(is_port) => {
+            Some((host, port)) if !is_end_of_hosts(port) => {
                 format!("{scheme}{host}:***")
             }
             _ => format!("{scheme}{place}"),
@@ -157,13 +173,34 @@ pub fn mask(text: &str) -> String {
     format!("{scheme}{user}@{}", without_parameters(place))
 }
 
+/// Whether the text after the first colon is a port, and perhaps more hosts. Otherwise it may be a password.
+fn is_end_of_hosts(text: &str) -> bool {
+    let hosts = text.split('/').next().unwrap_or_default();
+    let Some((port, others)) = hosts.split_once(',') else {
+        return is_port(hosts);
+    };
+    let has_database = text.contains('/');
+    is_port(port) && has_database && others.split(',').all(|host| host_and_port(host).is_ok())
+}
+
+/// Parses one host of a list.
+fn host_and_port(text: &str) -> Result<(String, u16), String> {
+    let wrong = || "each host of a list must be NAME or NAME:PORT, with commas between".to_owned();
+    let url = Url::parse(&format!("mysql://{text}")).map_err(|_| wrong())?;
+    let host = url.host_str().filter(|host| !host.is_empty());
+    Ok((
+        host.ok_or_else(wrong)?.to_owned(),
+        url.port().unwrap_or(3306),
+    ))
+}
+
 fn is_port(text: &str) -> bool {
     text.len() <= 5 && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn mysql(text: &str) -> Result<MySqlUrl, String> {
     // The parser would take a part of the password for the host, and name it in its error.
-    let (_, rest) = text.split_once("://").ok_or("`://` is missing")?;
+    let (scheme, rest) = text.split_once("://").ok_or("`://` is missing")?;
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (server, rest) = rest.split_at(end);
     let path = rest.split('?').next().unwrap_or_default();
@@ -173,7 +210,18 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
     {
         return Err(ENCODE.into());
     }
-    let url = Url::parse(text).map_err(|error| format!("{error}; {ENCODE}"))?;
+    let (login, hosts) = server.split_at(server.rfind('@').map_or(0, |at| at + 1));
+    let first_host = hosts.split(',').next().unwrap_or_default();
+    let with_first_host = format!("{scheme}://{login}{first_host}{rest}");
+    let url = Url::parse(&with_first_host).map_err(|error| format!("{error}; {ENCODE}"))?;
+    let other_hosts = hosts.split(',').skip(1).map(host_and_port);
+    let other_hosts: Vec<_> = other_hosts.collect::<Result<_, _>>()?;
+    if !other_hosts.is_empty() {
+        host_and_port(first_host)?;
+        if url.query_pairs().any(|(name, _)| name == "socket") {
+            return Err("it has both a socket and several hosts".into());
+        }
+    }
     if url.path().trim_matches('/').is_empty() {
         return Err("it names no database".into());
     }
@@ -187,12 +235,13 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
         }
     }
     // The driver's own message may contain the value.
-    let options: MySqlConnectOptions = text
+    let options: MySqlConnectOptions = with_first_host
         .parse()
         .map_err(|_| String::from("a part of it cannot be read"))?;
     // Statements contain rows by the hundred, which do not belong in a log.
     Ok(MySqlUrl {
         options: Box::new(options.disable_statement_logging()),
+        other_hosts,
         shown: mask(text),
     })
 }
@@ -219,110 +268,4 @@ fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn error(text: &str) -> String {
-        text.parse::<DatabaseUrl>().unwrap_err().to_string()
-    }
-
-    #[test]
-    fn both_names_of_the_mysql_protocol_are_taken() {
-        for scheme in ["mysql", "mariadb"] {
-            let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
-                .parse()
-                .unwrap();
-            assert!(matches!(url, DatabaseUrl::MySql(_)));
-            assert_eq!(
-                url.to_string(),
-                format!("{scheme}://me:***@db.example:3307/shop")
-            );
-            assert!(!format!("{url:?}").contains("secret"));
-        }
-    }
-
-    #[test]
-    fn sqlite_files_are_taken_by_any_spelling() {
-        for (text, path) in [
-            ("sqlite:stock.db", "stock.db"),
-            ("sqlite://stock.db", "stock.db"),
-            ("sqlite:/var/stock.db", "/var/stock.db"),
-            ("sqlite:///var/stock.db?mode=rwc", "/var/stock.db"),
-        ] {
-            let Ok(DatabaseUrl::Sqlite(url)) = text.parse() else {
-                panic!("{text} was refused");
-            };
-            assert_eq!(url.path, PathBuf::from(path));
-        }
-    }
-
-    #[test]
-    fn what_cannot_work_is_refused_with_the_reason() {
-        assert!(error("sqlite::memory:").contains("in-memory"));
-        assert!(error("sqlite:").contains("names no file"));
-        assert!(error("postgres://h/d").contains("`postgres`"));
-        assert!(error("stock.db").contains("no scheme"));
-        assert!(error("mysql://root@localhost:3306").contains("names no database"));
-        assert!(error("mysql://root@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
-        assert!(error("mysql://root@h/d?ssl-mode=maybe").contains("cannot be read"));
-        assert!(error("postgres://h/d").contains(ALLOWED));
-    }
-
-    #[test]
-    fn characters_that_must_be_encoded_are_named() {
-        for text in [
-            "mysql://stock:a/b@host/d",
-            "mysql://stock:a?b@host/d",
-            "mysql://stock:a#b@host/d",
-            "mysql://u:1/b@h/d",
-        ] {
-            let message = error(text);
-            assert!(
-                message.contains("/ as %2F") && message.contains("DATABASE_PASSWORD"),
-                "{message}"
-            );
-            assert!(!message.contains("invalid port"), "{message}");
-        }
-        assert!("mysql://stock:a%2Fb@host/d".parse::<DatabaseUrl>().is_ok());
-        assert!(
-            "mysql://stock:b@host/d?ssl-ca=/etc/a@b.pem"
-                .parse::<DatabaseUrl>()
-                .is_ok()
-        );
-    }
-
-    #[test]
-    fn a_url_without_a_host_shows_no_password() {
-        assert_eq!(mask("mysql://me:secret"), "mysql://me:***");
-        assert_eq!(mask("mysql://me:secret/d"), "mysql://me:***");
-        assert_eq!(mask("me:secret"), "me:***");
-        assert_eq!(mask("redis://host:6379/1"), "redis://host:6379/1");
-        assert_eq!(mask("redis://[::1]"), "redis://[::1]");
-        assert_eq!(mask("sqlite:stock.db?mode=rwc"), "sqlite:stock.db");
-    }
-
-    #[test]
-    fn no_spelling_shows_the_password() {
-        for text in [
-            "mysql://me:se/cret@host/d",
-            "mysql://me:se?cret@host/d",
-            "mysql://me:se#cret@host/d",
-            "mysql://me:12?cret@host/d",
-            "mysql://me:12/cret@host/d",
-            "mysql://me:p@x/cret@host/d",
-            "mysql://me:p@x/d?cret@host/d",
-            "mysql://me:se%cret@host:x/d",
-            "mysql://me:se@cret@host:99999999/d",
-            "mysql://me:secret@host:99999999/d",
-            "postgres://me:secret@host/d",
-            "me:secret@host/d",
-            "me:se://cret@host/d",
-            "mysql://me:secret@host",
-            "mysql://me:secret@host/d?ssl-mode=secret",
-        ] {
-            let message = error(text);
-            assert!(!message.contains("cret"), "{message}");
-            assert!(message.contains("host"), "{message}");
-        }
-    }
-}
+mod tests;

@@ -146,6 +146,16 @@ fn answers_that_mean_never_are_told_apart() {
         (1064, "You have an error in your SQL syntax", "store_error"),
         (
             1062,
+            "Duplicate entry '7' for key 'PRIMARY'",
+            "store_conflict",
+        ),
+        (
+            1062,
+            "Duplicate entry '7' for key 'stock_holds.PRIMARY'",
+            "store_conflict",
+        ),
+        (
+            1062,
             "Duplicate entry '1-2' for key 'product_stocks_key'",
             "store_error",
         ),

@@ -134,3 +134,30 @@ async fn changes_are_handed_out_after_a_later_commit(mut shop: Followed) {
     let after = shop.backend.by_hand(commits).await;
     assert!(after > before, "nothing was committed after the read");
 }
+
+#[apply(on_every_server)]
+async fn a_statement_that_only_reads_the_log_does_not_keep_gaps_open(mut shop: Followed) {
+    let archive = "CREATE TABLE archive (id BIGINT, has_waited BIGINT)";
+    shop.backend.by_hand(archive).await;
+    let gate = "CONCAT(DATABASE(), ':archive')";
+    let mut keeper = MySqlConnection::connect(&shop.backend.url).await.unwrap();
+    let close = format!("DO GET_LOCK({gate}, 0)");
+    keeper.execute(AssertSqlSafe(close)).await.unwrap();
+    let copy = format!(
+        "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+        INSERT INTO archive SELECT id, GET_LOCK({gate}, 600) FROM product_stock_logs"
+    );
+    let mut copier = MySqlConnection::connect(&shop.backend.url).await.unwrap();
+    let copying = tokio::spawn(async move { copier.execute(AssertSqlSafe(copy)).await });
+    let waiting = "SELECT 1 FROM information_schema.PROCESSLIST WHERE DB = DATABASE() AND STATE = 'User lock'";
+    testkit::eventually(SOON, async || {
+        !shop.backend.by_hand(waiting).await.is_empty()
+    })
+    .await;
+
+    shop.under_way(1).await.rollback().await;
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1)]);
+    shop.until_no_gap().await;
+    assert!(!copying.is_finished());
+}

@@ -15,7 +15,7 @@ const MARIADB: (u32, u32, u32) = (10, 6, 0);
 const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
      CAST(@@sync_binlog AS SIGNED)";
 
-/// Refuses a server that is too old, by what `VERSION()` says.
+/// Refuses a server that is too old, by what `VERSION()` says. Other products claim to be some version of MySQL.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     let needed = if found.contains("MariaDB") {
         MARIADB
@@ -25,10 +25,13 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     if numbers(found) >= needed {
         return Ok(());
     }
-    Err(StoreError::TooOld {
-        found: found.chars().take(60).collect(),
-        needed: NEEDED,
-    })
+    let is_other_product = found.contains("TiDB") || found.contains("Vitess");
+    let found = found.chars().take(60).collect();
+    let needed = NEEDED;
+    if is_other_product {
+        return Err(StoreError::Unsupported { found, needed });
+    }
+    Err(StoreError::TooOld { found, needed })
 }
 
 /// The major, minor and patch number of a version.

@@ -3,12 +3,24 @@
 use std::collections::HashMap;
 use std::time::Instant;
 
-use sqlx::Row as _;
+use sqlx::{AssertSqlSafe, Executor as _, Row as _};
 use testkit::{Proxy, SqlDatabase, eventually};
 use tokio::time::{sleep, sleep_until};
 
+use super::connect::Setup;
+use super::pool::TRUSTED;
 use super::*;
-use crate::store::DatabaseUrl;
+use crate::store::db::refusals::Refusals;
+use crate::store::{DatabaseUrl, Writers};
+
+fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
+    let setup = Setup {
+        access,
+        purpose: Purpose::Transactions,
+        ..Setup::default()
+    };
+    pool::pool(&url.options, setup, Refusals::default())
+}
 
 /// Other instances rely on these settings too: how long a stopped process keeps its rows, and how long writers wait.
 #[tokio::test(flavor = "multi_thread")]
@@ -37,12 +49,7 @@ async fn every_session_is_set_up() {
             "5",
         ),
     ] {
-        let pool = pool(
-            &url.options,
-            access,
-            Purpose::Transactions,
-            Refusals::default(),
-        );
+        let pool = writers(&url, access);
         let mut session = pool.acquire().await.unwrap();
         let rows = session.fetch_all("SHOW SESSION VARIABLES").await.unwrap();
         let variables: HashMap<String, String> =
@@ -73,12 +80,7 @@ async fn connections_that_all_broke_while_idle_are_replaced() {
             lease: Duration::from_secs(4),
             ..Access::default()
         };
-        let pool = pool(
-            &url.options,
-            access,
-            Purpose::Transactions,
-            Refusals::default(),
-        );
+        let pool = writers(&url, access);
         let idle_check = Instant::now() + pool.options().get_idle_timeout().unwrap();
         drop(tokio::try_join!(pool.acquire(), pool.acquire()).unwrap());
         eventually(Duration::from_secs(10), async || {

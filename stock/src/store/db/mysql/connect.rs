@@ -1,0 +1,167 @@
+//! Opens a connection, and sets up its session.
+
+use std::io::ErrorKind::TimedOut;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+use sqlx::{AssertSqlSafe, Connection as _, Executor as _};
+
+use super::{server, status, topology};
+use crate::store::db::setbacks::Setbacks;
+use crate::store::db::timeout::within;
+use crate::store::{Access, StoreError, Writers};
+
+/// How long a new connection, or a free one, is awaited.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a session is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum Purpose {
+    /// No statement commits by itself, even if the server has ended its transaction.
+    Transactions,
+    #[default]
+    SingleStatements,
+}
+
+impl Purpose {
+    pub(super) const ALL: [Self; 2] = [Self::Transactions, Self::SingleStatements];
+
+    /// Its number of connections. Writers that wait for rows leave half of them to reads.
+    pub(super) fn share(self, access: Access) -> u32 {
+        let half = access.connections / 2;
+        match self {
+            Self::Transactions => half.max(1),
+            Self::SingleStatements => (access.connections - half).max(1),
+        }
+    }
+}
+
+/// Whether a session may write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) enum Mode {
+    #[default]
+    ReadWrite,
+    /// For a replica, which would accept the writes of an administrator.
+    ReadOnly,
+}
+
+/// The settings of a session.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Setup {
+    pub(super) access: Access,
+    pub(super) purpose: Purpose,
+    pub(super) mode: Mode,
+    /// Is told which server each connection leads to.
+    pub(super) setbacks: Setbacks,
+}
+
+impl Setup {
+    pub(super) async fn connect(
+        &self,
+        options: &MySqlConnectOptions,
+    ) -> Result<MySqlConnection, StoreError> {
+        let connected = within(CONNECT_TIMEOUT, async {
+            let mut connection = MySqlConnection::connect_with(options).await?;
+            self.prepare(&mut connection).await?;
+            Ok(connection)
+        });
+        Ok(connected.await?)
+    }
+
+    /// `wait_timeout`: after this time of silence the server ends a session. So a process that is stopped in the middle of
+    /// a transaction keeps its rows little longer than a lease.
+    pub(super) fn silence(&self) -> Duration {
+        Duration::from_secs(self.access.lease.as_secs() + 1)
+    }
+
+    /// Sets each session variable that the statements rely on, because servers and URLs have different defaults.
+    pub(super) async fn prepare(
+        &self,
+        connection: &mut MySqlConnection,
+    ) -> Result<(), sqlx::Error> {
+        let text = format!(
+            "{}; SHOW VARIABLES WHERE Variable_name IN \
+             ('log_bin', 'binlog_format', 'wsrep_on', 'server_uuid', 'hostname', 'port')",
+            self.settings()
+        );
+        let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;
+        let is = |name: &str, value: &str| variables.get(name).is_some_and(|found| found == value);
+        if is("wsrep_on", "ON") {
+            // Galera: each statement that reads or writes rows first waits for the commits of the other nodes.
+            connection.execute("SET wsrep_sync_wait = 7").await?;
+        } else {
+            self.setbacks.note_server(status::server_name(&variables));
+        }
+        if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
+            // InnoDB refuses to write under READ COMMITTED then.
+            connection
+                .execute("SET binlog_format = 'ROW'")
+                .await
+                .map_err(|error| server::wrong_binlog_format(&error))?;
+        }
+        Ok(())
+    }
+
+    fn settings(&self) -> String {
+        // Writers with leases have other rows to write meanwhile. MySQL waits for a second at least.
+        let lock_wait = match self.access.writers {
+            Writers::Queue => 5,
+            Writers::HoldLeases => 1,
+        };
+        let mode = match self.mode {
+            Mode::ReadWrite => "READ WRITE",
+            Mode::ReadOnly => "READ ONLY",
+        };
+        let autocommit = u8::from(self.purpose == Purpose::SingleStatements);
+        let silence = self.silence().as_secs();
+        // READ COMMITTED: a locking read does not block new records. lc_messages: some errors differ only in their text.
+        // completion_type 0: COMMIT begins no new transaction. STRICT_ALL_TABLES: a value that does not fit is an error.
+        // unique_checks: a repeated request is always noticed. lock_wait_timeout: `FLUSH TABLES WITH READ LOCK` and changes
+        // of tables are awaited for a shorter time than an answer.
+        format!(
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, {mode}; \
+             SET NAMES utf8mb4, time_zone = '+00:00', lc_messages = 'en_US', \
+             autocommit = {autocommit}, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', \
+             unique_checks = 1, sql_safe_updates = 0, sql_big_selects = 1, sql_select_limit = 18446744073709551615, \
+             wait_timeout = {silence}, lock_wait_timeout = 5, innodb_lock_wait_timeout = {lock_wait} \
+             /*M! , check_constraint_checks = 1 */"
+        )
+    }
+}
+
+/// A connection outside of the pools. The caller closes it.
+pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnection, StoreError> {
+    Setup::default().connect(options).await
+}
+
+/// Connects outside of the pools. Returns the connection, which the caller closes, and options for the same address.
+///
+/// The driver tries the addresses of a host name one after another. If the first one is silent, it gets no further in
+/// time. Then all addresses are tried at once.
+pub(super) async fn reach(
+    options: &MySqlConnectOptions,
+) -> Result<(MySqlConnection, MySqlConnectOptions), StoreError> {
+    let error = match connect(options).await {
+        Err(StoreError::Unavailable(error)) if matches!(&*error, sqlx::Error::Io(io) if io.kind() == TimedOut) => {
+            error
+        }
+        connected => return Ok((connected?, options.clone())),
+    };
+    let host = (options.get_host(), options.get_port());
+    let addresses = tokio::net::lookup_host(host)
+        .await
+        .map(Vec::from_iter)
+        .unwrap_or_default();
+    if addresses.len() < 2 {
+        return Err(StoreError::Unavailable(error));
+    }
+    let attempts = FuturesUnordered::from_iter(addresses.iter().map(|address| async {
+        let options = options.clone().host(&address.ip().to_string());
+        Some((connect(&options).await.ok()?, options))
+    }));
+    let mut connected = pin!(attempts.filter_map(std::future::ready));
+    connected.next().await.ok_or(StoreError::Unavailable(error))
+}

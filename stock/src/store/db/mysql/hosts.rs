@@ -1,0 +1,204 @@
+//! Checks the hosts of a URL all the time, and moves the connections to the one that takes writes.
+
+mod choice;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+use tokio::sync::watch;
+
+use self::choice::{Choice, Chooser};
+use super::connect::{Mode, connect};
+use super::pool::Link;
+use super::status::Status;
+use super::{Chosen, check_server};
+use crate::store::db::setbacks::Setbacks;
+use crate::store::db::timeout::within;
+use crate::store::db::url::MySqlUrl;
+use crate::store::{Access, StoreError};
+
+/// The pause between two checks of a host.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// A host that needs longer for a check counts as silent.
+const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The hosts of a URL.
+pub(super) struct Hosts {
+    pools: Pools,
+    monitors: Vec<Monitor>,
+    chooser: Chooser,
+    chosen: watch::Sender<Chosen>,
+}
+
+impl Hosts {
+    /// Checks each host once. Fails if none can be used.
+    pub(super) async fn open(
+        url: &MySqlUrl,
+        access: Access,
+        setbacks: Setbacks,
+    ) -> Result<Self, StoreError> {
+        let hosts = url.hosts();
+        let monitors = hosts.iter().cloned().enumerate().map(Monitor::new);
+        let mut monitors: Vec<_> = monitors.collect();
+        let statuses = join_all(monitors.iter_mut().map(Monitor::check)).await;
+        let chooser = Chooser::new(statuses.iter().map(|status| status.clone().ok()));
+        let Some(choice) = chooser.choice() else {
+            let error = statuses.into_iter().find_map(Result::err);
+            return Err(error.unwrap_or_else(|| unavailable("no Galera node is synced".into())));
+        };
+        let pools = Pools {
+            hosts,
+            access,
+            setbacks,
+        };
+        Ok(Self {
+            chosen: watch::Sender::new(pools.open(choice)),
+            pools,
+            monitors,
+            chooser,
+        })
+    }
+
+    pub(super) fn chosen(&self) -> watch::Receiver<Chosen> {
+        self.chosen.subscribe()
+    }
+
+    /// Runs until the task is aborted. A silent host does not delay the checks of the others.
+    pub(super) async fn follow(mut self) {
+        let monitors = std::mem::take(&mut self.monitors).into_iter();
+        let mut checks: FuturesUnordered<_> = monitors.map(Monitor::check_later).collect();
+        while let Some((monitor, status)) = checks.next().await {
+            self.note(monitor.host, status);
+            checks.push(monitor.check_later());
+        }
+    }
+
+    fn note(&mut self, host: usize, status: Option<Status>) {
+        let before = self.chooser.choice().cloned();
+        let was_stale = self.chooser.is_stale_writer(host);
+        self.chooser.note(host, status);
+        if self.chooser.is_stale_writer(host) && !was_stale {
+            tracing::warn!(
+                host = address(&self.pools.hosts[host]),
+                "a second host takes writes, and is not used; if it is a former primary, make it a read-only replica"
+            );
+        }
+        let choice = self.chooser.choice();
+        let Some(choice) = choice.filter(|choice| Some(*choice) != before.as_ref()) else {
+            return;
+        };
+        let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
+            return;
+        };
+        // Transactions on a healthy Galera node may finish.
+        let is_healthy = matches!(
+            (&before, choice),
+            (Some(Choice::Writer { host, .. }), Choice::Writer { .. }) if self.chooser.takes_writes(*host)
+        );
+        if !is_healthy {
+            former.abandon();
+        }
+        tokio::spawn(former.close());
+    }
+}
+
+/// What is needed to open the pools of any host.
+struct Pools {
+    hosts: Vec<MySqlConnectOptions>,
+    access: Access,
+    setbacks: Setbacks,
+}
+
+impl Pools {
+    fn open(&self, choice: &Choice) -> Chosen {
+        let (options, status, mode) = match choice {
+            Choice::Writer { host, status } => (&self.hosts[*host], status, Mode::ReadWrite),
+            Choice::Reader { host, status } => (&self.hosts[*host], status, Mode::ReadOnly),
+            Choice::Neither(hosts) => {
+                let [first, second] = hosts.map(|host| address(&self.hosts[host]));
+                let reason = format!(
+                    "{first} and {second} both take writes, so neither is used; make the outdated one read-only, or stop it"
+                );
+                tracing::error!("{reason}");
+                return Err(unavailable(reason));
+            }
+        };
+        let host = address(options);
+        match mode {
+            Mode::ReadWrite => tracing::info!(host, "this database host takes the writes"),
+            Mode::ReadOnly => tracing::warn!(host, "no database host takes writes; only reading"),
+        }
+        Ok(Link::new(
+            options,
+            status,
+            self.access,
+            mode,
+            &self.setbacks,
+        ))
+    }
+}
+
+/// Checks one host, over a connection of its own. A restart of the server breaks the connection, so it is always noticed.
+struct Monitor {
+    host: usize,
+    options: MySqlConnectOptions,
+    connection: Option<MySqlConnection>,
+    is_failing: bool,
+}
+
+impl Monitor {
+    fn new((host, options): (usize, MySqlConnectOptions)) -> Self {
+        Self {
+            host,
+            options,
+            connection: None,
+            is_failing: false,
+        }
+    }
+
+    async fn check_later(mut self) -> (Self, Option<Status>) {
+        tokio::time::sleep(PAUSE).await;
+        let status = self.check().await.ok();
+        (self, status)
+    }
+
+    async fn check(&mut self) -> Result<Status, StoreError> {
+        let status = self.status().await;
+        if let Err(error) = &status
+            && !self.is_failing
+        {
+            let error = error as &dyn std::error::Error;
+            let host = address(&self.options);
+            tracing::warn!(host, error, "a database host cannot be used");
+        }
+        self.is_failing = status.is_err();
+        status
+    }
+
+    async fn status(&mut self) -> Result<Status, StoreError> {
+        let mut connection = if let Some(connection) = self.connection.take() {
+            connection
+        } else {
+            let mut connection = connect(&self.options).await?;
+            check_server(&mut connection).await?;
+            connection
+        };
+        let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
+        self.connection = Some(connection);
+        Ok(status)
+    }
+}
+
+fn address(options: &MySqlConnectOptions) -> String {
+    format!("{}:{}", options.get_host(), options.get_port())
+}
+
+fn unavailable(reason: String) -> StoreError {
+    // The only error of the driver that shows its text unchanged.
+    StoreError::Unavailable(Arc::new(sqlx::Error::InvalidArgument(reason)))
+}

@@ -1,0 +1,103 @@
+//! Each history is a list of steps: the hosts, and the choice that follows.
+//!
+//! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `G` is a synced node of a Galera
+//! cluster, `j` one that is joining, and `H` a node of another cluster.
+
+use super::*;
+
+fn status(host: usize, letter: char) -> Option<Status> {
+    let (role, name) = match letter {
+        'W' => (Role::Writer, host.to_string()),
+        'r' => (Role::ReadOnly, host.to_string()),
+        'G' | 'H' => (Role::Writer, letter.to_string()),
+        'j' => (Role::NotSynced, "G".to_owned()),
+        _ => return None,
+    };
+    let group = None;
+    Some(Status { role, name, group })
+}
+
+#[track_caller]
+fn assert_history(steps: &[(&'static str, &str)]) {
+    let statuses = |hosts: &'static str| hosts.char_indices().map(|(host, it)| status(host, it));
+    let mut chooser = Chooser::new(statuses(steps[0].0));
+    for (hosts, expected) in steps {
+        for (host, status) in statuses(hosts).enumerate() {
+            chooser.note(host, status);
+        }
+        let choice = match chooser.choice() {
+            Some(Choice::Writer { host, .. }) => format!("write {host}"),
+            Some(Choice::Reader { host, .. }) => format!("read {host}"),
+            Some(Choice::Neither(hosts)) => format!("neither {hosts:?}"),
+            None => "none".to_owned(),
+        };
+        assert_eq!(choice, *expected, "at {hosts}");
+    }
+}
+
+#[test]
+fn an_instance_follows_the_primary() {
+    assert_history(&[
+        ("rWr", "write 1"),
+        ("r-r", "write 1"),
+        ("r-W", "write 2"),
+        ("rrW", "write 2"),
+        ("rrr", "read 2"),
+        ("rWr", "write 1"),
+    ]);
+}
+
+#[test]
+fn an_instance_stays_while_its_host_takes_writes() {
+    assert_history(&[("rW", "write 1"), ("WW", "write 1"), ("Wr", "write 0")]);
+}
+
+#[test]
+fn galera_instances_settle_on_the_first_synced_node() {
+    assert_history(&[
+        ("GGG", "write 0"),
+        ("-GG", "write 1"),
+        ("jGG", "write 1"),
+        ("GGG", "write 0"),
+        ("-GG", "write 1"),
+        ("HGG", "write 1"),
+    ]);
+}
+
+#[test]
+fn an_instance_that_must_choose_between_two_writers_uses_neither() {
+    assert_history(&[("WrW", "neither [0, 2]"), ("rrW", "write 2")]);
+    assert_history(&[("GH", "neither [0, 1]")]);
+    assert_history(&[
+        ("Wrr", "write 0"),
+        ("WWW", "write 0"),
+        ("-WW", "neither [1, 2]"),
+    ]);
+}
+
+#[test]
+fn a_former_primary_is_used_only_after_it_was_a_replica() {
+    assert_history(&[
+        ("Wr", "write 0"),
+        ("-W", "write 1"),
+        ("--", "write 1"),
+        ("W-", "write 1"),
+        ("r-", "write 1"),
+        ("W-", "write 0"),
+    ]);
+    // It has restarted read-only, and was then made writable.
+    assert_history(&[("rW", "write 1"), ("WW", "write 1"), ("W-", "write 1")]);
+    // The instance has started after the failover.
+    assert_history(&[
+        ("-W", "write 1"),
+        ("WW", "write 1"),
+        ("W-", "write 1"),
+        ("WW", "neither [0, 1]"),
+        ("-W", "write 1"),
+    ]);
+}
+
+#[test]
+fn an_instance_starts_on_a_replica_and_waits_for_a_writer() {
+    assert_history(&[("--", "none"), ("-r", "read 1"), ("Wr", "write 0")]);
+}

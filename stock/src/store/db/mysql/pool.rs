@@ -1,0 +1,157 @@
+//! The pools of connections to one host.
+
+use std::io;
+use std::time::Duration;
+
+use sqlx::Connection as _;
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
+use tokio_util::sync::CancellationToken;
+
+use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup};
+use super::status::Status;
+use crate::store::db::refusals::{Latest, Refusals};
+use crate::store::db::setbacks::Setbacks;
+use crate::store::db::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
+use crate::store::{Access, StoreError};
+
+/// A connection that was used within this time is not tested. If it is closed all the same, its session replaces it.
+pub(super) const TRUSTED: Duration = Duration::from_secs(1);
+
+/// All connections to one host. They are made when they are needed.
+#[derive(Debug, Clone)]
+pub(super) struct Link {
+    writers: Connections,
+    readers: Connections,
+    /// See [`Status::identity`].
+    pub(super) identity: String,
+}
+
+/// The connections of one purpose to one host.
+#[derive(Debug, Clone)]
+pub(in crate::store) struct Connections {
+    pub(super) pool: MySqlPool,
+    pub(in crate::store::db) refusals: Refusals,
+    setup: Setup,
+    abandoned: CancellationToken,
+}
+
+impl Link {
+    pub(super) fn new(
+        options: &MySqlConnectOptions,
+        status: &Status,
+        access: Access,
+        mode: Mode,
+        setbacks: &Setbacks,
+    ) -> Self {
+        let refusals = Refusals::default();
+        let abandoned = CancellationToken::new();
+        let [writers, readers] = Purpose::ALL.map(|purpose| {
+            let setup = Setup {
+                access,
+                purpose,
+                mode,
+                setbacks: setbacks.clone(),
+            };
+            Connections {
+                pool: pool(options, setup.clone(), refusals.clone()),
+                refusals: refusals.clone(),
+                setup,
+                abandoned: abandoned.clone(),
+            }
+        });
+        Self {
+            writers,
+            readers,
+            identity: status.identity(options.get_database().unwrap_or_default()),
+        }
+    }
+
+    pub(super) fn connections(&self, purpose: Purpose) -> &Connections {
+        match purpose {
+            Purpose::Transactions => &self.writers,
+            Purpose::SingleStatements => &self.readers,
+        }
+    }
+
+    /// Fails the statements that wait for this host, and all later ones.
+    pub(super) fn abandon(&self) {
+        self.writers.abandoned.cancel();
+    }
+
+    /// Closes the connections, after their open transactions have ended.
+    pub(super) async fn close(self) {
+        let closed = async { tokio::join!(self.writers.pool.close(), self.readers.pool.close()) };
+        let _ = tokio::time::timeout(ANSWER_TIMEOUT, closed).await;
+    }
+}
+
+impl Connections {
+    /// Opens a connection that can take the place of a broken one.
+    pub(in crate::store::db) async fn replacement(&self) -> Result<MySqlConnection, StoreError> {
+        self.setup.connect(&self.pool.connect_options()).await
+    }
+
+    /// Opens a connection outside of the pool, for single statements. The caller closes it.
+    pub(super) async fn separate(&self) -> Result<MySqlConnection, StoreError> {
+        let setup = Setup {
+            mode: self.setup.mode,
+            ..Setup::default()
+        };
+        setup.connect(&self.pool.connect_options()).await
+    }
+
+    /// Resolves when the instance gives up this host, with the error for its open statements.
+    pub(in crate::store::db) fn abandoned(&self) -> impl Future<Output = StoreError> + use<> {
+        let abandoned = self.abandoned.clone();
+        async move {
+            abandoned.cancelled().await;
+            let reason = "its host does not take writes any more";
+            sqlx::Error::from(io::Error::new(io::ErrorKind::TimedOut, reason)).into()
+        }
+    }
+}
+
+pub(super) fn pool(
+    options: &MySqlConnectOptions,
+    setup: Setup,
+    Refusals(last_refusal): Refusals,
+) -> MySqlPool {
+    let silence = setup.silence();
+    let last_release = Latest::default();
+    let last_failed_ping = Latest::default();
+    MySqlPoolOptions::new()
+        .max_connections(setup.purpose.share(setup.access))
+        .acquire_timeout(CONNECT_TIMEOUT)
+        // Before the server closes them.
+        .idle_timeout(silence / 2)
+        .test_before_acquire(false)
+        .after_release({
+            let last_release = last_release.clone();
+            move |_, _| {
+                last_release.set();
+                Box::pin(async { Ok(true) })
+            }
+        })
+        .before_acquire(move |connection, used| {
+            // sqlx resets `idle_for` of all connections each time it checks their idle timeout, so two more conditions
+            // are needed. After a failed ping, other broken connections can stay in the pool for `silence`.
+            let is_trusted = used.idle_for < TRUSTED
+                && last_release.is_within(TRUSTED)
+                && !last_failed_ping.is_within(silence);
+            let is_refused = last_refusal.is_within(used.age);
+            let last_failed_ping = last_failed_ping.clone();
+            Box::pin(async move {
+                Ok(!is_refused
+                    && (is_trusted
+                        || within(PING_TIMEOUT, connection.ping())
+                            .await
+                            .inspect_err(|_| last_failed_ping.set())
+                            .is_ok()))
+            })
+        })
+        .after_connect(move |connection, _| {
+            let setup = setup.clone();
+            Box::pin(async move { setup.prepare(connection).await })
+        })
+        .connect_lazy_with(options.clone())
+}

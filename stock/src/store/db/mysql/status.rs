@@ -1,0 +1,95 @@
+//! Who a server is, and whether it takes writes.
+
+use std::collections::HashMap;
+
+use sqlx::mysql::MySqlConnection;
+use sqlx::{Executor as _, Row as _};
+
+use super::topology::variables;
+
+/// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other nodes of Galera.
+const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
+    ('read_only', 'innodb_read_only', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'group_replication_group_name')";
+
+const GALERA: &str = "SHOW STATUS WHERE Variable_name IN
+    ('wsrep_cluster_state_uuid', 'wsrep_cluster_status', 'wsrep_local_state_comment')";
+
+const MEMBERS: &str = "SELECT MEMBER_STATE FROM performance_schema.replication_group_members";
+
+/// What a server says about itself at one moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Status {
+    pub(super) role: Role,
+    /// Servers with the same name can take writes side by side: they are nodes of one Galera cluster, or one server.
+    pub(super) name: String,
+    /// Its group in Group Replication.
+    pub(super) group: Option<String>,
+}
+
+/// What a server can be used for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Writer,
+    ReadOnly,
+    /// A Galera node that is joining, or is cut off from the majority.
+    NotSynced,
+}
+
+impl Status {
+    pub(super) async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let mut found = variables(&connection.fetch_all(VARIABLES).await?)?;
+        let is_galera = found.get("wsrep_on").is_some_and(|value| value == "ON");
+        if is_galera {
+            found.extend(variables(&connection.fetch_all(GALERA).await?)?);
+        }
+        let value = |name: &str| found.get(name).map(String::as_str);
+        let is_on = |name: &str| value(name).is_some_and(|value| value != "OFF");
+        let group = value("group_replication_group_name").filter(|name| !name.is_empty());
+        let is_synced = value("wsrep_cluster_status") == Some("Primary")
+            && value("wsrep_local_state_comment") == Some("Synced");
+        let is_read_only = is_on("read_only")
+            || is_on("innodb_read_only")
+            || group.is_some() && lacks_majority(connection).await?;
+        let role = if is_galera && !is_synced {
+            Role::NotSynced
+        } else if is_read_only {
+            Role::ReadOnly
+        } else {
+            Role::Writer
+        };
+        let cluster = value("wsrep_cluster_state_uuid").map(str::to_owned);
+        Ok(Self {
+            role,
+            name: cluster.unwrap_or_else(|| server_name(&found)),
+            group: group.map(str::to_owned),
+        })
+    }
+
+    /// Names a database by its server or cluster, whichever address leads to it.
+    pub(super) fn identity(&self, database: &str) -> String {
+        format!("{}/{database}", self.group.as_ref().unwrap_or(&self.name))
+    }
+}
+
+/// Names a server by its variables. Only MySQL has a UUID.
+pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
+    let value = |name: &str| variables.get(name).map_or("", String::as_str);
+    match value("server_uuid") {
+        "" => format!("{}:{}", value("hostname"), value("port")),
+        uuid => uuid.to_owned(),
+    }
+}
+
+/// Whether a member is outside of its group, or cut off from most of it. False if the user may not read the members.
+async fn lacks_majority(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
+    let members = match connection.fetch_all(MEMBERS).await {
+        Err(sqlx::Error::Database(_)) => return Ok(false),
+        members => members?,
+    };
+    let mut reachable = 0;
+    for member in &members {
+        let state: String = member.try_get_unchecked(0)?;
+        reachable += usize::from(state == "ONLINE" || state == "RECOVERING");
+    }
+    Ok(!members.is_empty() && 2 * reachable <= members.len())
+}

@@ -1,0 +1,34 @@
+//! Reports the moments at which the database may have lost changes, so that caches are cleared.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+/// Clones share their reports.
+#[derive(Debug, Clone, Default)]
+pub(in crate::store) struct Setbacks {
+    reports: watch::Sender<()>,
+    /// The server of the latest connection.
+    server: Arc<Mutex<Option<String>>>,
+}
+
+impl Setbacks {
+    pub(in crate::store) fn report(&self) {
+        self.reports.send_replace(());
+    }
+
+    pub(in crate::store) fn subscribe(&self) -> watch::Receiver<()> {
+        self.reports.subscribe()
+    }
+
+    /// Reports a connection to another server than the previous one. That server may lack the latest commits, of which a
+    /// cache knows before the change feed does.
+    pub(super) fn note_server(&self, name: String) {
+        let mut server = self.server.lock();
+        if server.as_ref().is_some_and(|previous| *previous != name) {
+            self.report();
+        }
+        *server = Some(name);
+    }
+}

@@ -1,0 +1,127 @@
+//! Valid and invalid URLs, and what is shown of them.
+
+use super::*;
+
+fn error(text: &str) -> String {
+    text.parse::<DatabaseUrl>().unwrap_err().to_string()
+}
+
+#[test]
+fn both_names_of_the_mysql_protocol_are_taken() {
+    for scheme in ["mysql", "mariadb"] {
+        let url: DatabaseUrl = format!("{scheme}://me:secret@db.example:3307/shop")
+            .parse()
+            .unwrap();
+        assert!(matches!(url, DatabaseUrl::MySql(_)));
+        assert_eq!(
+            url.to_string(),
+            format!("{scheme}://me:***@db.example:3307/shop")
+        );
+        assert!(!format!("{url:?}").contains("secret"));
+    }
+}
+
+#[test]
+fn sqlite_files_are_taken_by_any_spelling() {
+    for (text, path) in [
+        ("sqlite:stock.db", "stock.db"),
+        ("sqlite://stock.db", "stock.db"),
+        ("sqlite:/var/stock.db", "/var/stock.db"),
+        ("sqlite:///var/stock.db?mode=rwc", "/var/stock.db"),
+    ] {
+        let Ok(DatabaseUrl::Sqlite(url)) = text.parse() else {
+            panic!("{text} was refused");
+        };
+        assert_eq!(url.path, PathBuf::from(path));
+    }
+}
+
+#[test]
+fn what_cannot_work_is_refused_with_the_reason() {
+    assert!(error("sqlite::memory:").contains("in-memory"));
+    assert!(error("sqlite:").contains("names no file"));
+    assert!(error("postgres://h/d").contains("`postgres`"));
+    assert!(error("stock.db").contains("no scheme"));
+    assert!(error("mysql://root@localhost:3306").contains("names no database"));
+    assert!(error("mysql://root@h/d?ssl_mode=REQUIRED").contains("`ssl_mode`"));
+    assert!(error("mysql://root@h/d?ssl-mode=maybe").contains("cannot be read"));
+    assert!(error("postgres://h/d").contains(ALLOWED));
+}
+
+#[test]
+fn characters_that_must_be_encoded_are_named() {
+    for text in [
+        "mysql://stock:a/b@host/d",
+        "mysql://stock:a?b@host/d",
+        "mysql://stock:a#b@host/d",
+        "mysql://u:1/b@h/d",
+    ] {
+        let message = error(text);
+        assert!(
+            message.contains("/ as %2F") && message.contains("DATABASE_PASSWORD"),
+            "{message}"
+        );
+        assert!(!message.contains("invalid port"), "{message}");
+    }
+    assert!("mysql://stock:a%2Fb@host/d".parse::<DatabaseUrl>().is_ok());
+    assert!(
+        "mysql://stock:b@host/d?ssl-ca=/etc/a@b.pem"
+            .parse::<DatabaseUrl>()
+            .is_ok()
+    );
+}
+
+#[test]
+fn a_url_without_a_host_shows_no_password() {
+    assert_eq!(mask("mysql://me:secret"), "mysql://me:***");
+    assert_eq!(mask("mysql://me:secret/d"), "mysql://me:***");
+    assert_eq!(mask("me:secret"), "me:***");
+    assert_eq!(mask("redis://host:6379/1"), "redis://host:6379/1");
+    assert_eq!(mask("redis://[::1]"), "redis://[::1]");
+    assert_eq!(mask("sqlite:stock.db?mode=rwc"), "sqlite:stock.db");
+}
+
+#[test]
+fn no_spelling_shows_the_password() {
+    for text in [
+        "mysql://me:se/cret@host/d",
+        "mysql://me:se?cret@host/d",
+        "mysql://me:se#cret@host/d",
+        "mysql://me:12?cret@host/d",
+        "mysql://me:12/cret@host/d",
+        "mysql://me:p@x/cret@host/d",
+        "mysql://me:p@x/d?cret@host/d",
+        "mysql://me:se%cret@host:x/d",
+        "mysql://me:se@cret@host:99999999/d",
+        "mysql://me:secret@host:99999999/d",
+        "postgres://me:secret@host/d",
+        "me:secret@host/d",
+        "me:se://cret@host/d",
+        "mysql://me:secret@host",
+        "mysql://me:secret@host/d?ssl-mode=secret",
+    ] {
+        let message = error(text);
+        assert!(!message.contains("cret"), "{message}");
+        assert!(message.contains("host"), "{message}");
+    }
+}
+
+#[test]
+fn each_host_of_a_list_has_its_own_port() {
+    let text = "mysql://me:a,b@db1:3305,db2,[::1]:3307/shop?ssl-mode=required";
+    let Ok(DatabaseUrl::MySql(url)) = text.parse() else {
+        panic!("it was refused");
+    };
+    let hosts = url.hosts();
+    let hosts = hosts.iter().map(|it| (it.get_host(), it.get_port()));
+    let expected = [("db1", 3305), ("db2", 3306), ("[::1]", 3307)];
+    assert_eq!(hosts.collect::<Vec<_>>(), expected);
+    assert_eq!(url.shown, "mysql://me:***@db1:3305,db2,[::1]:3307/shop");
+    assert_eq!(mask("mysql://a:1,b:2/shop"), "mysql://a:1,b:2/shop");
+    assert_eq!(mask("mysql://me:12,cret"), "mysql://me:***");
+    for hosts in ["a,", "a,,b", "a,b:x", "a, b"] {
+        let message = error(&format!("mysql://me@{hosts}/d"));
+        assert!(message.contains("NAME:PORT"), "{message}");
+    }
+    assert!(error("mysql://me@a,b/d?socket=/run/x").contains("several hosts"));
+}

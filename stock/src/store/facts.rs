@@ -1,0 +1,60 @@
+//! The table `stock_facts`: single numbers that all instances share.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use super::db::statement::{Sql, Statement};
+use super::{Store, StoreError};
+
+const READ: Sql = Sql::same("SELECT number FROM stock_facts WHERE name = ?");
+
+const WRITE: Sql = Sql {
+    mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON DUPLICATE KEY UPDATE number = ?",
+    sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO UPDATE SET number = ?",
+};
+
+const SHARED_CACHE: &str = "shared_cache";
+
+impl Store {
+    /// Notes that this instance uses a shared cache.
+    pub(crate) async fn note_shared_cache(&self) -> Result<(), StoreError> {
+        let note = write(SHARED_CACHE, since_1970().as_secs());
+        self.execute(note).await.map(drop)
+    }
+
+    /// Whether an instance has noted a shared cache within this time.
+    pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
+        let read = Statement::new(&READ, [SHARED_CACHE.into()]);
+        let noted = self.find(read, |row| row.unsigned("number")).await?.pop();
+        let earliest = since_1970().saturating_sub(within).as_secs();
+        Ok(noted.is_some_and(|noted| noted >= earliest))
+    }
+
+    /// Commits a change of no consequence. A primary without its replica or its majority accepts statements, and never
+    /// finishes a commit. Further trials then wait for the row, and give up, so they do not fill the server.
+    #[cfg(feature = "service")]
+    pub(crate) async fn try_commit(&self) -> Result<(), StoreError> {
+        // SQLite would wait for its turn to write.
+        if matches!(self.url, super::DatabaseUrl::MySql(_)) {
+            // Uses a connection for reads, because those for writes may all wait for rows.
+            let mut session = self.readers.session().await?;
+            session.execute(write("trial", now_in_micros())).await?;
+            session.back();
+        }
+        Ok(())
+    }
+}
+
+/// A statement that sets a number.
+pub(super) fn write(name: &'static str, number: u64) -> Statement<'static> {
+    Statement::new(&WRITE, [name.into(), number.into(), number.into()])
+}
+
+/// The time on this machine, in microseconds since 1970.
+pub(super) fn now_in_micros() -> u64 {
+    u64::try_from(since_1970().as_micros()).unwrap_or_default()
+}
+
+fn since_1970() -> Duration {
+    let now = SystemTime::now();
+    now.duration_since(UNIX_EPOCH).unwrap_or_default()
+}

@@ -1,0 +1,155 @@
+//! A sale goes on while the writing server of a cluster fails.
+
+mod sale;
+
+use std::time::Instant;
+
+use serde_json::json;
+use testkit::{SqlServer, eventually};
+
+use self::sale::Sale;
+use crate::support::cluster::{self, Cluster, ELECTION, Kind};
+use crate::support::program::Service;
+use crate::support::service::Client;
+
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    Killed,
+    Frozen,
+}
+
+/// The writing server fails in each of these ways, and comes back.
+async fn the_sale_goes_on(kind: Kind, faults: &[Fault]) -> Cluster {
+    let cluster = Cluster::start(kind).await;
+    let sale = Sale::start(&cluster.url()).await;
+    let mut writer = 0;
+    sale.until_both_instances_sell().await;
+    for &fault in faults {
+        let failed = writer;
+        let server = &cluster.servers[failed];
+        match fault {
+            Fault::Killed => server.kill().await.unwrap(),
+            Fault::Frozen => server.pause().await.unwrap(),
+        }
+        writer = cluster.fail_over(failed).await;
+        let elected = Instant::now();
+        sale.until_both_instances_sell().await;
+        println!(
+            "{kind:?}, {fault:?}: the sale went on {:?} after the election",
+            elected.elapsed()
+        );
+
+        match fault {
+            Fault::Killed => server.restart().await.unwrap(),
+            Fault::Frozen => server.resume().await.unwrap(),
+        }
+        cluster.take_back(failed).await;
+        if kind == Kind::Galera {
+            writer = 0;
+            until_unused(&cluster.servers[1]).await;
+        }
+        if kind == Kind::Pair {
+            sale.until_both_instances_log("a second host takes writes")
+                .await;
+            let before = newest_entry(server).await;
+            sale.until_both_instances_sell().await;
+            assert_eq!(
+                newest_entry(server).await,
+                before,
+                "the former primary sells"
+            );
+        }
+        sale.until_both_instances_sell().await;
+    }
+    sale.assert_agreement(&cluster.servers[writer]).await;
+    cluster
+}
+
+/// Waits until a server has only the connections with which the two instances check it.
+async fn until_unused(server: &SqlServer) {
+    let sessions = "SELECT ID FROM information_schema.PROCESSLIST WHERE USER = 'stock'";
+    let is_unused = async || server.query("", sessions).await.unwrap().len() <= 2;
+    eventually(ELECTION, is_unused).await;
+}
+
+async fn newest_entry(server: &SqlServer) -> Vec<testkit::Row> {
+    let newest = "SELECT MAX(id) FROM product_stock_logs";
+    server.transactions_ended(ELECTION).await.unwrap();
+    server.query("stock", newest).await.unwrap()
+}
+
+/// Starts an instance on the first server, and freezes all others.
+async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
+    let url = cluster::url([servers[0]]);
+    let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
+    let client = Client::new(service.url());
+    client.until_readyz_contains(r#""status":"ready""#).await;
+    for other in &servers[1..] {
+        other.pause().await.unwrap();
+    }
+    let response = client.until_readyz_contains("commits do not finish").await;
+    assert_eq!(response.ok()["status"], "degraded");
+}
+
+mod system {
+    use super::*;
+
+    mod galera {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn a_node_is_killed_and_frozen() {
+            the_sale_goes_on(Kind::Galera, &[Fault::Killed, Fault::Frozen]).await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_primary_of_a_pair_is_frozen() {
+        the_sale_goes_on(Kind::Pair, &[Fault::Frozen]).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_primary_of_a_pair_is_killed_and_a_new_instance_trusts_neither_host() {
+        let cluster = the_sale_goes_on(Kind::Pair, &[Fault::Killed]).await;
+        let service = Service::start(&[("DATABASE_URL", &cluster.url())]).await;
+        let client = Client::new(service.url());
+        let add = async || client.change(1, "add", json!({"quantity": 1})).await;
+        add().await.is_problem(503, "store_unavailable");
+        assert_eq!(client.get("/readyz").await.status, 503);
+        let [former, present] = [0, 1].map(|host| cluster.servers[host].addr());
+        let both = format!("{former} and {present} both take writes");
+        eventually(ELECTION, async || service.said().contains(&both)).await;
+
+        cluster::run(&cluster.servers[0], "SET GLOBAL read_only = ON").await;
+        eventually(ELECTION, async || add().await.status == 200).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_primary_without_its_replica_is_degraded() {
+        let cluster = Cluster::start(Kind::Pair).await;
+        a_primary_that_is_left_alone_is_degraded(&Vec::from_iter(&cluster.servers)).await;
+    }
+}
+
+mod containers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_primary_of_a_group_is_killed_frozen_and_left_alone() {
+        let cluster = the_sale_goes_on(Kind::Group, &[Fault::Killed, Fault::Frozen]).await;
+        let mut servers = Vec::new();
+        for server in &cluster.servers {
+            let read_only = server
+                .query("", "SELECT 1 WHERE @@read_only")
+                .await
+                .unwrap();
+            let place = if read_only.is_empty() {
+                0
+            } else {
+                servers.len()
+            };
+            servers.insert(place, server);
+        }
+        a_primary_that_is_left_alone_is_degraded(&servers).await;
+    }
+}

@@ -1,0 +1,197 @@
+//! The program on servers that are unusual: read-only, of another kind, or with other character sets.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use serde_json::json;
+use tempfile::TempDir;
+use testkit::{Port, Proxy, RedisServer, SqlServer, eventually};
+use tokio::net::TcpStream;
+use tokio::process::Command;
+
+use crate::support::backends::Backend;
+use crate::support::program::{Service, run};
+use crate::support::service::Client;
+
+const SOON: Duration = Duration::from_secs(30);
+
+const OTHER_DATABASE: &str = "the records of another database";
+
+/// Starts an instance, and waits until it uses this Redis.
+async fn with_cache(url: &str, redis: &RedisServer) -> Service {
+    let port = redis.port().to_string();
+    let settings = [
+        ("DATABASE_URL", url),
+        ("REDIS_HOST", "127.0.0.1"),
+        ("REDIS_PORT", &port),
+    ];
+    let service = Service::start(&settings).await;
+    eventually(SOON, async || {
+        service.figure("stock_cache_connected").await > 0.5
+    })
+    .await;
+    service
+}
+
+async fn errors_of(args: &[&str], settings: &[(&str, &str)]) -> String {
+    String::from_utf8(run(args, settings).await.stderr).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn texts_keep_their_letters_whatever_the_url_says() {
+    let backend = Backend::mariadb().await;
+    let parameters = [
+        "charset=utf8",
+        "charset=latin1",
+        "charset=latin1&collation=latin1_bin&timezone=%2B05:00",
+    ];
+    for (variant, parameters) in (1..).zip(parameters) {
+        let url = format!("{}?{parameters}", backend.url);
+        let service = Service::start(&[("DATABASE_URL", &url)]).await;
+        let client = Client::new(service.url());
+        client.make(variant, 5).await;
+        let reason = "Käse 🧀";
+        let body = json!({"quantity": 1, "reason": reason, "request_id": format!("r{variant}")});
+        let first = client.change(variant, "add", body.clone()).await.ok();
+        assert_eq!(client.change(variant, "add", body).await.replayed(), first);
+        let log = client
+            .get(&format!("/v1/stocks/{variant}/0/logs"))
+            .await
+            .ok();
+        assert_eq!(log["items"][0]["reason"], reason, "{parameters}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_starts_on_a_read_only_server_and_waits_for_writes() {
+    let backend = Backend::own_server().await;
+    let user = "CREATE USER clerk@'%' IDENTIFIED BY 'hush'; GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER ON *.* TO clerk@'%'";
+    backend.by_hand(user).await;
+    let node = RedisServer::start().await.unwrap();
+    let url = backend.url.replace("root@", "clerk:hush@");
+    for (variant, migrates) in (1..).zip(["on", "off"]) {
+        backend.by_hand("SET GLOBAL read_only = ON").await;
+        let settings = [
+            ("DATABASE_URL", &*url),
+            ("STOCK_MIGRATE", migrates),
+            ("REDLOCK_NODES", &node.url()),
+        ];
+        let service = Service::start(&settings).await;
+        let client = Client::new(service.url());
+        client.until_readyz_contains("store_read_only").await.ok();
+        backend.by_hand("SET GLOBAL read_only = OFF").await;
+        client.make(variant, 5).await;
+    }
+}
+
+/// An administrator may write to a read-only server, and would make the replica differ from its primary.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_user_writes_to_a_read_only_host_of_a_list() {
+    let backend = Backend::own_server().await;
+    backend.by_hand("SET GLOBAL read_only = ON").await;
+    let closed = Port::draw().unwrap();
+    let url = backend.url.replace('@', &format!("@{},", closed.addr()));
+    let service = Service::start(&[("DATABASE_URL", &url)]).await;
+    let client = Client::new(service.url());
+    let create = async || {
+        client
+            .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 5}))
+            .await
+    };
+    create().await.is_problem(503, "store_read_only");
+    client.get("/v1/stocks").await.ok();
+    backend.by_hand("SET GLOBAL read_only = OFF").await;
+    eventually(SOON, async || create().await.status == 201).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_product_is_named_and_not_called_too_old() {
+    let server = SqlServer::builder().arg("--version=8.0.11-TiDB-v8.5.3");
+    let server = server.start().await.unwrap();
+    let said = errors_of(&["migrate"], &[("DATABASE_URL", &server.url("test"))]).await;
+    assert!(said.contains("TiDB-v8.5.3 is not supported"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cache_in_redis_cluster_or_at_a_sentinel_is_named() {
+    let bus = Port::draw().unwrap();
+    let cluster = RedisServer::builder().arg("--cluster-enabled").arg("yes");
+    let cluster = cluster.arg("--cluster-port").arg(bus.number().to_string());
+    let cluster = cluster.start().await.unwrap();
+
+    let folder = TempDir::new().unwrap();
+    let sentinel = Port::draw().unwrap();
+    let file = folder.path().join("sentinel.conf");
+    std::fs::write(
+        &file,
+        format!("bind 127.0.0.1\nport {}\n", sentinel.number()),
+    )
+    .unwrap();
+    let mut command = Command::new("redis-server");
+    command.arg(&file).arg("--sentinel").stdout(Stdio::null());
+    let _process = command.kill_on_drop(true).spawn().unwrap();
+    eventually(SOON, async || {
+        TcpStream::connect(sentinel.addr()).await.is_ok()
+    })
+    .await;
+
+    let database = format!("sqlite:{}", folder.path().join("stock.db").display());
+    for (port, name) in [
+        (cluster.port(), "Redis Cluster"),
+        (sentinel.number(), "a Sentinel"),
+    ] {
+        let port = port.to_string();
+        let settings = [
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &port),
+            ("DATABASE_URL", &database),
+        ];
+        let resident = ["serve", "--bind", "127.0.0.1:0", "--repository", "resident"];
+        for args in [&["cache", "clear"][..], &resident] {
+            let said = errors_of(args, &settings).await;
+            assert!(said.contains(name), "{said}");
+        }
+        let service = Service::start(&settings).await;
+        eventually(SOON, async || service.said().contains(name)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_is_known_by_its_server_and_not_by_its_address() {
+    let redis = RedisServer::start().await.unwrap();
+    let original = SqlServer::start().await.unwrap();
+    let clone = SqlServer::start().await.unwrap();
+    let address = Proxy::start(original.addr()).await;
+    let url = format!("mysql://root@{}/test", address.addr());
+    for url in [&original.url("test"), &url] {
+        let said = with_cache(url, &redis).await.said();
+        assert!(!said.contains(OTHER_DATABASE), "{said}");
+    }
+    address.lead_to(clone.addr());
+    let service = with_cache(&url, &redis).await;
+    eventually(SOON, async || service.said().contains(OTHER_DATABASE)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_writer_without_the_shared_cache_is_warned() {
+    let backend = Backend::mariadb().await;
+    let redis = RedisServer::start().await.unwrap();
+    let import = [
+        "import",
+        "--apply",
+        concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv"),
+    ];
+    let port = redis.port().to_string();
+    let alone = [("DATABASE_URL", &*backend.url)];
+    let shared = [alone[0], ("REDIS_HOST", "127.0.0.1"), ("REDIS_PORT", &port)];
+    let warns = async |args: &[&str], settings: &[(&str, &str)]| {
+        errors_of(args, settings)
+            .await
+            .contains("use a shared cache")
+    };
+    assert!(!warns(&import, &alone).await);
+    let _instance = with_cache(&backend.url, &redis).await;
+    assert!(warns(&import, &alone).await);
+    assert!(!warns(&import, &shared).await);
+    assert!(!warns(&["export"], &alone).await);
+}

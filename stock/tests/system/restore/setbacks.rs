@@ -1,0 +1,173 @@
+//! A database goes back in time. Consumers get every change or 410, and reads become right again.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tempfile::TempDir;
+use testkit::{RedisServer, eventually};
+
+use super::{follow_manual, host_of};
+use crate::support::backends::Backend;
+use crate::support::changes::{after, changes};
+use crate::support::cluster::{self, Cluster, Kind};
+use crate::support::command::{Program, run};
+use crate::support::followed::versions;
+use crate::support::program::Service;
+use crate::support::service::Client;
+
+/// Far less than the five minutes for which records are cached.
+const SOON: Duration = Duration::from_secs(40);
+
+/// Two instances with a shared cache.
+struct Shop {
+    instances: [Service; 2],
+    _redis: RedisServer,
+}
+
+impl Shop {
+    async fn open(url: &str) -> Self {
+        let redis = RedisServer::start().await.unwrap();
+        let port = redis.port().to_string();
+        let settings = [
+            ("DATABASE_URL", url),
+            ("REDIS_HOST", "127.0.0.1"),
+            ("REDIS_PORT", &port),
+        ];
+        let shop = Self {
+            instances: [
+                Service::start(&settings).await,
+                Service::start(&settings).await,
+            ],
+            _redis: redis,
+        };
+        for variant in [1, 2] {
+            shop.client(0).make(variant, 100).await;
+        }
+        shop
+    }
+
+    fn client(&self, instance: usize) -> Client {
+        Client::new(self.instances[instance].url())
+    }
+
+    async fn until_all_read(&self, variant: u64, available: u64) {
+        for instance in 0..2 {
+            let path = format!("/v1/stocks/{variant}/0");
+            let client = self.client(instance);
+            let is_right = async || client.get(&path).await.body["available_stock"] == available;
+            eventually(SOON, is_right).await;
+        }
+    }
+
+    /// After a loss, 30 new changes use the lost numbers again.
+    async fn assert_recovery(&self, cursor: &str) {
+        sell(&self.client(0), 2, 30).await;
+        for instance in 0..2 {
+            let client = self.client(instance);
+            eventually(SOON, async || client.get(cursor).await.status == 410).await;
+        }
+        assert_new_cursor_works(&self.client(1)).await;
+        self.client(0)
+            .get(cursor)
+            .await
+            .is_problem(410, "changes_pruned");
+    }
+}
+
+async fn sell(client: &Client, variant: u64, units: u64) {
+    for _ in 0..units {
+        let body = json!({"quantity": 1, "request_id": format!("{:x}", rand::random::<u64>())});
+        let is_sold = async || client.change(variant, "lock", body.clone()).await.status == 200;
+        eventually(SOON, is_sold).await;
+    }
+}
+
+async fn newest(client: &Client) -> String {
+    after(&client.get("/v1/changes").await.ok())
+}
+
+async fn assert_new_cursor_works(client: &Client) {
+    let cursor = newest(client).await;
+    let added = client.change(2, "add", json!({"quantity": 1})).await.ok();
+    let version = added["version"].as_u64().unwrap();
+    let list = client.get(&format!("{cursor}&wait=20")).await.ok();
+    assert_eq!(changes(&list), versions(2, [version]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_instances_notice_a_lossy_failover_a_restore_and_a_truncated_log() {
+    let pair = Cluster::start(Kind::Pair).await;
+    let [primary, replica] = [&pair.servers[0], &pair.servers[1]];
+    let shop = Shop::open(&pair.url()).await;
+    cluster::run(primary, "SET GLOBAL rpl_semi_sync_master_enabled = OFF").await;
+    cluster::run(replica, "STOP SLAVE IO_THREAD").await;
+    sell(&shop.client(0), 1, 20).await;
+    shop.until_all_read(1, 80).await;
+    let cursor = newest(&shop.client(1)).await;
+    primary.kill().await.unwrap();
+    pair.fail_over(0).await;
+    shop.assert_recovery(&cursor).await;
+    shop.until_all_read(1, 100).await;
+
+    let folder = TempDir::new().unwrap();
+    follow_manual(&folder, "mysqldump ", &[host_of(replica)]).await;
+    sell(&shop.client(0), 1, 20).await;
+    shop.until_all_read(1, 80).await;
+    let cursor = newest(&shop.client(1)).await;
+    follow_manual(&folder, "mysql ", &[host_of(replica)]).await;
+    shop.assert_recovery(&cursor).await;
+    shop.until_all_read(1, 100).await;
+
+    let cursor = newest(&shop.client(1)).await;
+    cluster::run(replica, "TRUNCATE stock.product_stock_logs").await;
+    shop.assert_recovery(&cursor).await;
+    let said = shop.instances[1].said();
+    assert!(said.contains("gone back in time"), "{said}");
+}
+
+/// Restores the same backup twice, while no instance runs.
+async fn restored_ends_the_cursors(
+    folder: &TempDir,
+    url: &str,
+    [backup, restore]: [&str; 2],
+    here: &[(&str, String)],
+) {
+    let variables = [("DATABASE_URL", url)];
+    let mut program = Program::start(folder, &variables).await;
+    program.client.make(2, 100).await;
+    follow_manual(folder, backup, here).await;
+    for _ in 0..2 {
+        sell(&program.client, 2, 5).await;
+        let cursor = newest(&program.client).await;
+        program.signal(rustix::process::Signal::KILL);
+        program.ended().await;
+
+        follow_manual(folder, restore, here).await;
+        let cleared = run(folder, &["cache", "clear", "--restored"], &variables).await;
+        assert!(cleared.status.success(), "{cleared:?}");
+        program = Program::start(folder, &variables).await;
+        sell(&program.client, 2, 10).await;
+        program
+            .client
+            .get(&cursor)
+            .await
+            .is_problem(410, "changes_pruned");
+        assert_new_cursor_works(&program.client).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_ends_the_cursors_after_a_restore_of_sqlite() {
+    let folder = TempDir::new().unwrap();
+    let commands = ["stock backup", "stock restore"];
+    restored_ends_the_cursors(&folder, "sqlite:stock.db", commands, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_ends_the_cursors_after_a_restore_of_mariadb() {
+    let backend = Backend::own_server().await;
+    let name = backend.database().name().to_owned();
+    let here = [host_of(backend.server()), ("stock", name)];
+    let folder = TempDir::new().unwrap();
+    restored_ends_the_cursors(&folder, &backend.url, ["mysqldump ", "mysql "], &here).await;
+}

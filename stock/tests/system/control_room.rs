@@ -174,7 +174,7 @@ async fn records_are_sorted_by_article() {
         browser
             .run("return document.querySelector('#records td').textContent")
             .await,
-        "9"
+        "variant 9"
     );
     browser.close().await;
 }

@@ -65,12 +65,10 @@ async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
     ];
     let expected: Vec<_> = expected
         .iter()
-        .map(|name| {
-            if name.is_empty() {
-                String::new()
-            } else {
-                shown(name)
-            }
+        .map(|name| match *name {
+            "" => String::new(),
+            "variant_id" => format!("variant {}", shown(name)),
+            _ => shown(name),
         })
         .collect();
     assert_eq!(cells, expected);

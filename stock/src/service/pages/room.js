@@ -3,7 +3,7 @@
 
 import { TOKEN, authorization, parse } from "./js/api.js";
 import { el, set, svg } from "./js/dom.js";
-import { recordAddress } from "./js/parts.js";
+import { nameOf, recordAddress } from "./js/parts.js";
 
 const SECONDS = 30; // the shortest time that the charts show
 const STALE = 3_500; // after this many milliseconds without an event, the figures count as old
@@ -238,12 +238,13 @@ function records(seen) {
       part(record.available_stock, "--green"), part(record.locked_stock, "--gold"), part(record.reserved_stock, "--violet"));
     const figures = [record.available_stock, record.locked_stock, record.reserved_stock, record.stock, record.version];
     const names = ["available", "locked", "reserved", "in stock", "version"];
-    return el("tr", {}, el("td", { "data-name": "variant" }, el("a", { href: recordAddress(record) }, String(record.variant_id))),
+    return el("tr", {}, el("td", { class: "text whole" }, el("a", { href: recordAddress(record) }, nameOf(record))),
       el("td", { "data-name": "warehouse" }, String(record.warehouse_id)), el("td", { class: "whole" }, stack),
       ...figures.map((figure, index) => el("td", { class: "number", "data-name": names[index] }, number(figure))));
   };
   // A fixed order, so that rows do not swap places every second.
-  const sorted = seen.toSorted((a, b) => a.variant_id - b.variant_id || a.warehouse_id - b.warehouse_id);
+  const byName = (a, b) => nameOf(a).localeCompare(nameOf(b), "en", { numeric: true });
+  const sorted = seen.toSorted((a, b) => byName(a, b) || a.variant_id - b.variant_id || a.warehouse_id - b.warehouse_id);
   show($("records"), ...sorted.map(row));
 }
 

@@ -81,7 +81,8 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     let nodes =
         "document.querySelector('#nodes-title').textContent.startsWith('In-process lock nodes')";
     browser.becomes(SOON, nodes).await;
-    let exact = format!("document.querySelector('#records').textContent.includes('{SNOWFLAKE}')");
+    let link = format!("#records a[href=\"#/stock/{SNOWFLAKE}/0\"]");
+    let exact = format!("document.querySelector('{link}')?.textContent === 'MUG'");
     browser.becomes(SOON, &exact).await;
 
     assert_eq!(
@@ -98,6 +99,14 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
         &format!("variant {SNOWFLAKE}"),
     );
     assert_has(&search(&browser, "43").await, "Order 43");
+    let shoes = search(&browser, "SHOE-5").await;
+    assert_has(&shoes, "SKU SHOE-5 0 55 0 0 55 SKUs that begin with SHOE-5");
+    assert_has(&shoes, "SHOE-59 0 109 0 0 109");
+    assert!(!shoes.contains("SHOE-4"), "{shoes}");
+    search(&browser, "SHO").await;
+    click(&browser, "Show more").await;
+    let rows = "document.querySelectorAll('#view tbody tr').length";
+    browser.becomes(SOON, &format!("{rows} === 60")).await;
     assert_has(
         &search(&browser, "mug").await,
         "No SKU, variant, product or order",
@@ -135,7 +144,6 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     assert_eq!(view(&browser, "Running out").await, "MUG 0 2 0 1 3");
     click(&browser, "All records").await;
     view(&browser, "All records").await;
-    let rows = "document.querySelectorAll('#view tbody tr').length";
     assert_eq!(browser.run(&format!("return {rows}")).await, json!(50));
     click(&browser, "Show more").await;
     browser.becomes(SOON, &format!("{rows} === 63")).await;

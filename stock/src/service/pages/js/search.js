@@ -47,12 +47,13 @@ export async function searchView(text) {
   const isOrder = /^[!-~]{1,64}$/.test(text) && !/^\.\.?$/.test(text);
   const panels = await Promise.all([
     isSku && recordsPanel("SKU", { sku: text }),
+    isSku && prefixPanel(text),
     isId && recordsPanel("Variant", { variant_id: text }),
     isId && recordsPanel("Product", { product_id: text }),
     isOrder && orderPanel(text),
   ]);
   const parts = panels.flatMap((found) => (found ? [found] : []));
-  const nothing = "No SKU, variant, product or order has this name. A SKU must be whole, and in the same letter case.";
+  const nothing = "No SKU, variant, product or order has this name. The beginning of a SKU is enough, in the same letter case.";
   return { title: `Search for ${text}`, parts: parts.length > 0 ? parts : [el("p", {}, nothing)] };
 }
 
@@ -63,6 +64,17 @@ export async function searchView(text) {
 async function recordsPanel(label, query) {
   const found = await records(query);
   return found.items.length > 0 && panel(label, "", table(found, RECORD_COLUMNS, { label, empty: "" }));
+}
+
+/**
+ * The SKU itself has its own panel, because it may be far down in this list.
+ * @param {string} prefix
+ */
+async function prefixPanel(prefix) {
+  const found = await records({ sku_prefix: prefix });
+  const label = `SKUs that begin with ${prefix}`;
+  const hasOthers = found.more !== null || found.items.some((record) => record.sku !== prefix);
+  return hasOthers && panel(label, "", table(found, RECORD_COLUMNS, { label, empty: "No other SKU begins so." }));
 }
 
 /** @param {string} order */

@@ -22,6 +22,9 @@ const HEAD_PAUSE: Duration = Duration::from_secs(1);
 /// The pause between two checks of whether a host was chosen.
 const HOST_PAUSE: Duration = Duration::from_millis(100);
 
+/// The pause after a failed check of the database.
+const PREPARE_PAUSE: Duration = Duration::from_secs(5);
+
 /// What the jobs work on.
 pub(super) struct Jobs {
     pub(super) config: Config,
@@ -55,8 +58,9 @@ impl Jobs {
         while store.identity().is_none() {
             sleep(HOST_PAUSE).await;
         }
-        if let Err(error) = prepare(&self.config, store).await {
+        while let Err(error) = prepare(&self.config, store).await {
             tracing::error!("{error:#}");
+            sleep(PREPARE_PAUSE).await;
         }
     }
 

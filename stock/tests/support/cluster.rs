@@ -68,8 +68,7 @@ impl Cluster {
         let kind = Kind::Group;
         let group = Self { kind, servers };
         for (member, server) in group.servers.iter().enumerate() {
-            // The image has set up its users and a database, which must not count as changes of the group.
-            run(server, "RESET BINARY LOGS AND GTIDS").await;
+            run(server, &recipe("-- only on a new")).await;
             let start = if member == 0 { "-- once" } else { "-- on db2" };
             group.join(member, start).await;
         }
@@ -202,10 +201,7 @@ fn settings(header: &str) -> SqlBuilder {
     let manual = Document::read(MANUAL);
     let mut blocks = manual.in_language("ini");
     let block = blocks.find(|block| block.text.starts_with(header)).unwrap();
-    let options = block.text.lines().skip(1).map(|line| {
-        // The official image first runs the server without plug-ins.
-        let line = line.replace("group_replication_", "loose_group_replication_");
-        format!("--{}", line.replace(" = ", "="))
-    });
+    let lines = block.text.lines().skip(1);
+    let options = lines.map(|line| format!("--{}", line.replace(" = ", "=")));
     options.fold(SqlServer::builder(), SqlBuilder::arg)
 }

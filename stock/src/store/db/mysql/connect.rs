@@ -84,7 +84,7 @@ impl Setup {
     ) -> Result<(), sqlx::Error> {
         let text = format!(
             "{}; SHOW VARIABLES WHERE Variable_name IN \
-             ('log_bin', 'binlog_format', 'wsrep_on', 'server_uuid', 'hostname', 'port')",
+             ('log_bin', 'binlog_format', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'server_id')",
             self.settings()
         );
         let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;

@@ -3,7 +3,7 @@
 mod choice;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
@@ -26,6 +26,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 
 /// A host that needs longer for a check counts as silent.
 const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// Of two hosts that take writes, one must be silent for this long before the other is used. It may be the right one.
+const HICCUP: Duration = Duration::from_secs(5);
 
 /// The hosts of a URL.
 pub(super) struct Hosts {
@@ -73,16 +76,21 @@ impl Hosts {
         let monitors = std::mem::take(&mut self.monitors).into_iter();
         let mut checks: FuturesUnordered<_> = monitors.map(Monitor::check_later).collect();
         while let Some((monitor, status)) = checks.next().await {
-            self.note(monitor.host, status);
+            let has_two_writers = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
+            let is_hiccup = status.is_none() && monitor.responded.elapsed() < HICCUP;
+            if !(has_two_writers && is_hiccup) {
+                self.note(monitor.host, status);
+            }
             checks.push(monitor.check_later());
         }
     }
 
     fn note(&mut self, host: usize, status: Option<Status>) {
         let before = self.chooser.choice().cloned();
-        let was_stale = self.chooser.is_stale_writer(host);
+        let known = self.chooser.stale_writers();
         self.chooser.note(host, status);
-        if self.chooser.is_stale_writer(host) && !was_stale {
+        let stale = self.chooser.stale_writers().into_iter();
+        for host in stale.filter(|host| !known.contains(host)) {
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
                 "a second host takes writes, and is not used; if it is a former primary, make it a read-only replica"
@@ -149,6 +157,7 @@ struct Monitor {
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
     is_failing: bool,
+    responded: Instant,
 }
 
 impl Monitor {
@@ -158,6 +167,7 @@ impl Monitor {
             options,
             connection: None,
             is_failing: false,
+            responded: Instant::now(),
         }
     }
 
@@ -190,6 +200,7 @@ impl Monitor {
         };
         let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
         self.connection = Some(connection);
+        self.responded = Instant::now();
         Ok(status)
     }
 }

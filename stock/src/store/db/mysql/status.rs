@@ -9,7 +9,8 @@ use super::topology::variables;
 
 /// Each server has only some of these variables. Unlike `SELECT`, `SHOW` does not wait for other nodes of Galera.
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
-    ('read_only', 'innodb_read_only', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'group_replication_group_name')";
+    ('read_only', 'innodb_read_only', 'wsrep_on', 'server_uuid', 'hostname', 'port', 'server_id',
+    'group_replication_group_name')";
 
 const GALERA: &str = "SHOW STATUS WHERE Variable_name IN
     ('wsrep_cluster_state_uuid', 'wsrep_cluster_status', 'wsrep_local_state_comment')";
@@ -71,11 +72,16 @@ impl Status {
     }
 }
 
-/// Names a server by its variables. Only MySQL has a UUID.
+/// Names a server by its variables. Only MySQL has a UUID. Cloned machines can have the same host name.
 pub(super) fn server_name(variables: &HashMap<String, String>) -> String {
     let value = |name: &str| variables.get(name).map_or("", String::as_str);
     match value("server_uuid") {
-        "" => format!("{}:{}", value("hostname"), value("port")),
+        "" => format!(
+            "{}:{}#{}",
+            value("hostname"),
+            value("port"),
+            value("server_id")
+        ),
         uuid => uuid.to_owned(),
     }
 }

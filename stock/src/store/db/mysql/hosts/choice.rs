@@ -61,9 +61,12 @@ impl Chooser {
         self.with_role(Role::Writer).any(|(found, _)| found == host)
     }
 
-    /// Whether a host takes writes, and must not be used all the same.
-    pub(super) fn is_stale_writer(&self, host: usize) -> bool {
-        self.takes_writes(host) && self.hosts[host].is_outdated
+    /// The hosts that take writes, and must not be used all the same.
+    pub(super) fn stale_writers(&self) -> Vec<usize> {
+        let writers = self.with_role(Role::Writer).map(|(host, _)| host);
+        writers
+            .filter(|host| self.hosts[*host].is_outdated)
+            .collect()
     }
 
     /// Takes in the result of a check.
@@ -81,8 +84,12 @@ impl Chooser {
                 successor.is_outdated = false;
             }
         }
-        if let (Some(Role::Writer), Some(status), Some(writer)) = (role, &status, &writer) {
-            self.hosts[host].is_outdated |= status.name != *writer;
+        // Only a new response of the writer proves that both take writes at once.
+        if let Some(writer) = writer.filter(|_| role == Some(Role::Writer) && is_chosen) {
+            let is_rival = |it: &Status| it.role == Role::Writer && it.name != writer;
+            for other in &mut self.hosts {
+                other.is_outdated |= other.status.as_ref().is_some_and(is_rival);
+            }
         }
         self.hosts[host].status = status;
         self.choose();

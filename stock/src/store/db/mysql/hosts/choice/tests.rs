@@ -53,6 +53,11 @@ fn an_instance_stays_while_its_host_takes_writes() {
 }
 
 #[test]
+fn a_replica_may_be_promoted_before_the_failure_of_the_primary_is_noticed() {
+    assert_history(&[("Wr", "write 0"), ("WW", "write 0"), ("-W", "write 1")]);
+}
+
+#[test]
 fn galera_instances_settle_on_the_first_synced_node() {
     assert_history(&[
         ("GGG", "write 0"),

@@ -4,8 +4,10 @@
 //! [`record`] and [`log`] (results), [`unit_of_work`] (many requests in memory).
 
 pub mod code;
+pub(crate) mod customer;
 mod held;
 pub mod hold;
+pub(crate) mod hold_row;
 pub mod levels;
 pub mod log;
 pub mod note;

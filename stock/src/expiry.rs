@@ -2,14 +2,14 @@
 //!
 //! One instance at a time does so, under a named lock of the database, so this works without lock nodes. The lock only
 //! saves work.
-//! Each instance sends the same request for a hold, with an id made of the hold and its expiry time. The request is
-//! refused if the hold has changed since it was listed. So a hold cannot expire twice, and not after it was paid or
-//! prolonged.
+//!
+//! The holds of an order that have the same time, as those of one lock do, expire together in one request. It is refused
+//! if one of them has changed since it was listed. So a hold cannot expire twice, and not after it was paid or prolonged.
 //!
 //! Clients come first: the holds of a record share a transaction, few such transactions run at a
 //! time, and a record that fails is left for the next pass.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use metrics::counter;
 use crate::domain::code::Code;
 use crate::domain::hold::Hold;
 use crate::domain::operation::StockKey;
-use crate::domain::unit_of_work::Answer;
-use crate::engine::{Failure, Job};
+use crate::domain::request::MAX_CHANGES;
+use crate::engine::{Failure, Job, Verdict};
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
@@ -117,65 +117,102 @@ impl HoldExpiry {
         let store = self.repository.store();
         let mut pass = Pass::default();
         let mut after = None;
+        let mut holds: Vec<Hold> = Vec::new();
         loop {
             let page = store.due_holds(after, self.page).await?;
-            self.unlock(&page.items, &mut pass).await;
+            holds.extend(page.items);
             after = page.next;
             if after.is_none() {
+                self.unlock(holds, &mut pass).await;
                 return Ok(pass);
             }
+            // The next page may have more holds with the last time.
+            let last = holds.last().and_then(Hold::ends_at);
+            let complete = holds.partition_point(|hold| hold.ends_at() < last);
+            let rest = holds.split_off(complete);
+            self.unlock(std::mem::replace(&mut holds, rest), &mut pass)
+                .await;
         }
     }
 
-    /// Unlocks these holds, with one transaction for each record.
-    async fn unlock(&self, holds: &[Hold], pass: &mut Pass) {
-        let mut records: BTreeMap<StockKey, Vec<Job>> = BTreeMap::new();
-        for hold in holds {
-            if pass.failed_records.contains(&hold.key) {
-                count(&mut pass.report.failed, "failed");
-            } else if let Some(request) = hold.expire() {
-                records.entry(hold.key).or_default().push(Job::new(request));
-            }
+    /// Unlocks these holds, with one transaction for the jobs of each record.
+    async fn unlock(&self, holds: Vec<Hold>, pass: &mut Pass) {
+        let mut jobs = jobs(holds);
+        for job in jobs.extract_if(.., |job| has_failed(&pass.failed_records, job)) {
+            count(&mut pass.report.failed, &job, "failed");
         }
         let at_once = self.repository.store().write_connections() / CONNECTION_SHARE;
-        let mut transactions = stream::iter(records)
-            .map(|(key, jobs)| async move { (key, self.repository.run_together(jobs).await) })
+        let mut transactions = stream::iter(by_record(jobs))
+            .map(|jobs| async move { (self.repository.run_together(jobs.clone()).await, jobs) })
             .buffer_unordered(at_once.max(1));
-        while let Some((key, verdicts)) = transactions.next().await {
-            for verdict in verdicts {
-                pass.add(key, verdict.map_err(Failure::into_error));
+        while let Some((verdicts, jobs)) = transactions.next().await {
+            for (job, verdict) in jobs.iter().zip(verdicts) {
+                pass.add(job, verdict);
             }
         }
     }
+}
+
+/// Makes a job for the holds of each order and time.
+fn jobs(mut holds: Vec<Hold>) -> Vec<Job> {
+    holds.sort_by_cached_key(|hold| (hold.ends_at(), hold.order_id.clone(), hold.key));
+    holds
+        .chunk_by(|a, b| a.ends_at() == b.ends_at() && a.order_id == b.order_id)
+        .flat_map(|together| together.chunks(MAX_CHANGES))
+        .filter_map(Hold::expire_together)
+        .map(Job::new)
+        .collect()
+}
+
+/// Splits jobs into transactions. A job goes with that one of its records which most jobs have.
+fn by_record(jobs: Vec<Job>) -> Vec<Vec<Job>> {
+    let mut uses = HashMap::<StockKey, usize>::new();
+    for key in jobs.iter().flat_map(|job| &job.keys) {
+        *uses.entry(*key).or_default() += 1;
+    }
+    let mut records = BTreeMap::<_, Vec<_>>::new();
+    for job in jobs {
+        let busiest = job.keys.iter().copied().max_by_key(|key| uses[key]);
+        records.entry(busiest).or_default().push(job);
+    }
+    records.into_values().collect()
+}
+
+/// Whether a job has failed that had the same records, or only one of them.
+fn has_failed(failed: &HashSet<Vec<StockKey>>, job: &Job) -> bool {
+    failed.contains(&job.keys) || job.keys.chunks(1).any(|key| failed.contains(key))
 }
 
 /// What a pass has done so far.
 #[derive(Debug, Default)]
 struct Pass {
     report: ExpiryReport,
-    failed_records: HashSet<StockKey>,
-    /// Why the first of these records has failed.
+    /// The records of each job that has failed.
+    failed_records: HashSet<Vec<StockKey>>,
+    /// Why the first of these jobs has failed.
     error: Option<RepositoryError>,
 }
 
 impl Pass {
-    /// Counts the outcome of a hold of this record.
-    fn add(&mut self, key: StockKey, outcome: Result<Answer, RepositoryError>) {
-        match outcome {
-            Ok(answer) if !answer.replayed => count(&mut self.report.expired, "expired"),
-            Err(error) if ![Code::HoldChanged, Code::HoldNotFound].contains(&error.code()) => {
-                count(&mut self.report.failed, "failed");
-                if self.failed_records.insert(key) {
-                    tracing::debug!(%error, %key, "cannot unlock the expired holds of a record");
+    /// Counts the outcome of the holds of a job.
+    fn add(&mut self, job: &Job, verdict: Verdict) {
+        let changed = [Code::HoldChanged, Code::HoldNotFound, Code::RequestConflict];
+        match verdict.map_err(Failure::into_error) {
+            Ok(answer) if !answer.replayed => count(&mut self.report.expired, job, "expired"),
+            Err(error) if !changed.contains(&error.code()) => {
+                count(&mut self.report.failed, job, "failed");
+                if self.failed_records.insert(job.keys.clone()) {
+                    tracing::debug!(%error, keys = ?job.keys, "cannot unlock expired holds");
                 }
                 self.error.get_or_insert(error);
             }
-            _ => count(&mut self.report.changed, "changed"),
+            _ => count(&mut self.report.changed, job, "changed"),
         }
     }
 }
 
-fn count(holds: &mut u64, outcome: &'static str) {
-    *holds += 1;
-    counter!("stock_swept_holds_total", "outcome" => outcome).increment(1);
+fn count(total: &mut u64, job: &Job, outcome: &'static str) {
+    let holds = job.request.changes.len() as u64;
+    *total += holds;
+    counter!("stock_swept_holds_total", "outcome" => outcome).increment(holds);
 }

@@ -18,6 +18,7 @@ mod line;
 mod lists;
 mod name;
 mod order;
+mod order_status;
 mod reads;
 mod rename;
 mod requests;
@@ -35,6 +36,7 @@ pub use self::line::Line;
 pub use self::lists::Selection;
 pub use self::name::RecordName;
 pub use self::order::{LockOrder, MoveOrder, Order};
+pub use self::order_status::{LineStatus, OrderStatus};
 pub use self::requests::EarlierAnswer;
 
 use self::skus::SkuCache;

@@ -51,7 +51,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>>;
 
     /// Carries out a request for a whole order, like [`apply`](Self::apply). The answer to a lock has a record for each
-    /// line. Other answers have a record for each hold that was moved, sorted by key.
+    /// line. With other lines, it has one for each log entry. Without lines, it has one for each hold that was moved,
+    /// sorted by key.
     ///
     /// # Cancel safety
     ///
@@ -64,10 +65,10 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// `apply` is their view of it.
     #[doc(hidden)]
     fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
-        Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?) })
+        Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?.into()) })
     }
 
-    /// Runs background jobs for one record, in one transaction where the repository can. Returns their verdicts in the
+    /// Runs background jobs that share a record, in one transaction where the repository can. Returns their verdicts in the
     /// same order.
     #[doc(hidden)]
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
@@ -140,7 +141,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
 pub(crate) async fn public_view(
     verdict: impl Future<Output = Verdict>,
 ) -> Result<Answer, RepositoryError> {
-    verdict.await.map_err(Failure::into_error)
+    Ok(verdict.await.map_err(Failure::into_error)?.answer)
 }
 
 /// The level that answered a read.

@@ -16,6 +16,7 @@ pub(crate) mod conflict;
 #[cfg(feature = "service")]
 pub(crate) mod copy;
 mod creation;
+mod customers;
 mod db;
 pub mod error;
 mod facts;

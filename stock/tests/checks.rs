@@ -14,5 +14,6 @@ mod database;
 mod feed;
 pub(crate) mod files;
 pub(crate) mod inventory;
+pub(crate) mod limits;
 pub(crate) mod migrations;
 pub(crate) mod repository;

@@ -42,8 +42,9 @@ struct Arguments {
     #[arg(long, value_name = "PROGRAM", value_parser = existing_path)]
     baseline: Option<PathBuf>,
     /// The scenes. A deployed shop, with every server 1 ms away and 256 buyers over HTTP: shop-hot (orders of one
-    /// article), shop-mixed (of that and a cold one), shop-paid (with their payments), shop-cold (of one of 10,000
-    /// articles), shop-far (the database is 5 ms away), shop-alone (the round trips of one buyer).
+    /// article), shop-mixed (of that and a cold one), shop-paid (with their payments), shop-limited (with a limit
+    /// for each customer), shop-cold (of one of 10,000 articles), shop-far (the database is 5 ms away), shop-alone (the
+    /// round trips of one buyer).
     ///
     /// On the loopback: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-4 (one record, four
     /// instances), alone (one client), burst (redlock and resident), burst-behind (the same, written back afterwards),

@@ -135,7 +135,10 @@ impl Client {
             self.record.error.get_or_insert_with(|| body.into_owned());
             return Ok(None);
         }
-        self.record.done += u64::from(matches!(asks, Asks::Orders | Asks::PaidOrders));
+        self.record.done += u64::from(matches!(
+            asks,
+            Asks::Orders | Asks::PaidOrders | Asks::LimitedOrders
+        ));
         let latency = sent.elapsed();
         Ok(Some(Answered { sent, latency }))
     }

@@ -28,9 +28,13 @@ pub(super) fn payment(id: &RequestId) -> String {
 }
 
 fn whole_order(orders: &Orders, id: &RequestId) -> String {
-    let line = |variant| format!(r#"{{"sku":"SKU-{variant}","quantity":1}}"#);
+    let (customer, limit) = match orders.scene.asks {
+        Asks::LimitedOrders => (format!(r#","customer":"{id}""#), r#","limit":2"#),
+        _ => (String::new(), ""),
+    };
+    let line = |variant| format!(r#"{{"sku":"SKU-{variant}","quantity":1{limit}}}"#);
     let lines = Vec::from_iter(orders.choose().map(line)).join(",");
-    let body = format!(r#"{{"request_id":"{id}","lines":[{lines}]}}"#);
+    let body = format!(r#"{{"request_id":"{id}"{customer},"lines":[{lines}]}}"#);
     post(&format!("orders/{id}/lock"), &body)
 }
 

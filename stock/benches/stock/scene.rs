@@ -70,6 +70,8 @@ pub(crate) enum Asks {
     Orders,
     /// The same, and then the payment of each order in a second request.
     PaidOrders,
+    /// Units for a new customer in each order, with a limit.
+    LimitedOrders,
     /// Units of a record that has none.
     SoldOut,
     /// The record, which the cache has.
@@ -196,6 +198,11 @@ impl Scene {
         asks: Asks::PaidOrders,
         ..Self::SHOP_HOT
     };
+    /// Each order of the one article has a customer and a limit.
+    pub(crate) const SHOP_LIMITED: Self = Self {
+        asks: Asks::LimitedOrders,
+        ..Self::SHOP_HOT
+    };
     /// Each order has one of 10,000 articles.
     pub(crate) const SHOP_COLD: Self = Self {
         records: 10_000,
@@ -214,10 +221,11 @@ impl Scene {
     };
 
     /// Every scene, with its name on the command line.
-    pub(crate) const ALL: [(&str, Self); 22] = [
+    pub(crate) const ALL: [(&str, Self); 23] = [
         ("shop-hot", Self::SHOP_HOT),
         ("shop-mixed", Self::SHOP_MIXED),
         ("shop-paid", Self::SHOP_PAID),
+        ("shop-limited", Self::SHOP_LIMITED),
         ("shop-cold", Self::SHOP_COLD),
         ("shop-far", Self::SHOP_FAR),
         ("shop-alone", Self::SHOP_ALONE),
@@ -258,6 +266,10 @@ impl Scene {
 
     /// Whether this contender takes part in the scene.
     pub(super) fn has(self, contender: Contender) -> bool {
+        // The program to compare with may not know limits.
+        if self.asks == Asks::LimitedOrders {
+            return [Contender::Redlock, Contender::RowLock].contains(&contender);
+        }
         if self.distance.is_some() {
             let contenders = [Contender::Redlock, Contender::Baseline, Contender::RowLock];
             return contenders.contains(&contender);
@@ -310,6 +322,7 @@ impl fmt::Display for Scene {
         match self.asks {
             Asks::Orders => {}
             Asks::PaidOrders => f.write_str(", with payments")?,
+            Asks::LimitedOrders => f.write_str(", with a limit for each customer")?,
             Asks::SoldOut => f.write_str(", sold out")?,
             Asks::Reads => f.write_str(", reads")?,
         }

@@ -93,12 +93,31 @@ impl Hold {
     /// not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
-        let (id, ended_at) = (self.id?, self.ends_at()?);
+        Self::expire_together(std::slice::from_ref(self))
+    }
+
+    /// Like [`expire`](Self::expire), for several holds: all or nothing.
+    pub(crate) fn expire_together(holds: &[Self]) -> Option<Request> {
+        let first = holds.first()?;
+        let (id, ended_at) = (first.id?, first.ends_at()?);
+        // Older versions unlock each hold under an id with its units.
+        let request_id = match holds.len() {
+            1 => RequestId::of_expiry(id, ended_at, first.held.locked),
+            count => RequestId::of_expiry(id, ended_at, format_args!("x{count}")),
+        };
+        let changes = holds.iter().map(Self::expiry_change);
+        Some(Request::with_id(
+            request_id,
+            changes.collect::<Option<_>>()?,
+        ))
+    }
+
+    fn expiry_change(&self) -> Option<Change> {
         let quantity = Quantity::new(self.held.locked).ok()?;
         let mut change =
             Change::new(self.key, Operation::Unlock, quantity).order(self.order_id.clone());
-        change.ended_at = Some(ended_at);
-        Some(Request::one(change).id(RequestId::of_expiry(id, ended_at, self.held.locked)))
+        change.ended_at = Some(self.ends_at()?);
+        Some(change)
     }
 
     /// The hold after a change. `hold` is `None` if the order had none.

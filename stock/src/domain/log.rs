@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use crate::domain::hold::Held;
+use crate::domain::hold_row::LostLine;
 use crate::domain::levels::StockLevels;
 use crate::domain::note::Note;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -71,19 +72,24 @@ impl LogEntry {
 pub(crate) struct Entry {
     pub(crate) change: LogEntry,
     pub(crate) note: Note,
+    /// Only in the first entry of the lock of a whole order: what the order had lost then.
+    pub(crate) lost_lines: Vec<LostLine>,
 }
 
 impl Entry {
-    /// Whether this entry was written for a change that asked for the same.
-    pub(crate) fn is_of(&self, change: &Change) -> bool {
-        self.change.is_of(change) && self.note == change.note().unwrap_or_default()
+    /// Whether this entry was written for a change that asked for the same, in a request with this fingerprint.
+    pub(crate) fn is_of(&self, change: &Change, fingerprint: Option<&str>) -> bool {
+        self.change.is_of(change) && self.note == change.note_in(fingerprint)
     }
 }
 
 impl From<LogEntry> for Entry {
     fn from(change: LogEntry) -> Self {
-        let note = Note::default();
-        Self { change, note }
+        Self {
+            change,
+            note: Note::default(),
+            lost_lines: Vec::new(),
+        }
     }
 }
 

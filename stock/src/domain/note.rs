@@ -28,6 +28,11 @@ impl Reason {
         Self("removed".into())
     }
 
+    /// The reason of a return that names none.
+    pub(crate) fn returned() -> Self {
+        Self("returned".into())
+    }
+
     /// A reason from the database.
     pub(crate) fn stored(text: String) -> Self {
         Self(text.into())

@@ -1,4 +1,4 @@
-//! Requests for whole orders: lock its lines, or move everything that it holds.
+//! Requests for whole orders: lock its lines, or move what it holds.
 //!
 //! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) carries them out. They are turned
 //! into the seven operations while the rows are locked, and the log has those.
@@ -6,8 +6,8 @@
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{
-    Change, ExpiresIn, Intent, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId, Request,
-    RequestId, Step, WholeOrder,
+    Change, Customer, ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId,
+    Portion, Request, RequestId, Step, WholeOrder,
 };
 
 /// A request for a whole order: all or nothing, for at most [`MAX_ORDER_RECORDS`] records.
@@ -25,6 +25,10 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
+    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock or an extension.
+    pub lines: Option<Vec<OrderLine>>,
+    /// Only for a lock: 1 to 64 visible ASCII characters. The first lock of an order fixes its customer, or none.
+    pub customer: Option<String>,
 }
 
 /// What happens to an order.
@@ -39,7 +43,7 @@ pub enum Verb {
         expires_in: Option<ExpiresIn>,
     },
     /// The order was paid: reserves all its locked units. Refused if a hold has expired since the latest
-    /// [`Lock`](Self::Lock).
+    /// [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks expired units again and pays them.
     Reserve,
     /// The order was cancelled before it was paid: unlocks all its locked units.
     Unlock,
@@ -49,20 +53,25 @@ pub enum Verb {
     Deduct,
     /// Sets when all its locked units expire, counted from now. Refused like [`Reserve`](Self::Reserve).
     Extend(ExpiresIn),
+    /// Shipped units came back, and are available again. Needs [`lines`](OrderRequest::lines).
+    Return,
 }
 
-/// Units of a variant that an order locks in one warehouse.
+/// Units of a variant that an order locks in one warehouse, or moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderLine {
     /// The variant.
     pub variant_id: Id,
-    /// 1 to [`MAX_WAREHOUSES`] warehouses. The first one that has the whole quantity gets the hold.
+    /// 1 to [`MAX_WAREHOUSES`] warehouses. The first one that has the whole quantity gets the hold. A line that moves
+    /// units may have none: it then takes from all holds of the variant, the lowest warehouse first.
     pub warehouse_ids: Vec<Id>,
     /// The number of units.
     pub quantity: Quantity,
     /// A warehouse is passed over if fewer units would stay available there.
     pub keep: Option<Quantity>,
+    /// A lock is refused if the customer would then have more units of the product. Other verbs ignore it.
+    pub limit: Option<Quantity>,
 }
 
 impl OrderLine {
@@ -74,6 +83,7 @@ impl OrderLine {
             warehouse_ids: vec![key.warehouse_id],
             quantity,
             keep: None,
+            limit: None,
         }
     }
 
@@ -93,21 +103,26 @@ impl OrderLine {
 
     /// The lock of this line, without its order.
     pub(crate) fn change(&self) -> Result<Change, InvalidRequest> {
-        let count = self.warehouse_ids.len();
-        let intent = match count {
-            1 => Intent::Plain,
-            2..=MAX_WAREHOUSES => Intent::FirstOf(self.warehouse_ids.as_slice().into()),
-            _ => return Err(InvalidRequest::Warehouses { count }),
-        };
-        let key = StockKey {
-            variant_id: self.variant_id,
-            warehouse_id: self.warehouse_ids[0],
-        };
-        let mut change = Change::new(key, Operation::Lock, self.quantity);
+        let mut change = Change::lock_in(self.variant_id, &self.warehouse_ids, self.quantity)?;
         change.keep = self.keep;
-        change.intent = intent;
+        change.limit = self.limit;
         change.check()?;
         Ok(change)
+    }
+
+    /// The units that this line moves.
+    fn portion(&self) -> Result<Portion, InvalidRequest> {
+        let count = self.warehouse_ids.len();
+        if count > MAX_WAREHOUSES {
+            return Err(InvalidRequest::Warehouses { count });
+        }
+        self.quantity.for_operation(Operation::Lock)?;
+        Ok(Portion {
+            variant_id: self.variant_id,
+            warehouse_ids: self.warehouse_ids.clone(),
+            quantity: self.quantity,
+            keep: self.keep,
+        })
     }
 }
 
@@ -121,6 +136,8 @@ impl OrderRequest {
             verb,
             reason: None,
             reference: None,
+            lines: None,
+            customer: None,
         }
     }
 
@@ -133,8 +150,9 @@ impl OrderRequest {
 
     /// The record of each line, in its first warehouse.
     pub(crate) fn line_keys(&self) -> Vec<StockKey> {
-        let Verb::Lock { lines, .. } = &self.verb else {
-            return Vec::new();
+        let lines = match &self.verb {
+            Verb::Lock { lines, .. } => lines,
+            _ => self.lines.as_deref().unwrap_or_default(),
         };
         let key = |line: &OrderLine| StockKey {
             variant_id: line.variant_id,
@@ -145,27 +163,52 @@ impl OrderRequest {
 
     /// The request for a repository. It names the records of lines, but not yet those of holds.
     pub(crate) fn request(&self) -> Result<Request, InvalidRequest> {
-        let step = |operation, expires_in| Step {
-            operation,
-            expires_in,
-            reason: self.reason.clone(),
-            reference: self.reference.clone(),
+        let customer = self.customer.as_deref().map(Customer::new).transpose()?;
+        let changes = match &self.verb {
+            Verb::Lock { lines, expires_in } => self.locks(lines, *expires_in)?,
+            _ if customer.is_some() => return Err(InvalidRequest::CustomerWithoutLock),
+            _ => Vec::new(),
         };
-        let (changes, step) = match &self.verb {
-            Verb::Lock { lines, expires_in } => (self.locks(lines, *expires_in)?, None),
-            Verb::Reserve => (Vec::new(), Some(step(Operation::Reserve, None))),
-            Verb::Unlock => (Vec::new(), Some(step(Operation::Unlock, None))),
-            Verb::Release => (Vec::new(), Some(step(Operation::Release, None))),
-            Verb::Deduct => (Vec::new(), Some(step(Operation::Deduct, None))),
-            Verb::Extend(time) => (Vec::new(), Some(step(Operation::Lock, Some(*time)))),
-        };
-        let mut request = Request::batch(changes).id(self.request_id.clone());
+        let mut request = Request::with_id(self.request_id.clone(), changes);
         request.order = Some(Box::new(WholeOrder {
             order_id: self.order_id.clone(),
-            step,
+            step: self.step(),
+            lines: self.portions()?,
+            customer,
             keys: Vec::new(),
         }));
         Ok(request)
+    }
+
+    fn step(&self) -> Option<Step> {
+        let (operation, expires_in) = match self.verb {
+            Verb::Lock { .. } => return None,
+            Verb::Reserve => (Operation::Reserve, None),
+            Verb::Unlock => (Operation::Unlock, None),
+            Verb::Release => (Operation::Release, None),
+            Verb::Deduct => (Operation::Deduct, None),
+            Verb::Extend(time) => (Operation::Lock, Some(time)),
+            Verb::Return => (Operation::Add, None),
+        };
+        let default_reason = || (self.verb == Verb::Return).then(Reason::returned);
+        Some(Step {
+            operation,
+            expires_in,
+            reason: self.reason.clone().or_else(default_reason),
+            reference: self.reference.clone(),
+        })
+    }
+
+    fn portions(&self) -> Result<Vec<Portion>, InvalidRequest> {
+        match (&self.verb, &self.lines) {
+            (Verb::Return, None) => Err(InvalidRequest::Lines { count: 0 }),
+            (_, None) => Ok(Vec::new()),
+            (Verb::Lock { .. } | Verb::Extend(_), Some(_)) => Err(InvalidRequest::LinesWithoutMove),
+            (_, Some(lines)) => {
+                check_count(lines)?;
+                lines.iter().map(OrderLine::portion).collect()
+            }
+        }
     }
 
     fn locks(
@@ -173,8 +216,9 @@ impl OrderRequest {
         lines: &[OrderLine],
         expires_in: Option<ExpiresIn>,
     ) -> Result<Vec<Change>, InvalidRequest> {
-        if !(1..=MAX_ORDER_RECORDS).contains(&lines.len()) {
-            return Err(InvalidRequest::Lines { count: lines.len() });
+        check_count(lines)?;
+        if self.customer.is_none() && lines.iter().any(|line| line.limit.is_some()) {
+            return Err(InvalidRequest::NoCustomer);
         }
         let lock = |line: &OrderLine| {
             Ok(Change {
@@ -186,5 +230,12 @@ impl OrderRequest {
             })
         };
         lines.iter().map(lock).collect()
+    }
+}
+
+fn check_count(lines: &[OrderLine]) -> Result<(), InvalidRequest> {
+    match lines.len() {
+        1..=MAX_ORDER_RECORDS => Ok(()),
+        count => Err(InvalidRequest::Lines { count }),
     }
 }

@@ -3,7 +3,7 @@
 use crate::domain::code::Code;
 use crate::domain::held::Held;
 use crate::domain::levels::LevelsError;
-use crate::domain::operation::Operation;
+use crate::domain::operation::{Id, Operation};
 use crate::domain::request::OrderId;
 
 /// Why a change is refused. Nothing has changed, and the same change may be possible later.
@@ -54,9 +54,50 @@ pub enum Refusal {
         "{quantity} units asked for, but no warehouse of `warehouse_ids` can give more than {most}"
     )]
     NoWarehouse { quantity: u64, most: u64 },
+    /// [`Inventory`](crate::Inventory) reports it as [`ErrorKind::LimitExceeded`](crate::ErrorKind::LimitExceeded).
+    #[error(
+        "the customer would have {units} units of product {product_id}, and the limit is {limit}"
+    )]
+    #[non_exhaustive]
+    LimitExceeded {
+        product_id: Id,
+        limit: u64,
+        units: u64,
+    },
+    #[error("{quantity} units asked for, order {order_id} has {returnable} that can be returned")]
+    #[non_exhaustive]
+    ReturnExceeded {
+        order_id: OrderId,
+        returnable: u64,
+        quantity: u64,
+    },
+    #[error(
+        "an older version has changed order {order_id}, so it is unknown how many units can be returned: \
+         book them with `add`"
+    )]
+    #[non_exhaustive]
+    ShippedUnknown { order_id: OrderId },
+    #[error(
+        "order {order_id} has too few locked units. An older version has changed it, so it is unknown how many \
+         it has lost: read the order, and lock what it lacks"
+    )]
+    #[non_exhaustive]
+    LostUnknown { order_id: OrderId },
 }
 
 impl Refusal {
+    /// The order whose holds lack the units, if that is the cause.
+    pub(crate) fn order_id(&self) -> Option<&OrderId> {
+        match self {
+            Self::HoldNotFound { order_id }
+            | Self::HoldExceeded { order_id, .. }
+            | Self::HoldExpired { order_id }
+            | Self::ReturnExceeded { order_id, .. }
+            | Self::LostUnknown { order_id } => Some(order_id),
+            _ => None,
+        }
+    }
+
     /// The code of this error.
     #[must_use]
     pub fn code(&self) -> Code {
@@ -66,10 +107,14 @@ impl Refusal {
                 level: "reserved", ..
             } => Code::InsufficientReserved,
             Self::IsHeld { .. } => Code::InsufficientLocked,
-            Self::Kept { .. } | Self::NoWarehouse { .. } => Code::InsufficientStock,
+            Self::Kept { .. } | Self::NoWarehouse { .. } | Self::LimitExceeded { .. } => {
+                Code::InsufficientStock
+            }
             Self::HoldNotFound { .. } => Code::HoldNotFound,
-            Self::HoldExceeded { .. } => Code::HoldExceeded,
-            Self::HoldExpired { .. } => Code::HoldExpired,
+            Self::HoldExceeded { .. }
+            | Self::ReturnExceeded { .. }
+            | Self::ShippedUnknown { .. } => Code::HoldExceeded,
+            Self::HoldExpired { .. } | Self::LostUnknown { .. } => Code::HoldExpired,
             Self::HoldChanged { .. } => Code::HoldChanged,
             Self::VersionConflict { .. } | Self::StockConflict { .. } => Code::VersionConflict,
         }

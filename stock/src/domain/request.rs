@@ -9,11 +9,12 @@ use crate::domain::operation::StockKey;
 
 pub use self::change::Change;
 pub(crate) use self::change::Intent;
+pub(crate) use self::ids::Customer;
 pub use self::ids::{ExpiresIn, OrderId, RequestId};
 pub use self::invalid::{
     InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS, MAX_WAREHOUSES,
 };
-pub(crate) use self::whole_order::{Step, WholeOrder};
+pub(crate) use self::whole_order::{Portion, Step, WholeOrder};
 
 /// One change or several, all or nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,6 +117,21 @@ impl Request {
     /// What the request does with each hold of a whole order. Such a request has no changes of its own.
     pub(crate) fn step(&self) -> Option<&Step> {
         self.order.as_ref()?.step.as_ref()
+    }
+
+    /// The lines of its step. Without any, the step moves all that the order holds.
+    pub(crate) fn lines(&self) -> &[Portion] {
+        self.order.as_ref().map_or(&[], |order| &order.lines)
+    }
+
+    /// The customer that the request names.
+    pub(crate) fn customer(&self) -> Option<&Customer> {
+        self.order.as_ref()?.customer.as_ref()
+    }
+
+    /// A digest of what the request asks for and its log entries do not show. `None` if they show everything.
+    pub(crate) fn fingerprint(&self) -> Option<String> {
+        self.order.as_ref()?.fingerprint(&self.changes)
     }
 }
 

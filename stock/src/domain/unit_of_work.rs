@@ -5,23 +5,31 @@
 //! databases nor locks.
 
 mod changed;
+mod done;
 mod draft;
 mod frozen;
+mod limits;
+mod lines;
+mod losses;
 mod rejection;
+mod state;
 mod whole_order;
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
-use self::draft::{Draft, HoldSlot, RowSlot, State};
+use self::draft::{Draft, Edits};
+use self::state::{HoldSlot, RowSlot, State};
+use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Hold, Refusal};
+use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
-use crate::domain::request::{Change, Request, RequestId};
+use crate::domain::request::{Change, Request, RequestId, WholeOrder};
 
 pub use self::changed::Changed;
+pub(crate) use self::done::Done;
 pub use self::frozen::Writes;
 pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
@@ -60,10 +68,18 @@ impl UnitOfWork {
 
     /// Adds a hold as it was read.
     pub fn put_hold(&mut self, hold: Hold) {
+        self.put_hold_row(hold.into());
+    }
+
+    pub(crate) fn put_hold_row(&mut self, row: HoldRow) {
         self.state.put_hold(HoldSlot {
-            hold,
+            row,
             has_changed: false,
         });
+    }
+
+    pub(crate) fn put_customer_row(&mut self, row: CustomerRow) {
+        self.state.put_customer_row(row);
     }
 
     /// Sets the log entries of all requests that were applied earlier. Those of one request are together, in the order
@@ -81,39 +97,47 @@ impl UnitOfWork {
 
     /// Applies a request completely or not at all. If it was applied before, it changes nothing and gets its first
     /// response.
-    pub(crate) fn decide(&mut self, request: &Request) -> Result<Answer, Rejected> {
+    pub(crate) fn decide(&mut self, request: &Request) -> Result<Done, Rejected> {
         let request_id = request.request_id.clone();
-        if let Some(entries) = self.known.get(&request_id) {
-            return Ok(Answer {
-                records: self.first_records(request, &self.entries[entries.clone()])?,
+        let known = self.known.get(&request_id).cloned();
+        let replayed = known.is_some();
+        let (entries, records) = match known {
+            Some(entries) => {
+                let records = self.first_records(request, &self.entries[entries.clone()])?;
+                (entries, records)
+            }
+            None => {
+                let applied = self.edits_of(request)?.merge_into(&mut self.state);
+                let records = applied.iter().map(|applied| applied.record).collect();
+                let entries = self.entries.len()..self.entries.len() + applied.len();
+                self.entries.extend(applied.into_iter().map(|it| it.entry));
+                self.known.insert(request_id.clone(), entries.clone());
+                (entries, records)
+            }
+        };
+        let first = self.entries[entries].first();
+        Ok(Done {
+            lost_lines: first.map(|it| it.lost_lines.clone()).unwrap_or_default(),
+            answer: Answer {
                 request_id,
-                replayed: true,
-            });
-        }
-        let changes = self.changes_of(request)?;
-        for (line, change) in changes.iter().enumerate() {
+                records,
+                replayed,
+            },
+        })
+    }
+
+    /// What a new request changes.
+    fn edits_of(&self, request: &Request) -> Result<Edits, Rejected> {
+        for (line, change) in request.changes.iter().enumerate() {
             self.check_expected(change)
                 .map_err(|rejection| rejection.at(line))?;
         }
-        let mut draft = Draft::default();
-        for (line, change) in changes.iter().enumerate() {
-            draft
-                .apply(&self.state, request, change)
-                .map_err(|rejection| rejection.at(line))?;
+        let mut draft = Draft::new(&self.state, request);
+        match &request.order {
+            Some(order) => change_order(&mut draft, order)?,
+            None => apply_all(&mut draft, &request.changes)?,
         }
-        if let Some(order) = request.order.as_ref().filter(|order| order.step.is_none()) {
-            draft.renew_order(&self.state, request, order)?;
-        }
-        let (entries, records) = draft.merge_into(&mut self.state);
-        let first = self.entries.len();
-        self.entries.extend(entries);
-        self.known
-            .insert(request_id.clone(), first..self.entries.len());
-        Ok(Answer {
-            request_id,
-            records,
-            replayed: false,
-        })
+        Ok(draft.edits)
     }
 
     /// The present state of those of these records that exist and are not resident.
@@ -122,17 +146,6 @@ impl UnitOfWork {
         rows.filter(|slot| slot.now.resident_epoch.is_none())
             .map(|slot| slot.now.record)
             .collect()
-    }
-
-    /// The changes of a request: its own, or those that move what its order holds now.
-    fn changes_of<'a>(&self, request: &'a Request) -> Result<Cow<'a, [Change]>, Rejection> {
-        let Some((order, step)) = request.order.as_ref().zip(request.step()) else {
-            return Ok(Cow::Borrowed(&request.changes));
-        };
-        let holds: Vec<_> = self.state.holds_of(&order.order_id).collect();
-        let changes = step.changes(&order.order_id, &holds)?;
-        order.require_locked(&request.keys(), changes.iter().map(|change| change.key))?;
-        Ok(Cow::Owned(changes))
     }
 
     /// Returns everything that must be written, sorted by record.
@@ -151,13 +164,16 @@ impl UnitOfWork {
             .state
             .holds
             .into_values()
-            .filter_map(|slot| slot.has_changed.then_some(slot.hold))
+            .filter_map(|slot| slot.has_changed.then_some(slot.row))
             .collect();
-        holds.sort_unstable_by(|a, b| (a.key, &a.order_id).cmp(&(b.key, &b.order_id)));
+        holds.sort_unstable_by(|a, b| {
+            (a.hold.key, &a.hold.order_id).cmp(&(b.hold.key, &b.hold.order_id))
+        });
         Changeset {
             rows,
             entries,
             holds,
+            customer_rows: self.state.new_customer_rows,
         }
     }
 
@@ -209,16 +225,62 @@ impl UnitOfWork {
     }
 }
 
+fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), Rejected> {
+    for (line, change) in changes.iter().enumerate() {
+        draft
+            .apply(line, change)
+            .map_err(|rejection| rejection.at(line))?;
+    }
+    Ok(())
+}
+
+/// Locks the lines of an order, moves some of its units, or moves all that it holds now.
+fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
+    let request = draft.request;
+    let customer = draft.customer_of(order)?;
+    match &order.step {
+        None => {
+            apply_all(draft, &request.changes)?;
+            let lost_lines = draft.lost_lines(order);
+            if let Some(first) = draft.edits.applied.first_mut() {
+                first.entry.lost_lines = lost_lines;
+            }
+            draft.renew_order(order)?;
+        }
+        Some(step) if order.lines.is_empty() => {
+            let changes = step.changes(&order.order_id, &draft.holds_of(&order.order_id))?;
+            order.require_locked(&request.keys(), changes.iter().map(|change| change.key))?;
+            apply_all(draft, &changes)?;
+        }
+        Some(step) => draft.move_lines(order, step)?,
+    }
+    match customer {
+        Some(customer) => draft.check_limits(&order.order_id, &customer),
+        None => Ok(()),
+    }
+}
+
 /// Whether the request asks for the same as the one that wrote these entries.
 fn is_retry(request: &Request, entries: &[Entry]) -> bool {
-    if let Some((order, step)) = request.order.as_ref().zip(request.step()) {
-        return entries.iter().all(|entry| {
+    let fingerprint = request.fingerprint();
+    let Some((order, step)) = request.order.as_ref().zip(request.step()) else {
+        let mut both = entries.iter().zip(&request.changes);
+        return entries.len() == request.changes.len()
+            && both.all(|(entry, change)| entry.is_of(change, fingerprint.as_deref()));
+    };
+    entries.iter().all(|entry| match &fingerprint {
+        // That of a step has everything.
+        Some(fingerprint) => {
+            (entry.note.asked.as_ref()).is_some_and(|it| it.ends_with(fingerprint))
+        }
+        None => {
             let logged = &entry.change;
-            entry.is_of(&step.change(&order.order_id, logged.key, logged.quantity))
-        });
-    }
-    let mut both = entries.iter().zip(&request.changes);
-    entries.len() == request.changes.len() && both.all(|(entry, change)| entry.is_of(change))
+            entry.is_of(
+                &step.change(&order.order_id, logged.key, logged.quantity),
+                None,
+            )
+        }
+    })
 }
 
 /// Everything that one transaction must write.
@@ -229,7 +291,9 @@ pub(crate) struct Changeset {
     /// One entry for each change, sorted by record and version.
     pub(crate) entries: Vec<Entry>,
     /// Changed and new holds.
-    pub(crate) holds: Vec<Hold>,
+    pub(crate) holds: Vec<HoldRow>,
+    /// The customers that orders have got, and the checks of their limits.
+    pub(crate) customer_rows: Vec<CustomerRow>,
 }
 
 /// The answer to a request.

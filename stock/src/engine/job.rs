@@ -85,7 +85,8 @@ impl Job {
 
     /// How many changes the job adds to a transaction. Those of a whole order are not known yet.
     pub(crate) fn size(&self) -> usize {
-        self.request.changes.len().max(self.keys.len())
+        let lines = self.request.changes.len() + self.request.lines().len();
+        lines.max(self.keys.len())
     }
 
     /// The record whose lease must be valid and current if the job is to commit under it.

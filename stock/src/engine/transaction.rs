@@ -185,7 +185,10 @@ impl Batch<'_, '_> {
             work.raise_fence(fence.key, fence.token + 1);
         }
         for hold in locked.holds {
-            work.put_hold(hold);
+            work.put_hold_row(hold);
+        }
+        for row in locked.customer_rows {
+            work.put_customer_row(row);
         }
         work.put_logged(locked.logged);
         let verdicts = self.jobs().map(|job| {

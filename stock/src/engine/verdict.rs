@@ -6,11 +6,11 @@ use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::OrderId;
-use crate::domain::unit_of_work::{Answer, Rejected, Rejection};
+use crate::domain::unit_of_work::{Done, Rejected, Rejection};
 use crate::store::conflict::Cause;
 
 /// The records after a job, or why it was not done.
-pub(crate) type Verdict = Result<Answer, Failure>;
+pub(crate) type Verdict = Result<Done, Failure>;
 
 /// Why a job was not done. Other crates cannot name this type, so it may grow. They see a [`RepositoryError`].
 #[derive(Debug, Clone)]

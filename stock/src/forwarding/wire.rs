@@ -9,21 +9,22 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::request::WireRequest;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
+use crate::domain::hold_row::LostLine;
 use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::request::RequestId;
-use crate::domain::unit_of_work::{Answer, Rejection};
+use crate::domain::unit_of_work::{Answer, Done, Rejection};
 use crate::engine::{Failure, Verdict};
 
 /// How all paths between instances begin. They need no token of the service.
 pub(crate) const PREFIX: &str = "/internal/";
 
 /// Asks who answers. The body is a challenge.
-pub(crate) const HELLO: &str = "/internal/v1/hello";
+pub(crate) const HELLO: &str = "/internal/v2/hello";
 
 /// Takes a list of copies.
-pub(crate) const JOBS: &str = "/internal/v1/jobs";
+pub(crate) const JOBS: &str = "/internal/v2/jobs";
 
 /// The most bytes of a message. The largest one that a sender makes has about half as many.
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
@@ -50,6 +51,8 @@ pub(super) enum Reply {
     Done {
         records: Vec<Record>,
         replayed: bool,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        lost: Vec<(Key, Option<u64>)>,
     },
     Short {
         key: Key,
@@ -65,7 +68,7 @@ pub(super) enum Reply {
     Unknown,
 }
 
-/// The refusals that the buyers of a sold-out article get.
+/// The refusals that many buyers of a hot article get.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Shortage {
     Stock {
@@ -81,6 +84,11 @@ pub(super) enum Shortage {
         quantity: u64,
         most: u64,
     },
+    Limit {
+        product: u64,
+        limit: u64,
+        units: u64,
+    },
 }
 
 /// Number, product, key, the available, locked and reserved units, and the version.
@@ -89,7 +97,11 @@ pub(super) type Record = (u64, u64, Key, [u64; 3], u64);
 impl From<Verdict> for Reply {
     fn from(verdict: Verdict) -> Self {
         match verdict {
-            Ok(answer) => Self::Done {
+            Ok(Done { answer, lost_lines }) => Self::Done {
+                lost: lost_lines
+                    .iter()
+                    .map(|it| (of_key(it.key), it.quantity))
+                    .collect(),
                 records: answer.records.iter().map(of_record).collect(),
                 replayed: answer.replayed,
             },
@@ -119,10 +131,17 @@ impl Reply {
         let parsed =
             |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();
         match self {
-            Self::Done { records, replayed } => Some(Ok(Answer {
-                request_id: request_id.clone(),
-                records: parsed(records)?,
+            Self::Done {
+                records,
                 replayed,
+                lost,
+            } => Some(Ok(Done {
+                answer: Answer {
+                    request_id: request_id.clone(),
+                    records: parsed(records)?,
+                    replayed,
+                },
+                lost_lines: lost.into_iter().map(lost_line).collect::<Option<_>>()?,
             })),
             Self::Short {
                 key: refused,
@@ -130,7 +149,7 @@ impl Reply {
                 line,
                 records,
             } => Some(Err(Failure::Refused {
-                rejection: Rejection::refused(key(refused)?, shortage.refusal()),
+                rejection: Rejection::refused(key(refused)?, shortage.refusal()?),
                 line,
                 records: parsed(records)?,
             })),
@@ -159,12 +178,21 @@ impl Shortage {
                 keep,
             }),
             Refusal::NoWarehouse { quantity, most } => Some(Self::NoWarehouse { quantity, most }),
+            Refusal::LimitExceeded {
+                product_id,
+                limit,
+                units,
+            } => Some(Self::Limit {
+                product: product_id.get(),
+                limit,
+                units,
+            }),
             _ => None,
         }
     }
 
-    fn refusal(self) -> Refusal {
-        match self {
+    fn refusal(self) -> Option<Refusal> {
+        Some(match self {
             Self::Stock {
                 available,
                 quantity,
@@ -183,7 +211,16 @@ impl Shortage {
                 keep,
             },
             Self::NoWarehouse { quantity, most } => Refusal::NoWarehouse { quantity, most },
-        }
+            Self::Limit {
+                product,
+                limit,
+                units,
+            } => Refusal::LimitExceeded {
+                product_id: Id::new(product).ok()?,
+                limit,
+                units,
+            },
+        })
     }
 }
 
@@ -193,6 +230,13 @@ pub(super) fn of_key(key: StockKey) -> Key {
 
 pub(super) fn key([variant, warehouse]: Key) -> Option<StockKey> {
     StockKey::new(variant, warehouse).ok()
+}
+
+fn lost_line((of, quantity): (Key, Option<u64>)) -> Option<LostLine> {
+    Some(LostLine {
+        key: key(of)?,
+        quantity,
+    })
 }
 
 fn of_record(record: &StockRecord) -> Record {

@@ -4,10 +4,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::domain::code::Code;
+use crate::domain::hold::Refusal;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, InvalidId, InvalidQuantity, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::InvalidRequest;
+use crate::domain::request::{InvalidRequest, OrderId};
 use crate::domain::sku::{InvalidSku, Sku};
 use crate::domain::unit_of_work::Rejection;
 use crate::engine::Failure;
@@ -21,6 +22,8 @@ use crate::store::StoreError;
 pub struct Error {
     kind: Box<ErrorKind>,
     line: Option<usize>,
+    /// What has become of the order that lacks the units.
+    history: Option<Box<str>>,
 }
 
 /// The cause of an [`Error`].
@@ -51,6 +54,17 @@ pub enum ErrorKind {
         record.key, record.product_id, record.levels.stock()
     )]
     AlreadyExists { record: StockRecord },
+    /// The [limit](super::Line::limit) of a customer. Its code is `insufficient_stock`, and `limit_exceeded` over HTTP.
+    #[error(
+        "the customer would have {units} units of product {product_id}, and the limit is {limit}"
+    )]
+    #[non_exhaustive]
+    LimitExceeded {
+        key: StockKey,
+        product_id: Id,
+        limit: u64,
+        units: u64,
+    },
     /// Only from [`open`](super::InventoryBuilder::open).
     #[error(transparent)]
     Open(Arc<dyn std::error::Error + Send + Sync>),
@@ -67,6 +81,7 @@ impl Error {
             }
             ErrorKind::UnknownSku { .. } => Code::NotFound,
             ErrorKind::AlreadyBound { .. } | ErrorKind::AlreadyExists { .. } => Code::AlreadyExists,
+            ErrorKind::LimitExceeded { .. } => Code::InsufficientStock,
             ErrorKind::Open(_) => Code::NotReady,
         }
     }
@@ -92,9 +107,32 @@ impl Error {
                 | Rejection::NotFound { key }
                 | Rejection::Resident { key },
             )) => Some(*key),
+            ErrorKind::LimitExceeded { key, .. } => Some(*key),
             ErrorKind::AlreadyExists { record } => Some(record.key),
             _ => None,
         }
+    }
+
+    /// The order that lacks the units, if that is the cause.
+    pub(super) fn order_id(&self) -> Option<&OrderId> {
+        let ErrorKind::Repository(RepositoryError::Rejected(rejection)) = self.kind() else {
+            return None;
+        };
+        match rejection {
+            Rejection::Refused { reason, .. } => reason.order_id(),
+            Rejection::NothingHeld { order_id, .. } => Some(order_id),
+            _ => None,
+        }
+    }
+
+    /// What has become of that order, in words.
+    pub(crate) fn history(&self) -> Option<&str> {
+        self.history.as_deref()
+    }
+
+    pub(super) fn with_history(mut self, history: Option<String>) -> Self {
+        self.history = history.map(Into::into);
+        self
     }
 
     /// An invalid argument.
@@ -114,7 +152,23 @@ impl Error {
             Failure::Refused { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
-        let error = Self::from(failure.into_error());
+        let error = Self::from(match failure.into_error() {
+            RepositoryError::Rejected(Rejection::Refused {
+                key,
+                reason:
+                    Refusal::LimitExceeded {
+                        product_id,
+                        limit,
+                        units,
+                    },
+            }) => ErrorKind::LimitExceeded {
+                key,
+                product_id,
+                limit,
+                units,
+            },
+            error => error.into(),
+        });
         // A failure without a line concerns all lines of its record alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
@@ -132,8 +186,11 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.line {
-            Some(line) => write!(f, "line {line}: {}", self.kind),
+        if let Some(line) = self.line {
+            write!(f, "line {line}: ")?;
+        }
+        match self.history() {
+            Some(history) => write!(f, "{}; {history}", self.kind),
             None => self.kind.fmt(f),
         }
     }
@@ -150,6 +207,7 @@ impl From<ErrorKind> for Error {
         Self {
             kind: Box::new(kind),
             line: None,
+            history: None,
         }
     }
 }

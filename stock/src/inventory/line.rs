@@ -5,9 +5,12 @@ use super::error::Error;
 use super::name::RecordName;
 use crate::domain::operation::{Id, Quantity, StockKey};
 use crate::domain::order::OrderLine;
-use crate::domain::request::RequestId;
+use crate::domain::request::{InvalidRequest, MAX_ORDER_RECORDS, RequestId};
 
-/// Units that an order locks. The call that takes the line checks it.
+/// Units that an order locks or moves. The call that takes the line checks it.
+///
+/// Without a warehouse, a line locks in warehouse 0, and moves the order's units of its variant in any warehouse, the
+/// lowest first.
 ///
 /// ```
 /// use stock::Line;
@@ -22,6 +25,7 @@ pub struct Line {
     quantity: u64,
     warehouse_ids: Option<Vec<u64>>,
     keep: Option<u64>,
+    limit: Option<u64>,
 }
 
 impl Line {
@@ -32,6 +36,7 @@ impl Line {
             quantity,
             warehouse_ids: None,
             keep: None,
+            limit: None,
         }
     }
 
@@ -47,12 +52,28 @@ impl Line {
         self
     }
 
+    /// Refuses the lock if the [customer](super::Call::customer) would then have more units of the record's product:
+    /// locked, paid, or shipped and not returned, over all orders. The order keeps the limit. Other verbs ignore it.
+    pub fn limit(mut self, units: u64) -> Self {
+        self.limit = Some(units);
+        self
+    }
+
+    /// Whether the caller has said where the units are.
+    pub(super) fn has_warehouse(&self) -> bool {
+        self.warehouse_ids.is_some() || self.name.has_warehouse.0
+    }
+
     /// Looks up the SKUs, and checks the lines. An error names its line.
     pub(super) async fn resolve(
         lines: &[Self],
         inventory: &Inventory,
         id: &RequestId,
     ) -> Result<Vec<OrderLine>, Error> {
+        let count = lines.len();
+        if count > MAX_ORDER_RECORDS {
+            return Err(InvalidRequest::Lines { count }.into());
+        }
         let names: Vec<_> = lines.iter().map(|line| line.name.clone()).collect();
         let keys = inventory.keys_of_request(id, &names).await?;
         let lines = lines.iter().zip(keys).enumerate();
@@ -67,6 +88,7 @@ impl Line {
             line.warehouse_ids = ids.iter().copied().map(Id::new).collect::<Result<_, _>>()?;
         }
         line.keep = self.keep.map(Quantity::new).transpose()?;
+        line.limit = self.limit.map(Quantity::new).transpose()?;
         line.change()?;
         Ok(line)
     }

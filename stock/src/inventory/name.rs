@@ -1,5 +1,7 @@
 //! How callers name a record: by SKU or by variant, and by warehouse.
 
+use std::hash::{Hash, Hasher};
+
 use crate::domain::operation::StockKey;
 use crate::domain::sku::Sku;
 
@@ -18,6 +20,23 @@ use crate::domain::sku::Sku;
 pub struct RecordName {
     pub(super) variant: VariantName,
     pub(super) warehouse_id: u64,
+    pub(super) has_warehouse: IsSet,
+}
+
+/// Whether the caller has set the warehouse. It does not change which record is named, so comparisons ignore it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct IsSet(pub(super) bool);
+
+impl PartialEq for IsSet {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for IsSet {}
+
+impl Hash for IsSet {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// A variant as the caller has named it.
@@ -33,6 +52,7 @@ impl RecordName {
         Self {
             variant: VariantName::Sku(sku.into()),
             warehouse_id: 0,
+            has_warehouse: IsSet(false),
         }
     }
 
@@ -41,12 +61,14 @@ impl RecordName {
         Self {
             variant: VariantName::Id(variant_id),
             warehouse_id: 0,
+            has_warehouse: IsSet(false),
         }
     }
 
     /// Sets the warehouse. The default is 0.
     pub fn warehouse(mut self, warehouse_id: u64) -> Self {
         self.warehouse_id = warehouse_id;
+        self.has_warehouse = IsSet(true);
         self
     }
 

@@ -1,4 +1,4 @@
-//! Whole orders: lock the lines, and then move everything that the order holds.
+//! Whole orders: lock the lines, and then move what the order holds, all of it or some lines.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use super::call::{Call, Options};
 use super::error::Error;
 use super::line::Line;
 use crate::domain::order::{OrderRequest, Verb};
-use crate::domain::request::{ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, OrderId};
-use crate::domain::unit_of_work::Answer;
+use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
+use crate::domain::unit_of_work::{Answer, Done};
 use crate::repository::{BoxFuture, run_order};
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
@@ -30,17 +30,19 @@ use crate::repository::{BoxFuture, run_order};
 /// let order = inventory.order("42");
 /// let minutes = Duration::from_secs(900);
 /// order.lock([("TEE-M", 2)]).expires_in(minutes).request_id("42-lock").await?;
-/// order.reserve().request_id("42-paid").await?;
+/// order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
 /// order.deduct().request_id("42-shipped").reference("parcel 7").await?;
-/// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 8);
+/// order.return_lines([("TEE-M", 1)]).request_id("42-returned").await?;
+/// assert_eq!(inventory.get("TEE-M").await?.levels.stock(), 9);
+/// assert_eq!(order.status().await?.unwrap().lines[0].shipped, Some(2));
 /// # Ok(())
 /// # }
 /// ```
 #[derive(Debug, Clone)]
 #[must_use]
 pub struct Order<'a> {
-    inventory: &'a Inventory,
-    id: String,
+    pub(super) inventory: &'a Inventory,
+    pub(super) id: String,
 }
 
 /// The action of [`Order::lock`]. Its answer has a record for each line.
@@ -49,13 +51,16 @@ pub struct LockOrder {
     order_id: String,
     lines: Vec<Line>,
     expires_in: Option<Duration>,
+    customer: Option<String>,
 }
 
 /// The action of the other methods of [`Order`]. Its answer has a record for each hold that was moved, sorted by key.
+/// With lines, it has one for each log entry.
 #[derive(Debug, Clone)]
 pub struct MoveOrder {
     order_id: String,
     verb: Result<Verb, InvalidRequest>,
+    lines: Option<Vec<Line>>,
 }
 
 impl Inventory {
@@ -74,9 +79,16 @@ impl Inventory {
     ///
     /// As [`apply`](Self::apply).
     pub async fn apply_order(&self, request: OrderRequest) -> Result<Answer, Error> {
+        Ok(self.run_order(request).await?.answer)
+    }
+
+    /// Like [`apply_order`](Self::apply_order), with all that is known of the result.
+    pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<Done, Error> {
         let keys = request.line_keys();
-        let verdict = run_order(self.repository(), request).await;
-        verdict.map_err(|failure| Error::of_failure(failure, &keys))
+        match run_order(self.repository(), request).await {
+            Ok(done) => Ok(done),
+            Err(failure) => Err(self.explain(Error::of_failure(failure, &keys)).await),
+        }
     }
 }
 
@@ -88,12 +100,16 @@ impl<'a> Order<'a> {
             order_id: self.id.clone(),
             lines: lines.into_iter().map(Into::into).collect(),
             expires_in: None,
+            customer: None,
         };
         Call::new(self.inventory, lock)
     }
 
     /// The order was paid: reserves all its locked units. Fails with `hold_expired` if a hold has expired, and neither
     /// the [order](Self::lock) nor that record was locked again.
+    ///
+    /// With [`lines`](Call::lines), a late payment succeeds too: it locks the units again that the order has lost, or
+    /// fails with `insufficient_stock`. It never takes more than those, so a second payment takes nothing.
     pub fn reserve(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Reserve))
     }
@@ -113,6 +129,15 @@ impl<'a> Order<'a> {
         self.call(Ok(Verb::Deduct))
     }
 
+    /// Shipped units came back: makes them available again. Fails with `hold_exceeded` beyond the units that were
+    /// shipped and not yet returned. The log has an `add`, with the reason `returned` unless another one is set.
+    pub fn return_lines(
+        &self,
+        lines: impl IntoIterator<Item = impl Into<Line>>,
+    ) -> Call<'a, MoveOrder> {
+        self.call(Ok(Verb::Return)).lines(lines)
+    }
+
     /// Sets when all its locked units expire, counted from now and rounded up to seconds. The time may be shorter than
     /// the present one. Fails like [`reserve`](Self::reserve).
     pub fn extend(&self, expires_in: Duration) -> Call<'a, MoveOrder> {
@@ -121,7 +146,14 @@ impl<'a> Order<'a> {
 
     fn call(&self, verb: Result<Verb, InvalidRequest>) -> Call<'a, MoveOrder> {
         let order_id = self.id.clone();
-        Call::new(self.inventory, MoveOrder { order_id, verb })
+        Call::new(
+            self.inventory,
+            MoveOrder {
+                order_id,
+                verb,
+                lines: None,
+            },
+        )
     }
 }
 
@@ -133,18 +165,23 @@ impl Call<'_, LockOrder> {
         self
     }
 
+    /// Names the customer, whom a [limit](Line::limit) needs: 1 to 64 visible ASCII characters. The first lock of an
+    /// order fixes its customer, or none. Later locks may leave it out.
+    pub fn customer(mut self, customer: impl Into<String>) -> Self {
+        self.action.customer = Some(customer.into());
+        self
+    }
+
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
     pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
-        let count = self.action.lines.len();
-        if count > MAX_ORDER_RECORDS {
-            return Err(InvalidRequest::Lines { count }.into());
-        }
         let options = self.options()?;
         let verb = Verb::Lock {
             expires_in: self.action.expires_in.map(whole_seconds).transpose()?,
             lines: Line::resolve(&self.action.lines, self.inventory, &options.request_id).await?,
         };
-        order_request(options, &self.action.order_id, verb)
+        let mut request = order_request(options, &self.action.order_id, verb)?;
+        request.customer.clone_from(&self.action.customer);
+        Ok(request)
     }
 }
 
@@ -158,10 +195,26 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
 }
 
 impl Call<'_, MoveOrder> {
-    /// Checks the call, and returns its request without sending it.
-    pub(crate) fn request(&self) -> Result<OrderRequest, Error> {
+    /// Moves just these units, all or nothing. By default the call moves all that the order holds. Not for an extension.
+    pub fn lines(mut self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Self {
+        self.action.lines = Some(lines.into_iter().map(Into::into).collect());
+        self
+    }
+
+    /// Checks the call and looks up its SKUs. Returns its request without sending it.
+    pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
         let verb = self.action.verb.clone()?;
-        order_request(self.options()?, &self.action.order_id, verb)
+        let mut request = order_request(self.options()?, &self.action.order_id, verb)?;
+        if let Some(lines) = &self.action.lines {
+            let mut resolved = Line::resolve(lines, self.inventory, &request.request_id).await?;
+            for (line, resolved) in lines.iter().zip(&mut resolved) {
+                if !line.has_warehouse() {
+                    resolved.warehouse_ids.clear();
+                }
+            }
+            request.lines = Some(resolved);
+        }
+        Ok(request)
     }
 }
 
@@ -170,7 +223,7 @@ impl<'a> IntoFuture for Call<'a, MoveOrder> {
     type IntoFuture = BoxFuture<'a, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { self.inventory.apply_order(self.request()?).await })
+        Box::pin(async move { self.inventory.apply_order(self.request().await?).await })
     }
 }
 

@@ -9,6 +9,7 @@ use super::Inventory;
 use super::error::Error;
 use crate::cache::Cached;
 use crate::domain::hold::Hold;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::log::{LogEntry, NotedEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::{StockRecord, StockRow};
@@ -107,6 +108,10 @@ impl Shown for NotedEntry {
 
 /// A hold has no version.
 impl Shown for Hold {
+    fn note_versions(&self, _: &Cached) {}
+}
+
+impl Shown for HoldRow {
     fn note_versions(&self, _: &Cached) {}
 }
 

@@ -40,8 +40,10 @@ impl Inventory {
                 .map_err(|error| Error::from(error).at(index))?;
             keys.push(change.key);
         }
-        let verdict = self.repository().run(Job::new(request)).await;
-        verdict.map_err(|failure| Error::of_failure(failure, &keys))
+        match self.repository().run(Job::new(request)).await {
+            Ok(done) => Ok(done.answer),
+            Err(failure) => Err(self.explain(Error::of_failure(failure, &keys)).await),
+        }
     }
 
     /// Returns the answer to the request with this id. `None` if it was not carried out yet: it may still be in flight.

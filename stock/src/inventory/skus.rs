@@ -3,7 +3,7 @@
 //! The variant of a SKU never changes, so instances need not tell each other of one. The SKU of a variant changes with a
 //! rename, which other instances see when their entry expires. Only a restored database can have other
 //! bindings. So they are dropped with the cached records by `stock cache clear`, and after five minutes. That a binding
-//! is missing is never cached.
+//! is missing is cached only for the SKUs in responses.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -34,6 +34,8 @@ pub(super) struct SkuCache {
     skus: Direction<Id, Sku>,
     /// How many renames this inventory has tried.
     renames: AtomicU64,
+    /// The variants that had no SKU. Only responses rely on this.
+    unnamed: Direction<Id, ()>,
 }
 
 impl SkuCache {
@@ -42,6 +44,7 @@ impl SkuCache {
             variants: Direction::new(),
             skus: Direction::new(),
             renames: AtomicU64::new(0),
+            unnamed: Direction::new(),
         }
     }
 
@@ -54,6 +57,7 @@ impl SkuCache {
     pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
         self.variants.0.invalidate(sku);
         self.skus.0.invalidate(&variant_id);
+        self.unnamed.0.invalidate(&variant_id);
     }
 }
 
@@ -113,11 +117,16 @@ impl Inventory {
     pub async fn variants_of(&self, skus: &[Sku]) -> Result<HashMap<Sku, Id>, Error> {
         let cache = &self.skus.variants;
         let clearings = self.clearings();
+        let renames = self.clearings_of_skus();
         let (mut found, missing) = cache.split(skus, clearings);
         for skus in missing.chunks(MAX_PAGE as usize) {
             for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
                 cache.keep(sku.clone(), binding.variant_id, clearings);
                 found.insert(sku, binding.variant_id);
+                // The response will show the present SKU.
+                self.skus
+                    .skus
+                    .keep(binding.variant_id, binding.sku, renames);
             }
         }
         Ok(found)
@@ -133,6 +142,19 @@ impl Inventory {
                 cache.keep(binding.variant_id, binding.sku.clone(), clearings);
                 found.insert(binding.variant_id, binding.sku);
             }
+        }
+        Ok(found)
+    }
+
+    /// Like [`skus_of`](Self::skus_of), for the response to a change. A variant without a SKU costs no query each time. So
+    /// a SKU that another instance has given it may be missing for five minutes.
+    pub(crate) async fn skus_to_show(&self, variant_ids: &[Id]) -> Result<HashMap<Id, Sku>, Error> {
+        let clearings = self.clearings_of_skus();
+        let (mut found, missing) = self.skus.skus.split(variant_ids, clearings);
+        let (_, unknown) = self.skus.unnamed.split(&missing, clearings);
+        found.extend(self.skus_of(&unknown).await?);
+        for variant_id in unknown.into_iter().filter(|id| !found.contains_key(id)) {
+            self.skus.unnamed.keep(variant_id, (), clearings);
         }
         Ok(found)
     }

@@ -3,10 +3,13 @@
 //! The holds are read without locks first. The transaction reads them again, and decides. If it needs other rows by
 //! then, the request starts over with those.
 
-use super::{RepositoryError, StockRepository};
+use super::StockRepository;
+use crate::domain::hold::Refusal;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::StockKey;
 use crate::domain::order::OrderRequest;
-use crate::domain::request::Step;
+use crate::domain::request::{Request, Step, WholeOrder};
+use crate::domain::unit_of_work::{Rejected, Rejection};
 use crate::engine::{Failure, Job, Verdict};
 
 /// How often a request is tried while other requests change the records of its order.
@@ -18,10 +21,12 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     order: OrderRequest,
 ) -> Verdict {
     let mut request = order.request()?;
-    if let Some(step) = request.step() {
-        // Redis may have locks of the order, of any record.
+    if request.step().is_some() || request.customer().is_some() {
+        // Redis may have locks of the order or of its customer, of any record.
         repository.write_back(&[]).await?;
-        let keys = records_to_move(repository, &order, step).await?;
+    }
+    if let Some((order, step)) = request.order.as_deref().zip(request.step()) {
+        let keys = records_to_move(repository, &request, order, step).await?;
         request.lock_also(keys);
     }
     let mut job = Job::new(request);
@@ -38,26 +43,46 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
 /// Never empty.
 async fn records_to_move<R: StockRepository + ?Sized>(
     repository: &R,
-    order: &OrderRequest,
+    request: &Request,
+    order: &WholeOrder,
     step: &Step,
-) -> Result<Vec<StockKey>, RepositoryError> {
+) -> Result<Vec<StockKey>, Failure> {
     let store = repository.store();
-    let holds = store.all_holds(&order.order_id).await?;
-    let refusal = match step.changes(&order.order_id, &holds.iter().collect::<Vec<_>>()) {
-        Ok(changes) => return Ok(changes.iter().map(|change| change.key).collect()),
+    let holds = store.holds_for(request).await?;
+    let refusal = match records_of(order, step, &Vec::from_iter(&holds)) {
+        Ok(keys) => return Ok(keys),
         Err(refusal) => refusal,
     };
     // NOTE: the log must be read after the holds. The units may be gone because a twin of this request has moved them.
     let logged = store
-        .find_requests(std::slice::from_ref(&order.request_id))
+        .find_requests(std::slice::from_ref(&request.request_id))
         .await?;
     if !logged.is_empty() {
         return Ok(logged.iter().map(|entry| entry.key).collect());
     }
-    let mut unfenced = holds.iter().map(|hold| hold.key).collect::<Vec<_>>();
+    let mut unfenced = holds.iter().map(|row| row.hold.key).collect::<Vec<_>>();
     unfenced.retain(|key| repository.needs_fence(*key));
     if unfenced.is_empty() {
-        return Err(refusal.into());
+        return Err(Failure::rejected(refusal, Vec::new()));
     }
     Ok(unfenced)
+}
+
+/// The records that the step needs if the order has these holds. A step with lines is refused only if none has a hold.
+fn records_of(
+    order: &WholeOrder,
+    step: &Step,
+    holds: &[&HoldRow],
+) -> Result<Vec<StockKey>, Rejected> {
+    let Some(first) = order.lines.first() else {
+        let changes = step.changes(&order.order_id, holds)?;
+        return Ok(changes.iter().map(|change| change.key).collect());
+    };
+    let keys = order.records_of_lines(holds);
+    if keys.is_empty() {
+        let order_id = order.order_id.clone();
+        let refusal = Refusal::HoldNotFound { order_id };
+        return Err(Rejection::refused(first.first_key(), refusal).at(0));
+    }
+    Ok(keys)
 }

@@ -1,5 +1,6 @@
 //! The state that all handlers share, and how they run reads and changes.
 
+use std::borrow::Borrow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -152,17 +153,20 @@ impl Shared {
 
     /// Runs the work of the request with this id, and counts its outcome. The work continues if the client disconnects.
     /// After the request timeout its outcome is unknown.
-    pub(super) async fn carry_out(
+    pub(super) async fn carry_out<T: Borrow<Answer> + Send + 'static>(
         &self,
         permit: OwnedSemaphorePermit,
         id: RequestId,
-        work: impl Future<Output = Result<Answer, Error>> + Send + 'static,
-    ) -> Result<Answer, Problem> {
+        work: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> Result<T, Problem> {
         failpoint::leak();
         let requests = self.room.requests.clone();
         let began = Instant::now();
         let work = work.inspect(move |answer| {
-            requests.count(answer.as_ref().map_err(Error::kind), began.elapsed());
+            requests.count(
+                answer.as_ref().map(T::borrow).map_err(Error::kind),
+                began.elapsed(),
+            );
         });
         match self.begin(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),

@@ -16,7 +16,7 @@ pub(super) use self::code::Code;
 use self::detail::shortened;
 use super::record::Record;
 use crate::domain::note::InvalidText;
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
 use crate::domain::unit_of_work::Rejection;
@@ -148,6 +148,11 @@ impl Problem {
         self.body.line
     }
 
+    /// The variant that caused the error.
+    pub(super) fn variant_id(&self) -> Option<Id> {
+        Id::new(self.body.variant_id?).ok()
+    }
+
     /// Names the SKU that caused the error.
     pub(super) fn with_sku(mut self, sku: Option<&Sku>) -> Self {
         self.body.sku = sku.map(Sku::to_string);
@@ -210,7 +215,7 @@ impl From<InvalidRequest> for Problem {
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         let plain = || Self::new(error.code().into(), error.kind().to_string());
-        let problem = match error.kind() {
+        let mut problem = match error.kind() {
             ErrorKind::Repository(error) => error.clone().into(),
             ErrorKind::UnknownSku { sku } => plain().with_sku(Some(sku)),
             ErrorKind::AlreadyBound { sku, variant_id } => {
@@ -223,8 +228,14 @@ impl From<Error> for Problem {
                 problem.body.record = Some((*record).into());
                 problem
             }
+            kind @ ErrorKind::LimitExceeded { key, .. } => {
+                Self::new(Code::LIMIT_EXCEEDED, kind.to_string()).about(*key)
+            }
             _ => plain(),
         };
+        if let Some(history) = error.history() {
+            problem.body.detail = format!("{}; {history}", problem.body.detail);
+        }
         match error.line() {
             Some(line) => problem.in_line(line),
             None => problem,

@@ -1,9 +1,15 @@
 //! The two round trips before a COMMIT: one locks rows and reads what requests need, the other writes their changes.
 
+use super::conflict::Cause;
+use super::customers::{self, CustomerSearch};
 use super::db::row::Row;
+use super::db::statement::Statement;
+use super::holds::rows::{self, hold_row};
+use super::holds::search::HoldSearch;
 use super::records::{self, LockWait};
 use super::{StoreError, Transaction, holds, log};
-use crate::domain::hold::Hold;
+use crate::domain::customer::CustomerRow;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
@@ -14,8 +20,9 @@ use crate::domain::unit_of_work::{Changeset, Writes};
 #[derive(Debug)]
 pub(crate) struct Locked {
     pub(crate) rows: Vec<StockRow>,
-    /// Those of records that are not locked may change at any time.
-    pub(crate) holds: Vec<Hold>,
+    /// Those of records that are not locked may change at any time. Of two reads of a hold, the later one follows.
+    pub(crate) holds: Vec<HoldRow>,
+    pub(crate) customer_rows: Vec<CustomerRow>,
     /// The entries of the requests that were applied earlier: those of one request together and in order.
     pub(crate) logged: Vec<Entry>,
 }
@@ -23,6 +30,8 @@ pub(crate) struct Locked {
 impl Transaction {
     /// Locks the rows of `keys`, and reads what these requests need. Returns `None` if other writers keep rows locked
     /// for longer than a short or medium wait. The transaction continues then.
+    ///
+    /// The reads are repeated if they show a large order, or a customer that the requests have not named.
     ///
     /// NOTE: the reads must be statements of their own. A read in the locking statement can predate the wait for a row.
     pub(crate) async fn lock_and_read(
@@ -32,41 +41,73 @@ impl Transaction {
         requests: &[&Request],
     ) -> Result<Option<Locked>, StoreError> {
         let ids = distinct(requests.iter().map(|request| request.request_id.clone()));
-        let whole_orders = requests.iter().filter_map(|request| request.order.as_ref());
-        let whole_orders = distinct(whole_orders.map(|order| &order.order_id));
-        let baskets = requests.iter().filter(|request| request.order.is_none());
-        let changes = baskets.flat_map(|request| &request.changes);
-        let named_holds = distinct(changes.filter_map(|it| Some((it.hold_of()?, it.key))));
-
-        let mut statements = vec![records::lock(keys, wait)];
-        if !whole_orders.is_empty() {
-            statements.push(holds::of_orders(&whole_orders));
-        }
-        if !named_holds.is_empty() {
-            statements.push(holds::by_keys(&named_holds));
-        }
-        // The log comes last: units may be gone from a hold because a twin of the request has just moved them.
-        statements.push(log::of_requests(&ids));
-        let responses = match self.session.run(&statements).await {
-            Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
-                return Ok(None);
+        let mut hold_search = HoldSearch::new(requests);
+        let mut customer_search = CustomerSearch::new(requests);
+        let mut lock = Some(records::lock(keys, wait));
+        let mut locked_rows = Vec::new();
+        loop {
+            let limited = &customer_search.limited;
+            let mut other_holds = hold_search.of_large_orders();
+            other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
+            // NOTE: a customer's turn must be read before the holds that it vouches for. The log comes last: units may be
+            // gone from a hold because a twin of the request has just moved them.
+            let groups = [
+                Vec::from_iter(lock.take()),
+                Vec::from_iter(hold_search.of_small_orders()),
+                customer_search.statements(),
+                other_holds,
+                vec![log::of_requests(&ids)],
+            ];
+            let [rows, holds, customers, other_holds, logged] = match self.run_groups(groups).await
+            {
+                Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
+                    return Ok(None);
+                }
+                found => found?,
+            };
+            locked_rows.extend(read_all(&rows, records::stock_row)?);
+            let mut holds = read_all(&holds, hold_row)?;
+            let lacks_holds = hold_search.narrow(&holds);
+            holds.extend(read_all(&other_holds, hold_row)?);
+            let customer_rows = read_all(&customers, customers::customer_row)?;
+            if !customer_search.widen(&holds, &customer_rows) && !lacks_holds {
+                return Ok(Some(Locked {
+                    rows: locked_rows,
+                    holds,
+                    customer_rows,
+                    logged: log::by_request(read_all(&logged, log::entry)?),
+                }));
             }
-            responses => responses?,
-        };
-        let mut found = responses.into_iter().map(|response| response.rows);
-        Ok(Some(Locked {
-            rows: read_all(found.next(), records::stock_row)?,
-            logged: log::by_request(read_all(found.next_back(), log::entry)?),
-            holds: read_all(found, holds::hold)?,
+        }
+    }
+
+    /// Runs groups of statements in one round trip. Returns the rows of each group.
+    async fn run_groups<const N: usize>(
+        &mut self,
+        groups: [Vec<Statement<'_>>; N],
+    ) -> Result<[Vec<Row>; N], StoreError> {
+        let sizes = groups.each_ref().map(Vec::len);
+        let statements: Vec<_> = groups.into_iter().flatten().collect();
+        let mut responses = self.session.run(&statements).await?.into_iter();
+        Ok(sizes.map(|size| {
+            let group = responses.by_ref().take(size);
+            group.flat_map(|response| response.rows).collect()
         }))
     }
 
-    /// Writes rows, log entries and holds.
+    /// Writes rows, log entries, holds, and the rows of customers.
     pub(crate) async fn save(&mut self, changeset: &Changeset) -> Result<(), StoreError> {
-        let mut statements = Vec::from_iter(records::writes::update(&changeset.rows));
+        let mut statements = Vec::from_iter(customers::insert(&changeset.customer_rows));
+        let has_customers = !statements.is_empty();
+        statements.extend(records::writes::update(&changeset.rows));
         statements.extend(log::append(&changeset.entries));
         statements.extend(holds::writes::write(&changeset.holds));
-        self.execute_all(statements).await
+        match self.execute_all(statements).await {
+            Err(error) if has_customers && error.is_unique_violation() => {
+                Err(Cause::RowChanged.into())
+            }
+            saved => saved,
+        }
     }
 
     /// [`write`](Self::write), [`append`](Self::append) and [`write_holds`](Self::write_holds), if possible in fewer round
@@ -84,9 +125,8 @@ fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 fn read_all<T>(
-    responses: impl IntoIterator<Item = Vec<Row>>,
+    rows: &[Row],
     read: fn(&Row) -> Result<T, StoreError>,
 ) -> Result<Vec<T>, StoreError> {
-    let rows = responses.into_iter().flatten();
-    rows.map(|row| read(&row)).collect()
+    rows.iter().map(read).collect()
 }

@@ -9,45 +9,42 @@ macro_rules! select {
         }
     };
     () => {
-        "SELECT h.id, order_id, stock_id, h.variant_id, h.warehouse_id, locked, reserved, state, lapsed, "
+        "SELECT h.id, h.order_id, stock_id, h.variant_id, h.warehouse_id, locked, reserved, state, lapsed, "
+    };
+}
+
+/// Like [`select`], for a [`HoldRow`](crate::domain::hold_row::HoldRow): from the tables, and from what follows them.
+macro_rules! select_rows {
+    ($mysql:expr, $sqlite:expr, $rest:literal) => {
+        select!(
+            concat!(select_rows!(), $mysql, "
+                STRAIGHT_JOIN product_stocks AS s FORCE INDEX (PRIMARY) ON s.id = h.stock_id
+                LEFT JOIN stock_customer_orders AS c FORCE INDEX (PRIMARY) ON c.order_id = h.order_id AND c.position = 0
+                ", $rest),
+            concat!(select_rows!(), $sqlite, "
+                CROSS JOIN product_stocks AS s ON s.id = h.stock_id
+                LEFT JOIN stock_customer_orders AS c ON c.order_id = h.order_id AND c.position = 0
+                ", $rest)
+        )
+    };
+    () => {
+        ", shipped, cancelled, refunded, expired, returned, lost, replaced, ordered, placed, s.product_id, c.customer,
+            CASE WHEN counted_at = h.updated_at THEN 1 ELSE 0 END AS is_counted FROM "
     };
 }
 
 mod due;
 mod lists;
 mod pruning;
+pub(super) mod rows;
+pub(super) mod search;
 pub(super) mod writes;
 
 use super::db::row::{Row, damaged};
 use super::db::statement::{Hex, Sql, Statement, micros, unhex};
 use super::{Store, StoreError, Transaction};
 use crate::domain::hold::{Expiry, Held, Hold, HoldState};
-use crate::domain::operation::StockKey;
 use crate::domain::request::OrderId;
-
-const OF_ORDERS: Sql = select!(
-    concat!(
-        "FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON order_id = ",
-        unhex!(ascii, "k.o")
-    ),
-    concat!(
-        "FROM json_each(?) AS k CROSS JOIN stock_holds AS h ON order_id = ",
-        unhex!(sqlite, "k.value ->> 0")
-    )
-);
-
-/// Holds by their order and the key of their record.
-const BY_KEYS: Sql = select!(
-    concat!("FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
-            v BIGINT PATH '$[1]', w BIGINT PATH '$[2]')) AS k
-        STRAIGHT_JOIN product_stocks AS s FORCE INDEX (product_stocks_key) ON s.variant_id = k.v AND s.warehouse_id = k.w
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
-            ON stock_id = s.id AND order_id = ", unhex!(ascii, "k.o")),
-    concat!("FROM (SELECT value ->> 0 AS o, value ->> 1 AS v, value ->> 2 AS w FROM json_each(?)) AS k
-        CROSS JOIN product_stocks AS s ON s.variant_id = v AND s.warehouse_id = w
-        CROSS JOIN stock_holds AS h ON stock_id = s.id AND order_id = ", unhex!(sqlite, "o"))
-);
 
 /// Holds by their order and the number of their record.
 const BY_NUMBERS: Sql = select!(
@@ -73,11 +70,6 @@ const SUM: Sql = Sql::same(
 );
 
 impl Store {
-    /// All holds of an order, also closed ones. Locks nothing.
-    pub(crate) async fn all_holds(&self, order_id: &OrderId) -> Result<Vec<Hold>, StoreError> {
-        self.find(of_orders(&[order_id]), hold).await
-    }
-
     /// The holds of these orders of the records with these numbers, also closed ones. Locks nothing.
     pub(crate) async fn find_holds(
         &self,
@@ -98,23 +90,6 @@ impl Transaction {
         let statement = Statement::new(&SUM, [stock_id.into()]);
         held(&self.session.one(statement).await?)
     }
-}
-
-/// A statement that finds all holds of these orders, also closed ones.
-pub(super) fn of_orders(orders: &[&OrderId]) -> Statement<'static> {
-    Statement::new(&OF_ORDERS, []).rows(orders.iter().map(|order| [Hex(order.as_str())]))
-}
-
-/// A statement that finds the holds of these orders of these records, also closed ones.
-pub(super) fn by_keys(wanted: &[(&OrderId, StockKey)]) -> Statement<'static> {
-    let rows = wanted.iter().map(|(order, key)| {
-        (
-            Hex(order.as_str()),
-            key.variant_id.get(),
-            key.warehouse_id.get(),
-        )
-    });
-    Statement::new(&BY_KEYS, []).rows(rows)
 }
 
 fn by_numbers(wanted: &[(u64, OrderId)]) -> Statement<'static> {

@@ -5,7 +5,8 @@ macro_rules! columns {
     () => {
         "stock_id, variant_id, warehouse_id, request_id, position, order_id, expires_in, action, quantity,
             before_stock, before_available, before_locked, before_reserved,
-            after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked "
+            after_stock, after_available, after_locked, after_reserved, fence, version, reason, reference, asked,
+            lost_lines "
     };
 }
 
@@ -14,9 +15,10 @@ pub(super) mod lists;
 use super::db::row::{Row, damaged};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
+use crate::domain::hold_row::LostLine;
 use crate::domain::log::{Entry, LogEntry};
 use crate::domain::note::{Note, Reason, Reference};
-use crate::domain::operation::Quantity;
+use crate::domain::operation::{Quantity, StockKey};
 use crate::domain::request::{ExpiresIn, OrderId, RequestId};
 
 /// How many entries one statement adds. With the longest notes they have two megabytes, which every server accepts.
@@ -29,7 +31,8 @@ const APPEND: Sql = Sql {
     sqlite: concat!("INSERT INTO product_stock_logs (", columns!(), ")
         SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
             value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
-            value ->> 15, value ->> 16, value ->> 17, value ->> 18, value ->> 19, value ->> 20, value ->> 21
+            value ->> 15, value ->> 16, value ->> 17, value ->> 18, value ->> 19, value ->> 20, value ->> 21,
+            value ->> 22
         FROM json_each(?)"),
 };
 
@@ -127,8 +130,34 @@ pub(super) fn entry(row: &Row) -> Result<Entry, StoreError> {
         reference: row.text("reference")?.map(Reference::stored),
         asked: row.text("asked")?,
     };
-    let change = change(row)?;
-    Ok(Entry { change, note })
+    let lost_lines = row.text("lost_lines")?.map(|json| {
+        let lines = lost_lines(&json);
+        lines.ok_or_else(|| damaged("lost_lines", &json))
+    });
+    Ok(Entry {
+        change: change(row)?,
+        note,
+        lost_lines: lost_lines.transpose()?.unwrap_or_default(),
+    })
+}
+
+/// Reads what [`of_lost_lines`] has written.
+fn lost_lines(json: &str) -> Option<Vec<LostLine>> {
+    let lines: Vec<(u64, u64, Option<u64>)> = serde_json::from_str(json).ok()?;
+    let lines = lines.into_iter().map(|(variant, warehouse, quantity)| {
+        let key = StockKey::new(variant, warehouse).ok()?;
+        Some(LostLine { key, quantity })
+    });
+    lines.collect()
+}
+
+/// The variant, the warehouse and the quantity of each line, as JSON. NULL if there is none.
+fn of_lost_lines(lines: &[LostLine]) -> Value<'static> {
+    let numbers = |LostLine { key, quantity }: &LostLine| {
+        (key.variant_id.get(), key.warehouse_id.get(), *quantity)
+    };
+    let json = || serde_json::json!(Vec::from_iter(lines.iter().map(numbers))).to_string();
+    Value::Text((!lines.is_empty()).then(|| json().into()))
 }
 
 fn change(row: &Row) -> Result<LogEntry, StoreError> {
@@ -163,7 +192,12 @@ fn change(row: &Row) -> Result<LogEntry, StoreError> {
     })
 }
 
-fn of_entry(Entry { change, note }: &Entry) -> Vec<Value<'_>> {
+fn of_entry(entry: &Entry) -> Vec<Value<'_>> {
+    let Entry {
+        change,
+        note,
+        lost_lines,
+    } = entry;
     vec![
         change.stock_id.into(),
         change.key.variant_id.get().into(),
@@ -187,5 +221,6 @@ fn of_entry(Entry { change, note }: &Entry) -> Vec<Value<'_>> {
         note.reason.as_ref().map(Reason::as_str).into(),
         note.reference.as_ref().map(Reference::as_str).into(),
         note.asked.as_deref().into(),
+        of_lost_lines(lost_lines),
     ]
 }

@@ -2,6 +2,8 @@
 
 mod fences;
 mod inventory;
+mod order_model;
+mod orders;
 mod records;
 mod retention;
 mod schema;

@@ -1,6 +1,7 @@
 //! What releases stored in MariaDB and Redis.
 
 mod beside;
+mod orders;
 mod waiting_orders;
 
 use std::path::Path;

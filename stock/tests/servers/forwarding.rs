@@ -3,6 +3,7 @@
 mod baskets;
 mod failures;
 mod intruders;
+mod orders;
 mod responses;
 mod setups;
 mod shop;

@@ -10,6 +10,7 @@ mod http2;
 mod input;
 mod limits;
 mod operations;
+mod order_lines;
 mod orders;
 mod proxies;
 mod scopes;

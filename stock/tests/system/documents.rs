@@ -56,7 +56,11 @@ fn shell_with_stock(port: &Port) -> String {
 
 #[test]
 fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
-    for path in ["stock/README.md", "stock/docs/files.md"] {
+    for path in [
+        "stock/README.md",
+        "stock/docs/files.md",
+        "stock/docs/orders.md",
+    ] {
         let port = Port::draw().unwrap();
         let here = format!(":{}", port.number());
         Document::read(path).run(&shell_with_stock(&port), &[(":8080", &here)]);

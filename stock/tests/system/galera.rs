@@ -1,5 +1,6 @@
 //! Galera clusters.
 
+mod limits;
 mod sale;
 mod slow_prepare;
 mod two_nodes;

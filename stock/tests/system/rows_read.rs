@@ -60,6 +60,8 @@ async fn check(tables: Tables) {
     reads(&mut jobs, &client).await;
     running_out(&mut jobs, &client, &settings).await;
     changes(&mut jobs, &client).await;
+    limits(&mut jobs, &client).await;
+    till(&mut jobs, &client).await;
 
     let in_2021 = SystemTime::UNIX_EPOCH + Duration::from_secs(51 * 365 * 86_400);
     let store = jobs.tables.backend.store.clone();
@@ -134,6 +136,7 @@ async fn reads(jobs: &mut Jobs, client: &Client) {
     }
     for path in [
         "/v1/stocks/50000/0",
+        "/v1/orders/10000500",
         "/v1/requests/10050000",
         "/v1/room",
         "/readyz",
@@ -230,6 +233,39 @@ async fn changes(jobs: &mut Jobs, client: &Client) {
     }
     let repeated = client.put("/v1/stocks/1/0", json!({"product_id": 0, "stock": 1000}));
     jobs.run("a repeated PUT", 1, repeated).await.ok();
+}
+
+/// The customer has one of the stored orders, which has bought nothing.
+async fn limits(jobs: &mut Jobs, client: &Client) {
+    let line = json!({"variant_id": 80_000, "quantity": 2, "limit": 2});
+    let body = json!({"customer": "20050000", "lines": [line]});
+    for (order, status) in [("h", 200), ("i", 409)] {
+        let path = format!("/v1/orders/{order}/lock");
+        let answer = jobs.run(&path, 1, client.post(&path, body.clone())).await;
+        assert_eq!(answer.status, status, "{answer:?}");
+    }
+}
+
+/// An order with 30,000 closed holds.
+async fn till(jobs: &mut Jobs, client: &Client) {
+    let closed = "INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state)
+        SELECT 'till', id, id, 0, 0, 0, 'closed' FROM product_stocks WHERE id BETWEEN 10001 AND 40000";
+    jobs.tables.backend.by_hand(closed).await;
+    jobs.tables.checkpoint().await;
+    let lines = |quantity| json!({"lines": [{"variant_id": 90_000, "quantity": quantity}]});
+    for (verb, body, status) in [
+        ("lock", lines(3), 200),
+        ("extend", json!({"expires_in": 900}), 200),
+        ("unlock", lines(1), 200),
+        ("reserve", json!({}), 200),
+        ("reserve", json!({}), 409),
+        ("deduct", json!({}), 200),
+        ("return", lines(1), 200),
+    ] {
+        let path = format!("/v1/orders/till/{verb}");
+        let answer = jobs.run(&path, 1, client.post(&path, body)).await;
+        assert_eq!(answer.status, status, "{answer:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::ids::{ExpiresIn, OrderId};
-use super::invalid::InvalidRequest;
+use super::invalid::{InvalidRequest, MAX_WAREHOUSES};
 use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 
@@ -35,6 +35,8 @@ pub struct Change {
     /// Unlocks a hold only if it still expires at this moment.
     pub(crate) ended_at: Option<SystemTime>,
     pub(crate) intent: Intent,
+    /// The most units of the product that the customer may have. Only in the lock of a whole order.
+    pub(crate) limit: Option<Quantity>,
 }
 
 /// How a change becomes one of the seven operations, once its rows are locked.
@@ -67,6 +69,7 @@ impl Change {
             reference: None,
             ended_at: None,
             intent: Intent::Plain,
+            limit: None,
         }
     }
 
@@ -80,6 +83,27 @@ impl Change {
             intent: Intent::Remove,
             ..Self::new(key, Operation::Reset, quantity)
         }
+    }
+
+    /// Makes a lock in the first of these warehouses that has the units.
+    pub(crate) fn lock_in(
+        variant_id: Id,
+        warehouse_ids: &[Id],
+        quantity: Quantity,
+    ) -> Result<Self, InvalidRequest> {
+        let intent = match warehouse_ids.len() {
+            1 => Intent::Plain,
+            2..=MAX_WAREHOUSES => Intent::FirstOf(warehouse_ids.into()),
+            count => return Err(InvalidRequest::Warehouses { count }),
+        };
+        let key = StockKey {
+            variant_id,
+            warehouse_id: warehouse_ids[0],
+        };
+        Ok(Self {
+            intent,
+            ..Self::new(key, Operation::Lock, quantity)
+        })
     }
 
     /// Sets the order.
@@ -148,6 +172,16 @@ impl Change {
             asked: self.asked(),
         };
         note.unless_empty()
+    }
+
+    /// Like [`note`](Self::note), in a request with this fingerprint.
+    pub(crate) fn note_in(&self, fingerprint: Option<&str>) -> Note {
+        let mut note = self.note().unwrap_or_default();
+        if let Some(fingerprint) = fingerprint {
+            let asked = note.asked.map(|asked| asked + ", ").unwrap_or_default();
+            note.asked = Some(asked + fingerprint);
+        }
+        note
     }
 
     /// NOTE: these texts must never change, because repeated requests are compared with the stored ones.

@@ -1,4 +1,4 @@
-//! The ids of requests and orders, and the time until a hold expires.
+//! The ids of requests, orders and customers, and the time until a hold expires.
 
 use std::fmt;
 use std::sync::Arc;
@@ -52,9 +52,9 @@ impl RequestId {
 
     /// The id of the request that unlocks this expired hold. All instances make the same id, and a different one after
     /// the hold has changed.
-    pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, units: u64) -> Self {
+    pub(crate) fn of_expiry(hold: u64, expires_at: SystemTime, size: impl fmt::Display) -> Self {
         let expires_at = expires_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        Self(format!("{EXPIRY}{hold}:{}:{units}", expires_at.as_micros()).into())
+        Self(format!("{EXPIRY}{hold}:{}:{size}", expires_at.as_micros()).into())
     }
 
     /// The characters.
@@ -99,6 +99,25 @@ impl OrderId {
 impl fmt::Display for OrderId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
+    }
+}
+
+/// The id of a customer: 1 to 64 visible ASCII characters (no spaces).
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) struct Customer(Arc<str>);
+
+impl Customer {
+    pub(crate) fn new(text: &str) -> Result<Self, InvalidRequest> {
+        Ok(Self(checked("customer", text)?))
+    }
+
+    /// An id from the database.
+    pub(crate) fn stored(text: String) -> Self {
+        Self(text.into())
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
     }
 }
 

@@ -43,6 +43,12 @@ pub enum InvalidRequest {
     Lines { count: usize },
     #[error("{count} warehouses in `warehouse_ids`; expected 1 to {MAX_WAREHOUSES}")]
     Warehouses { count: usize },
+    #[error("`limit` needs a `customer`")]
+    NoCustomer,
+    #[error("`customer` is only for the lock of an order")]
+    CustomerWithoutLock,
+    #[error("`lines` is only for reserve, unlock, release, deduct and return")]
+    LinesWithoutMove,
     #[error(transparent)]
     Text(#[from] InvalidText),
     #[error(transparent)]

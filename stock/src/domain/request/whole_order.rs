@@ -1,9 +1,14 @@
 //! The part of a request that concerns a whole order.
 
+use sha2::{Digest as _, Sha256};
+
 use super::change::{Change, Intent};
-use super::ids::{ExpiresIn, OrderId};
+use super::ids::{Customer, ExpiresIn, OrderId};
 use crate::domain::note::{Reason, Reference};
-use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+
+/// How many bytes of a digest the log keeps.
+const FINGERPRINT: usize = 16;
 
 /// The order of a request. Its holds are read when the rows are locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,14 +16,82 @@ pub(crate) struct WholeOrder {
     pub(crate) order_id: OrderId,
     /// `None` if the request locks lines. These are its changes.
     pub(crate) step: Option<Step>,
+    /// The units that the step moves. Empty for all that the order holds.
+    pub(crate) lines: Vec<Portion>,
+    /// Only if the request locks lines.
+    pub(crate) customer: Option<Customer>,
     /// The records that are locked for the order's holds, beside those of the request's changes.
     pub(crate) keys: Vec<StockKey>,
+}
+
+/// Units of a variant that a step takes from the holds of an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Portion {
+    pub(crate) variant_id: Id,
+    /// Empty for all warehouses.
+    pub(crate) warehouse_ids: Vec<Id>,
+    pub(crate) quantity: Quantity,
+    /// How many units must stay available if a payment locks lost units again.
+    pub(crate) keep: Option<Quantity>,
+}
+
+impl Portion {
+    /// The records that the line names.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = StockKey> {
+        self.warehouse_ids.iter().map(|&warehouse_id| StockKey {
+            variant_id: self.variant_id,
+            warehouse_id,
+        })
+    }
+
+    /// The record that an error names if the order has no hold for the line.
+    pub(crate) fn first_key(&self) -> StockKey {
+        StockKey {
+            variant_id: self.variant_id,
+            warehouse_id: self.warehouse_ids.first().copied().unwrap_or_default(),
+        }
+    }
+}
+
+impl WholeOrder {
+    /// NOTE: the digested text must never change, because retries are compared with stored fingerprints.
+    pub(super) fn fingerprint(&self, changes: &[Change]) -> Option<String> {
+        let asked = match (&self.step, &self.customer) {
+            (None, Some(customer)) => {
+                let limits = changes.iter().map(|it| it.limit.map(Quantity::get));
+                serde_json::json!([customer.as_str(), Vec::from_iter(limits)])
+            }
+            (Some(step), _) if !self.lines.is_empty() => {
+                let lines = self.lines.iter().map(|line| {
+                    let warehouse_ids =
+                        Vec::from_iter(line.warehouse_ids.iter().map(|id| id.get()));
+                    let keep = line.keep.map_or(0, Quantity::get);
+                    (
+                        line.variant_id.get(),
+                        warehouse_ids,
+                        line.quantity.get(),
+                        keep,
+                    )
+                });
+                serde_json::json!([
+                    self.order_id.as_str(),
+                    step.operation.name(),
+                    step.reason.as_ref().map(Reason::as_str),
+                    step.reference.as_ref().map(Reference::as_str),
+                    Vec::from_iter(lines),
+                ])
+            }
+            _ => return None,
+        };
+        let digest = Sha256::digest(asked.to_string());
+        Some(hex::encode(&digest[..FINGERPRINT]))
+    }
 }
 
 /// What a request does with each hold of an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Step {
-    /// A lock moves no units, and only sets the time.
+    /// A lock moves no units, and only sets the time. An `add` is a return.
     pub(crate) operation: Operation,
     pub(crate) expires_in: Option<ExpiresIn>,
     pub(crate) reason: Option<Reason>,

@@ -1,138 +1,124 @@
-//! The rows and holds of a transaction, and the changes of one request until all of them have succeeded.
+//! The changes of one request, until all of them have succeeded.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use super::changed::Changed;
 use super::rejection::Rejection;
-use crate::domain::hold::{Hold, HoldState, Refusal};
+use super::state::{HoldKey, HoldSlot, State};
+use crate::domain::customer::CustomerRow;
+use crate::domain::hold::Refusal;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
-use crate::domain::request::{Change, Intent, OrderId, Request, WholeOrder};
+use crate::domain::request::{Change, Intent, OrderId, Request, ResidentAccess};
 
-/// The order of a hold, and the number of its record. So the holds of an order are next to each other.
-type HoldKey = (OrderId, u64);
-
-/// The rows and holds after the requests that have succeeded.
-#[derive(Debug, Clone, Default)]
-pub(super) struct State {
-    pub(super) rows: BTreeMap<StockKey, RowSlot>,
-    pub(super) holds: BTreeMap<HoldKey, HoldSlot>,
+/// The state, and what one request has changed of it so far.
+#[derive(Debug)]
+pub(super) struct Draft<'a> {
+    pub(super) state: &'a State,
+    pub(super) request: &'a Request,
+    fingerprint: Option<String>,
+    pub(super) edits: Edits,
 }
 
-#[derive(Debug, Clone)]
-pub(super) struct RowSlot {
-    pub(super) read: StockRow,
-    pub(super) now: StockRow,
-    pub(super) fence: Option<u64>,
-}
-
-#[derive(Debug, Clone)]
-pub(super) struct HoldSlot {
-    pub(super) hold: Hold,
-    pub(super) has_changed: bool,
-}
-
-impl State {
-    pub(super) fn put_hold(&mut self, slot: HoldSlot) {
-        let key = (slot.hold.order_id.clone(), slot.hold.stock_id);
-        self.holds.insert(key, slot);
-    }
-
-    pub(super) fn holds_of(&self, order_id: &OrderId) -> impl Iterator<Item = &Hold> {
-        let all = (order_id.clone(), 0)..=(order_id.clone(), u64::MAX);
-        self.holds.range(all).map(|(_, slot)| &slot.hold)
-    }
-}
-
-/// What one request has changed so far.
+/// What one request changes.
 #[derive(Debug, Default)]
-pub(super) struct Draft {
+pub(super) struct Edits {
     rows: BTreeMap<StockKey, StockRow>,
-    holds: BTreeMap<HoldKey, Hold>,
-    entries: Vec<Entry>,
-    records: Vec<StockRecord>,
+    holds: BTreeMap<HoldKey, HoldRow>,
+    pub(super) customer_rows: Vec<CustomerRow>,
+    pub(super) applied: Vec<Applied>,
 }
 
-impl Draft {
-    /// Applies the next change of the request.
-    pub(super) fn apply(
-        &mut self,
-        state: &State,
-        request: &Request,
-        change: &Change,
-    ) -> Result<(), Rejection> {
-        let Changed { row, hold, entry } = match change.intent {
-            Intent::FirstOf(_) => self.lock_in_first_warehouse(state, request, change)?,
-            _ => self.change(state, request, change)?,
-        };
-        self.records.push(row.record);
-        self.entries.push(Entry {
-            change: entry,
-            note: change.note().unwrap_or_default(),
-        });
-        self.rows.insert(row.record.key, row);
-        self.holds
-            .extend(hold.map(|hold| ((hold.order_id.clone(), hold.stock_id), hold)));
-        Ok(())
+/// A change that was applied.
+#[derive(Debug)]
+pub(super) struct Applied {
+    /// The index of the change or the line that has caused it.
+    pub(super) line: usize,
+    pub(super) entry: Entry,
+    /// The record after it.
+    pub(super) record: StockRecord,
+}
+
+impl<'a> Draft<'a> {
+    pub(super) fn new(state: &'a State, request: &'a Request) -> Self {
+        Self {
+            state,
+            request,
+            fingerprint: request.fingerprint(),
+            edits: Edits::default(),
+        }
     }
 
-    fn change(
-        &self,
-        state: &State,
-        request: &Request,
-        change: &Change,
-    ) -> Result<Changed, Rejection> {
+    /// Applies the next change, which belongs to this line of the request. Returns the record that it has changed.
+    pub(super) fn apply(&mut self, line: usize, change: &Change) -> Result<StockKey, Rejection> {
+        let Changed { row, hold, entry } = match change.intent {
+            Intent::FirstOf(_) => self.lock_in_first_warehouse(change)?,
+            _ => self.change(change)?,
+        };
+        let record = row.record;
+        if let Some(hold) = hold {
+            let before = self.holds_of_variant(&hold.order_id, record.key.variant_id);
+            let mut after = HoldRow::after(&before, hold, record.product_id, change);
+            after.is_placed |= self.may_place_order();
+            self.put_hold(after);
+        }
+        self.edits.rows.insert(record.key, row);
+        let entry = Entry {
+            note: change.note_in(self.fingerprint.as_deref()),
+            ..entry.into()
+        };
+        self.edits.applied.push(Applied {
+            line,
+            entry,
+            record,
+        });
+        Ok(record.key)
+    }
+
+    /// Whether the request may be the lock of a whole order. The stream of resident records carries that as a basket.
+    fn may_place_order(&self) -> bool {
+        let request = self.request;
+        let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));
+        is_streamed || (request.order.is_some() && request.step().is_none())
+    }
+
+    fn change(&self, change: &Change) -> Result<Changed, Rejection> {
         let key = change.key;
-        let slot = state.rows.get(&key).ok_or(Rejection::NotFound { key })?;
-        let row = self.rows.get(&key).unwrap_or(&slot.now);
+        let slot = self.state.rows.get(&key);
+        let slot = slot.ok_or(Rejection::NotFound { key })?;
+        let row = self.edits.rows.get(&key).unwrap_or(&slot.now);
         if row
             .resident_epoch
-            .is_some_and(|epoch| !request.resident_access.allows(epoch))
+            .is_some_and(|epoch| !self.request.resident_access.allows(epoch))
         {
             return Err(Rejection::Resident { key });
         }
-        let hold = change.hold_of().and_then(|order_id| {
-            let key = (order_id.clone(), row.record.id);
-            self.holds
-                .get(&key)
-                .or_else(|| Some(&state.holds.get(&key)?.hold))
-        });
-        let position = u32::try_from(self.entries.len()).unwrap_or(u32::MAX);
-        row.change(change, hold, slot.fence, (&request.request_id, position))
+        let hold = change.hold_of().and_then(|order| self.hold(order, key));
+        let position = u32::try_from(self.edits.applied.len()).unwrap_or(u32::MAX);
+        let name = (&self.request.request_id, position);
+        row.change(change, hold.map(|row| &row.hold), slot.fence, name)
             .map_err(|reason| Rejection::refused(key, reason))
     }
 
     /// Passes over the warehouses that lack the record or the units.
-    fn lock_in_first_warehouse(
-        &self,
-        state: &State,
-        request: &Request,
-        change: &Change,
-    ) -> Result<Changed, Rejection> {
-        let (mut first, mut most) = (None, 0);
+    fn lock_in_first_warehouse(&self, change: &Change) -> Result<Changed, Rejection> {
+        let mut first = None;
+        let mut most = 0;
         for key in change.candidates() {
-            let Some(slot) = state.rows.get(&key) else {
+            let Some(available) = self.available(key) else {
                 continue;
             };
-            match self.change(
-                state,
-                request,
-                &Change {
-                    key,
-                    ..change.clone()
-                },
-            ) {
+            let here = Change {
+                key,
+                ..change.clone()
+            };
+            match self.change(&here) {
                 Err(Rejection::Refused { .. }) => {}
                 decided => return decided,
             }
-            let available = self
-                .rows
-                .get(&key)
-                .unwrap_or(&slot.now)
-                .record
-                .levels
-                .available();
             most = most.max(available.saturating_sub(change.kept()));
             first = first.or(Some(key));
         }
@@ -143,46 +129,69 @@ impl Draft {
         })
     }
 
-    /// Completes the lock of a whole order. Its holds that have expired so far stop counting against its payment.
-    pub(super) fn renew_order(
-        &mut self,
-        state: &State,
-        request: &Request,
-        order: &WholeOrder,
-    ) -> Result<(), Rejection> {
-        let key_of = |hold: &Hold| (hold.order_id.clone(), hold.stock_id);
-        let others: Vec<_> = state
-            .holds_of(&order.order_id)
-            .filter(|hold| !self.holds.contains_key(&key_of(hold)))
-            .collect();
-        let open = others.iter().filter(|hold| hold.state == HoldState::Open);
-        order.check_size(open.count() + self.holds.len())?;
-        let lapsed: Vec<_> = others.into_iter().filter(|hold| hold.lapsed).collect();
-        if lapsed.is_empty() {
-            return Ok(());
-        }
-        order.require_locked(&request.keys(), lapsed.iter().map(|hold| hold.key))?;
-        for hold in lapsed {
-            let renewed = Hold {
-                lapsed: false,
-                ..hold.clone()
-            };
-            self.holds.insert(key_of(hold), renewed);
-        }
-        Ok(())
+    /// `None` if there is no such record.
+    pub(super) fn available(&self, key: StockKey) -> Option<u64> {
+        let slot = self.state.rows.get(&key)?;
+        let row = self.edits.rows.get(&key).unwrap_or(&slot.now);
+        Some(row.record.available())
     }
 
-    /// Makes the changes part of the state. Returns their log entries, and the record after each.
-    pub(super) fn merge_into(self, state: &mut State) -> (Vec<Entry>, Vec<StockRecord>) {
+    pub(super) fn hold(&self, order_id: &OrderId, key: StockKey) -> Option<&HoldRow> {
+        let key = (order_id.clone(), key);
+        let stored = || Some(&self.state.holds.get(&key)?.row);
+        self.edits.holds.get(&key).or_else(stored)
+    }
+
+    /// The holds of an order, sorted by record.
+    pub(super) fn holds_of(&self, order_id: &OrderId) -> Vec<&HoldRow> {
+        self.holds_between(order_id, &(Id::default()..=Id::MAX))
+    }
+
+    /// The holds of an order in all warehouses of a variant, the lowest warehouse first.
+    pub(super) fn holds_of_variant(&self, order_id: &OrderId, variant_id: Id) -> Vec<&HoldRow> {
+        self.holds_between(order_id, &(variant_id..=variant_id))
+    }
+
+    fn holds_between(&self, order_id: &OrderId, variants: &RangeInclusive<Id>) -> Vec<&HoldRow> {
+        let bound = |variant_id, warehouse_id| {
+            let key = StockKey {
+                variant_id,
+                warehouse_id,
+            };
+            (order_id.clone(), key)
+        };
+        let all = bound(*variants.start(), Id::default())..=bound(*variants.end(), Id::MAX);
+        let stored = self.state.holds.range(all.clone());
+        let unchanged = stored.filter(|(key, _)| !self.edits.holds.contains_key(key));
+        let mut holds: Vec<_> = unchanged.map(|(_, slot)| &slot.row).collect();
+        holds.extend(self.edits.holds.range(all).map(|(_, row)| row));
+        holds.sort_by_key(|row| row.hold.key);
+        holds
+    }
+
+    /// NOTE: the request must have locked the record of the hold.
+    pub(super) fn put_hold(&mut self, row: HoldRow) {
+        let key = (row.hold.order_id.clone(), row.hold.key);
+        self.edits.holds.insert(key, row);
+    }
+}
+
+impl Edits {
+    /// Makes the changes part of the state, and returns them.
+    pub(super) fn merge_into(self, state: &mut State) -> Vec<Applied> {
         for (key, row) in self.rows {
             state.rows.entry(key).and_modify(|slot| slot.now = row);
         }
-        for hold in self.holds.into_values() {
+        for row in self.holds.into_values() {
             state.put_hold(HoldSlot {
-                hold,
+                row,
                 has_changed: true,
             });
         }
-        (self.entries, self.records)
+        for row in self.customer_rows {
+            state.put_customer_row(row.clone());
+            state.new_customer_rows.push(row);
+        }
+        self.applied
     }
 }

@@ -25,7 +25,8 @@ impl From<&Writes> for Changeset {
         Self {
             rows: writes.rows.clone(),
             entries: writes.entries.iter().cloned().map(Entry::from).collect(),
-            holds: writes.holds.clone(),
+            holds: writes.holds.iter().cloned().map(Into::into).collect(),
+            customer_rows: Vec::new(),
         }
     }
 }
@@ -64,7 +65,8 @@ impl UnitOfWork {
     ///
     /// [`Rejection`]. Then nothing has changed.
     pub fn apply(&mut self, request: &Request) -> Result<Answer, Rejection> {
-        self.decide(request).map_err(|rejected| rejected.rejection)
+        let done = self.decide(request);
+        Ok(done.map_err(|rejected| rejected.rejection)?.answer)
     }
 
     /// Returns everything that must be written, sorted by record.
@@ -75,7 +77,7 @@ impl UnitOfWork {
         Writes {
             rows: changeset.rows,
             entries: entries.map(|entry| entry.change).collect(),
-            holds: changeset.holds,
+            holds: changeset.holds.into_iter().map(|row| row.hold).collect(),
         }
     }
 }

@@ -49,6 +49,9 @@ pub enum Rejection {
         order_id: OrderId,
         keys: Vec<StockKey>,
     },
+    #[error("the first lock of order {order_id} has named another customer, or none")]
+    #[non_exhaustive]
+    OtherCustomer { order_id: OrderId },
 }
 
 impl Rejection {
@@ -69,7 +72,7 @@ impl Rejection {
             Self::Refused { reason, .. } => reason.code(),
             Self::Conflict { .. } => Code::RequestConflict,
             Self::NothingHeld { .. } => Code::HoldNotFound,
-            Self::OrderTooLarge { .. } => Code::InvalidRequest,
+            Self::OrderTooLarge { .. } | Self::OtherCustomer { .. } => Code::InvalidRequest,
             Self::OrderChanged { .. } => Code::StoreConflict,
         }
     }

@@ -2,19 +2,21 @@
 
 use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, Refusal};
+use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderId, Step, WholeOrder};
 use crate::failpoint::planted;
 
 impl Step {
-    /// One change for each hold that has units in the state that the step takes from, sorted by record. `holds` are
-    /// all holds of the order.
+    /// One change for each hold that has units in the state that the step takes from, sorted by record. `holds` has
+    /// at least the open and the lapsed holds of the order.
     pub(crate) fn changes(
         &self,
         order_id: &OrderId,
-        holds: &[&Hold],
+        holds: &[&HoldRow],
     ) -> Result<Vec<Change>, Rejection> {
+        let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
         // A payment or an extension of the rest would hide that the order has lost units.
         if matches!(self.operation, Operation::Reserve | Operation::Lock)
             && let Some(hold) = holds.iter().find(|hold| hold.lapsed)
@@ -22,7 +24,7 @@ impl Step {
             return Err(expired(hold));
         }
         let mut changes = Vec::new();
-        for hold in holds {
+        for hold in &holds {
             let units = match hold.held.source(self.operation) {
                 (0, _) => continue,
                 _ if self.operation == Operation::Lock => 0,
@@ -33,7 +35,7 @@ impl Step {
             changes.push(self.change(order_id, hold.key, quantity));
         }
         if changes.is_empty() {
-            return Err(self.nothing_to_move(order_id, holds));
+            return Err(self.nothing_to_move(order_id, &holds));
         }
         // Concurrent locks, and those that wait in Redis, can take an order past the limit of a lock.
         check_size(order_id, changes.len(), MAX_CHANGES)?;

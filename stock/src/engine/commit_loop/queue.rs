@@ -67,6 +67,7 @@ async fn answer_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>
             request_id,
             records: Vec::new(),
             replayed: false,
-        }),
+        }
+        .into()),
     }
 }

@@ -6,7 +6,7 @@ use super::{Key, key, of_key};
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity};
 use crate::domain::request::{
-    Change, ExpiresIn, Intent, OrderId, Request, RequestId, Step, WholeOrder,
+    Change, Customer, ExpiresIn, Intent, OrderId, Portion, Request, RequestId, Step, WholeOrder,
 };
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -21,7 +21,19 @@ pub(in crate::forwarding) struct WireRequest {
 struct WireOrder {
     id: String,
     step: Option<Action>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    lines: Vec<WireLine>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    customer: Option<String>,
     keys: Vec<Key>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct WireLine {
+    variant: u64,
+    warehouses: Vec<u64>,
+    quantity: u64,
+    keep: Option<u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -37,6 +49,8 @@ struct WireChange {
     expected_stock: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keep: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    limit: Option<u64>,
     intent: WireIntent,
 }
 
@@ -93,12 +107,16 @@ impl WireOrder {
         WholeOrder {
             order_id,
             step,
+            lines,
+            customer,
             keys,
         }: &WholeOrder,
     ) -> Self {
         Self {
             id: order_id.as_str().to_owned(),
             step: step.clone().map(Action::of),
+            lines: lines.iter().map(WireLine::of).collect(),
+            customer: customer.as_ref().map(|id| id.as_str().to_owned()),
             keys: keys.iter().copied().map(of_key).collect(),
         }
     }
@@ -107,7 +125,41 @@ impl WireOrder {
         Some(WholeOrder {
             order_id: OrderId::new(&self.id).ok()?,
             step: optional(self.step, Action::parse)?,
+            lines: self
+                .lines
+                .into_iter()
+                .map(WireLine::parse)
+                .collect::<Option<_>>()?,
+            customer: optional(self.customer, |id| Customer::new(&id).ok())?,
             keys: self.keys.into_iter().map(key).collect::<Option<_>>()?,
+        })
+    }
+}
+
+impl WireLine {
+    fn of(
+        Portion {
+            variant_id,
+            warehouse_ids,
+            quantity,
+            keep,
+        }: &Portion,
+    ) -> Self {
+        Self {
+            variant: variant_id.get(),
+            warehouses: warehouse_ids.iter().map(|id| id.get()).collect(),
+            quantity: quantity.get(),
+            keep: keep.map(Quantity::get),
+        }
+    }
+
+    fn parse(self) -> Option<Portion> {
+        let warehouse_ids = self.warehouses.into_iter().map(|id| Id::new(id).ok());
+        Some(Portion {
+            variant_id: Id::new(self.variant).ok()?,
+            warehouse_ids: warehouse_ids.collect::<Option<_>>()?,
+            quantity: Quantity::new(self.quantity).ok()?,
+            keep: optional(self.keep, |units| Quantity::new(units).ok())?,
         })
     }
 }
@@ -126,6 +178,7 @@ impl WireChange {
             reason,
             reference,
             intent,
+            limit,
             ended_at: _,
         } = change.clone();
         Self {
@@ -141,6 +194,7 @@ impl WireChange {
             version,
             expected_stock,
             keep: keep.map(Quantity::get),
+            limit: limit.map(Quantity::get),
             intent: match intent {
                 Intent::Plain => WireIntent::Plain,
                 Intent::Remove => WireIntent::Remove,
@@ -176,6 +230,7 @@ impl WireChange {
                 ),
                 WireIntent::WholeOrder => Intent::WholeOrder,
             },
+            limit: optional(self.limit, |units| Quantity::new(units).ok())?,
             ended_at: None,
         })
     }

@@ -35,11 +35,9 @@ impl Resident {
         let mut lost = None;
         loop {
             let error = match self.attempt(request).await {
-                Ok(answer) => {
-                    return Ok(Answer {
-                        replayed: answer.replayed && lost.is_none(),
-                        ..answer
-                    });
+                Ok(mut answer) => {
+                    answer.replayed &= lost.is_none();
+                    return Ok(answer);
                 }
                 Err(failure) if is_decision(&failure.clone().into_error()) => return Err(failure),
                 Err(failure) => failure.into_error(),
@@ -135,7 +133,8 @@ impl Resident {
                     request_id: request.request_id.clone(),
                     records,
                     replayed: false,
-                })
+                }
+                .into())
             }
             Taken::Short(rows) => self.refuse(request, &rows).await,
             Taken::Known => self.first_answer(request).await,

@@ -1,8 +1,9 @@
 //! Decides where a request is carried out: in Redis, or in the database.
 
 use crate::domain::hold::HoldState;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::Operation;
-use crate::domain::request::{Change, MAX_ORDER_RECORDS, Request, WholeOrder};
+use crate::domain::request::{Change, MAX_ORDER_RECORDS, Request};
 use crate::store::{Store, StoreError};
 
 /// Where a request is carried out.
@@ -21,13 +22,16 @@ pub(super) enum Route {
 impl Route {
     pub(super) async fn of(request: &Request, store: &Store) -> Result<Self, StoreError> {
         let route = Self::of_changes(request);
-        match &request.order {
-            Some(order) if route == Self::Redis => Self::of_whole_lock(request, order, store).await,
-            _ => Ok(route),
+        if route == Self::Redis && request.order.is_some() {
+            return Self::of_whole_lock(request, store).await;
         }
+        Ok(route)
     }
 
     fn of_changes(request: &Request) -> Self {
+        if request.customer().is_some() || !request.lines().is_empty() {
+            return Self::Released;
+        }
         if let Some(step) = request.step() {
             let is_noted = step.reason.is_some() || step.reference.is_some();
             return if is_noted || step.operation == Operation::Lock {
@@ -56,12 +60,8 @@ impl Route {
     }
 
     /// The stream carries the lock of a whole order as a basket. So a lock that does more needs the database.
-    async fn of_whole_lock(
-        request: &Request,
-        order: &WholeOrder,
-        store: &Store,
-    ) -> Result<Self, StoreError> {
-        let holds = store.all_holds(&order.order_id).await?;
+    async fn of_whole_lock(request: &Request, store: &Store) -> Result<Self, StoreError> {
+        let holds = store.holds_for(request).await?;
         if holds.is_empty() {
             return Ok(Self::Redis);
         }
@@ -70,9 +70,13 @@ impl Route {
         if !store.find_requests(id).await?.is_empty() {
             return Ok(Self::Logged);
         }
-        let open = holds.iter().filter(|hold| hold.state == HoldState::Open);
+        let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
         let may_be_too_large = open.count() + request.changes.len() > MAX_ORDER_RECORDS;
-        if may_be_too_large || holds.iter().any(|hold| hold.lapsed) {
+        let needs_database = |row: &HoldRow| {
+            let has_expired = row.hold.lapsed || row.hold.state == HoldState::Expired;
+            has_expired || row.has_losses() || row.customer.is_some()
+        };
+        if may_be_too_large || holds.iter().any(needs_database) {
             return Ok(Self::Released);
         }
         Ok(Self::Redis)

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, CheckedInUrl, InPath, RecordPath};
+use super::input::{Body, Bounded, CheckedInUrl, InPath, Listed, RecordPath};
 use super::lines::each_line;
 use super::numbers::{IdInput, Number, optional_id};
 use crate::inventory::{self, Created};
@@ -62,8 +62,8 @@ pub(super) async fn put_record(
 #[serde(deny_unknown_fields, expecting = "a JSON object")]
 #[schema(example = json!({"records": [{"sku": "TEE-M", "stock": 10}, {"sku": "TEE-L", "stock": 5}]}))]
 pub(super) struct NewRecords {
-    #[schema(min_items = 1, max_items = 1000)]
-    records: Vec<RecordLine>,
+    #[schema(value_type = Vec<RecordLine>, min_items = 1, max_items = 1000)]
+    records: Bounded<RecordLine>,
 }
 
 impl CheckedInUrl for NewRecords {
@@ -88,6 +88,11 @@ pub(super) struct RecordLine {
     product_id: Option<Number>,
     /// Number of units. All of them are available.
     stock: Number,
+}
+
+impl Listed for RecordLine {
+    const MOST: usize = inventory::MAX_NEW_RECORDS;
+    const PLURAL: &str = "records";
 }
 
 impl RecordLine {
@@ -121,7 +126,7 @@ pub(super) async fn create_records(
     State(app): State<App>,
     Body(new, permit): Body<NewRecords>,
 ) -> Result<Json<CreatedRecords>, Problem> {
-    let records = each_line(&new.records, RecordLine::record)?;
+    let records = each_line(new.records.iter(), RecordLine::record)?;
     let inventory = app.inventory.clone();
     let create = async move { inventory.create_all(records).await };
     let created = app.finish(permit, create).await?.into_iter();

@@ -1,6 +1,7 @@
 //! Parses requests: bodies, paths and parameters. The types for paths and parameters also describe them in OpenAPI.
 
 mod body;
+mod bounded;
 mod idempotency_key;
 mod url_fields;
 
@@ -11,6 +12,7 @@ use serde::{Deserialize, Deserializer};
 use utoipa::IntoParams;
 
 pub(super) use self::body::Body;
+pub(super) use self::bounded::{Bounded, Listed};
 pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
 pub(super) use self::url_fields::CheckedInUrl;
 use crate::domain::operation::{Id, StockKey};

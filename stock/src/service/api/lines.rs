@@ -1,12 +1,17 @@
 //! The lines of baskets, orders and new records: the records that they name, and errors that name a line.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use super::numbers::{Number, optional_id};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::sku::Sku;
 use crate::inventory::RecordName;
+use crate::service::app::App;
 use crate::service::problem::Problem;
+
+/// How long a decided request waits for its SKUs.
+const LOOK_UP: Duration = Duration::from_secs(2);
 
 /// Converts each line. An error names its line.
 pub(super) fn each_line<L, T>(
@@ -30,10 +35,13 @@ pub(super) fn record_name(
         (None, Some(variant_id)) => RecordName::variant(variant_id),
         _ => return Err(Problem::invalid("expected either `sku` or `variant_id`")),
     };
-    Ok(name.warehouse(optional_id(warehouse_id, "warehouse_id")?.unwrap_or(0)))
+    Ok(match optional_id(warehouse_id, "warehouse_id")? {
+        Some(warehouse_id) => name.warehouse(warehouse_id),
+        None => name,
+    })
 }
 
-/// The SKUs that a request has named, by variant. Its answer repeats them.
+/// The SKUs that a response shows, by variant. At first they are those that its request has named.
 #[derive(Debug, Default)]
 pub(super) struct NamedSkus(HashMap<Id, Sku>);
 
@@ -43,6 +51,33 @@ impl NamedSkus {
         let named =
             |(sku, key): (Option<&str>, &StockKey)| Some((key.variant_id, Sku::new(sku?).ok()?));
         Self(skus.zip(keys).filter_map(named).collect())
+    }
+
+    pub(super) fn variant_ids(&self) -> Vec<Id> {
+        self.0.keys().copied().collect()
+    }
+
+    /// Adds the present SKUs of these variants. The request is decided already, so it does not fail without them.
+    pub(super) async fn look_up(&mut self, app: &App, variant_ids: Vec<Id>) {
+        let found = app.inventory.skus_to_show(&variant_ids);
+        if let Ok(Ok(found)) = tokio::time::timeout(LOOK_UP, found).await {
+            self.0.extend(found);
+        }
+    }
+
+    /// Like [`name_in`](Self::name_in), also for a record that the request has not named by its SKU.
+    pub(super) async fn name_any_in(
+        mut self,
+        app: &App,
+        problem: Problem,
+        keys: &[StockKey],
+    ) -> Problem {
+        let problem = self.name_in(problem, keys);
+        let Some(variant_id) = problem.variant_id() else {
+            return problem;
+        };
+        self.look_up(app, vec![variant_id]).await;
+        problem.with_sku(self.0.get(&variant_id))
     }
 
     pub(super) fn of(&self, key: StockKey) -> Option<&Sku> {

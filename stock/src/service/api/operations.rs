@@ -9,15 +9,15 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use super::answer::{Changed, Records};
-use super::input::{Body, CheckedInUrl, IdempotencyKey, InPath, RecordPath, SentKeys};
+use super::input::{
+    Body, Bounded, CheckedInUrl, IdempotencyKey, InPath, Listed, RecordPath, SentKeys,
+};
 use super::lines::{NamedSkus, each_line, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation::Operation;
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::StockKey;
-use crate::domain::request::{
-    Change, ExpiresIn, InvalidRequest, MAX_CHANGES, OrderId, Request, RequestId,
-};
+use crate::domain::request::{Change, ExpiresIn, MAX_CHANGES, OrderId, Request, RequestId};
 use crate::domain::unit_of_work::Answer;
 use crate::inventory::{Error, RecordName};
 use crate::service::app::App;
@@ -121,6 +121,11 @@ operation! {
     }
 }
 
+impl Listed for Part {
+    const MOST: usize = MAX_CHANGES;
+    const PLURAL: &str = "operations";
+}
+
 impl Part {
     fn record_name(&self) -> Result<RecordName, Problem> {
         record_name(
@@ -154,8 +159,8 @@ pub(super) struct Batch {
     )]
     request_id: Option<String>,
     /// Carried out in this order.
-    #[schema(min_items = 1, max_items = 1000)]
-    operations: Vec<Part>,
+    #[schema(value_type = Vec<Part>, min_items = 1, max_items = 1000)]
+    operations: Bounded<Part>,
 }
 
 impl CheckedInUrl for Batch {
@@ -229,14 +234,10 @@ async fn change_records(
         check_lines(scope, batch.operations.iter().map(|part| &*part.operation))?;
     }
     let id = sent.request_id(batch.request_id.as_deref())?;
-    let count = batch.operations.len();
-    if count > MAX_CHANGES {
-        return Err(InvalidRequest::Changes { count }.into());
-    }
-    let names = each_line(&batch.operations, Part::record_name)?;
+    let names = each_line(batch.operations.iter(), Part::record_name)?;
     let keys = app.inventory.keys_of_request(&id, &names);
     let keys = app.in_time(keys).await?;
-    let skus = NamedSkus::new(names.iter().map(RecordName::named_sku), &keys);
+    let mut skus = NamedSkus::new(names.iter().map(RecordName::named_sku), &keys);
     let lines = batch.operations.iter().zip(&keys);
     let changes = each_line(lines, |(part, &key)| part.change(key, &part.operation));
     let changes = changes.map_err(|problem| skus.name_in(problem, &keys))?;
@@ -246,6 +247,7 @@ async fn change_records(
     let work = async move { inventory.apply(request).await };
     let answer = app.carry_out(permit, id, work).await;
     let answer = answer.map_err(|problem| skus.name_in(problem, &keys))?;
+    skus.look_up(&app, skus.variant_ids()).await;
     let (headers, answer) = respond(&app, answer, orders, &skus).await?;
     Ok((headers, Json(answer)))
 }

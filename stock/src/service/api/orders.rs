@@ -1,6 +1,7 @@
-//! Whole orders: lock the lines, and then move everything that the order holds.
+//! Orders: lock the lines, read the order, and move what it holds.
 
 mod bodies;
+mod responses;
 
 use axum::Json;
 use axum::extract::State;
@@ -11,25 +12,31 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::bodies::{OrderExtension, OrderLock, OrderMove};
+use self::bodies::{Lines, OrderExtension, OrderLock, OrderMove, OrderReturn};
+use self::responses::{ExpiredLine, OrderBody, OrderRecords};
 use super::answer::Records;
-use super::input::{Body, IdempotencyKey, InPath, SentKeys};
+use super::input::{self, Body, IdempotencyKey, InPath, InQuery, SentKeys};
 use super::lines::NamedSkus;
 use super::operations::respond;
+use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
+use crate::domain::unit_of_work::Done;
 use crate::inventory::{Call, MoveOrder, Order};
 use crate::service::app::App;
-use crate::service::problem::Problem;
+use crate::service::problem::{Code, Problem};
+use crate::store::{MAX_PAGE, PageSize};
 
-type Answered = Result<(HeaderMap, Json<Records>), Problem>;
+type Answered = Result<(HeaderMap, Json<OrderRecords>), Problem>;
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
+        .routes(routes!(read_order))
         .routes(routes!(lock_order))
         .routes(routes!(reserve_order))
         .routes(routes!(unlock_order))
         .routes(routes!(release_order))
         .routes(routes!(deduct_order))
+        .routes(routes!(return_order))
         .routes(routes!(extend_order))
 }
 
@@ -41,13 +48,53 @@ struct OrderPath {
     order_id: String,
 }
 
+/// The page of an order's lines.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+struct LinesQuery {
+    /// The `next_cursor` of the previous page.
+    #[param(value_type = Option<u64>, maximum = 9_223_372_036_854_775_807_u64)]
+    #[serde(default, deserialize_with = "input::id")]
+    cursor: Option<Id>,
+    /// Maximum number of lines. The default is 1000.
+    #[param(value_type = Option<u32>, minimum = 1, maximum = 1000, example = 1000)]
+    #[serde(default = "largest_page", deserialize_with = "input::limit")]
+    limit: PageSize,
+}
+
+fn largest_page() -> PageSize {
+    PageSize::clamped(MAX_PAGE)
+}
+
+/// Get an order
+///
+/// What the order holds of each record, and what has become of its other units.
+#[utoipa::path(
+    get, path = "/v1/orders/{order_id}", tag = "orders", params(OrderPath, LinesQuery),
+    responses((status = 200, description = "The order", body = OrderBody))
+)]
+async fn read_order(
+    State(app): State<App>,
+    InPath(path): InPath<OrderPath>,
+    InQuery(query): InQuery<LinesQuery>,
+) -> Result<Json<OrderBody>, Problem> {
+    let order = app.inventory.order(&path.order_id);
+    let status = order.status_page(query.cursor.map(Id::get), query.limit);
+    let Some(status) = app.read(status).await? else {
+        let detail = format!("order {} was never locked, or was pruned", path.order_id);
+        return Err(Problem::new(Code::NOT_FOUND, detail));
+    };
+    Ok(Json(OrderBody::new(path.order_id, status)))
+}
+
 /// Lock the lines of an order
 ///
 /// The order was placed. All lines are locked or none, in addition to what the order holds. An order has at most 500
-/// records.
+/// records. A line with a `limit` fails with `limit_exceeded` if the customer would have more units of its product.
 #[utoipa::path(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
-    responses((status = 200, description = "The record after each line", body = Records, headers(
+    responses((status = 200, description = "The record after each line", body = OrderRecords, headers(
         ("stock-request-id" = String, description = "The id of this request in the change log"),
         ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
     )))
@@ -61,20 +108,17 @@ async fn lock_order(
     let call = body.call(&app.inventory.order(path.order_id))?;
     let call = body.with_options(call, &sent)?;
     let request = app.in_time(call.request()).await;
-    let request = request.map_err(|problem| body.name_sku_in(problem))?;
-    let keys = request.line_keys();
-    let skus = NamedSkus::new(body.skus(), &keys);
-    let answer = answer_order(&app, permit, request, &skus).await;
-    answer.map_err(|problem| skus.name_in(problem, &keys))
+    answer_order(&app, permit, request, body.lines()).await
 }
 
 /// Makes the handler of a verb that moves the holds of an order.
 macro_rules! verb {
-    ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $call:expr) => {
+    ($(#[doc = $about:tt])* $handler:ident, $path:literal, $body:ident, $call:expr, $($example:tt)+) => {
         $(#[doc = $about])*
         #[utoipa::path(
-            post, path = $path, tag = "orders", params(OrderPath, IdempotencyKey), request_body = $body,
-            responses((status = 200, description = "The record of each hold, sorted by variant and warehouse", body = Records, headers(
+            post, path = $path, tag = "orders", params(OrderPath, IdempotencyKey),
+            request_body(content = $body, example = json!($($example)+)),
+            responses((status = 200, description = "The record after each log entry. Without lines, they are sorted by variant and warehouse", body = Records, headers(
                 ("stock-request-id" = String, description = "The id of this request in the change log"),
                 ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
             )))
@@ -87,8 +131,9 @@ macro_rules! verb {
         ) -> Answered {
             let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
             let call = call(&body, &app.inventory.order(path.order_id))?;
-            let request = body.with_options(call, &sent)?.request()?;
-            answer_order(&app, permit, request, &NamedSkus::default()).await
+            let call = body.with_options(call, &sent)?;
+            let request = app.in_time(call.request()).await;
+            answer_order(&app, permit, request, body.lines()).await
         }
     };
 }
@@ -96,30 +141,47 @@ macro_rules! verb {
 verb! {
     /// Pay an order
     ///
-    /// Reserves all its locked units. Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor
-    /// that record was locked again.
-    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |_, order| Ok(order.reserve())
+    /// Send the lines of the lock as they are. A line takes locked units first. If units have expired, it locks them again
+    /// and pays them, or fails with `insufficient_stock`. It takes no more than those, so a second payment takes nothing.
+    ///
+    /// Without lines, it reserves all locked units. That fails as a whole with `hold_expired` if a hold has expired, and
+    /// neither the order nor that record was locked again.
+    reserve_order, "/v1/orders/{order_id}/reserve", OrderMove, |body, order| body.call(order.reserve()),
+    {"request_id": "order-44-paid", "lines": [{"sku": "TEE-M", "quantity": 2}]}
 }
 
 verb! {
     /// Cancel an order that is not paid
     ///
-    /// Unlocks all its locked units, and passes over expired holds. Paid units stay reserved.
-    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |_, order| Ok(order.unlock())
+    /// Unlocks the lines. Without lines, it unlocks all locked units, and passes over expired holds. Paid units stay
+    /// reserved.
+    unlock_order, "/v1/orders/{order_id}/unlock", OrderMove, |body, order| body.call(order.unlock()),
+    {"request_id": "order-44-no-mug", "lines": [{"sku": "MUG", "quantity": 1}]}
 }
 
 verb! {
     /// Refund an order that is not shipped
     ///
-    /// Releases all its reserved units, which are available again.
-    release_order, "/v1/orders/{order_id}/release", OrderMove, |_, order| Ok(order.release())
+    /// Releases the lines, or else all reserved units. They are available again.
+    release_order, "/v1/orders/{order_id}/release", OrderMove, |body, order| body.call(order.release()),
+    {"request_id": "order-44-refund", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
 verb! {
     /// Ship an order
     ///
-    /// Deducts all its reserved units.
-    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |_, order| Ok(order.deduct())
+    /// Deducts the lines, or else all reserved units.
+    deduct_order, "/v1/orders/{order_id}/deduct", OrderMove, |body, order| body.call(order.deduct()),
+    {"request_id": "order-44-parcel-1", "lines": [{"sku": "TEE-M", "quantity": 1}]}
+}
+
+verb! {
+    /// Return shipped units
+    ///
+    /// Makes them available again. Fails with `hold_exceeded` beyond the units that were shipped and not yet returned. The
+    /// log has an `add`, with the reason `returned` unless another one is given.
+    return_order, "/v1/orders/{order_id}/return", OrderReturn, OrderReturn::call,
+    {"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}
 }
 
 verb! {
@@ -127,20 +189,35 @@ verb! {
     ///
     /// Sets the time of all its locked units, counted from now. No unit moves, so it also works for a sold-out article.
     /// Fails as a whole with `hold_expired` if a hold has expired, and neither the order nor that record was locked again.
-    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call
+    extend_order, "/v1/orders/{order_id}/extend", OrderExtension, OrderExtension::call,
+    {"request_id": "order-44-extend", "expires_in": 600}
 }
 
+/// Runs a request that was made of these lines. Its response and its error have the SKUs of their records.
 async fn answer_order(
     app: &App,
     permit: OwnedSemaphorePermit,
-    request: OrderRequest,
-    skus: &NamedSkus,
+    request: Result<OrderRequest, Problem>,
+    lines: Lines<'_>,
 ) -> Answered {
+    let request = request.map_err(|problem| lines.name_sku_in(problem))?;
+    let keys = request.line_keys();
+    let mut skus = NamedSkus::new(lines.skus(), &keys);
     let id = request.request_id.clone();
-    let order_id = request.order_id.clone();
+    let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
-    let work = async move { inventory.apply_order(request).await };
-    let answer = app.carry_out(permit, id, work).await?;
-    let (headers, records) = respond(app, answer, std::iter::repeat(Some(order_id)), skus).await?;
-    Ok((headers, Json(records)))
+    let work = async move { inventory.run_order(request).await };
+    let Done { answer, lost_lines } = match app.carry_out(permit, id, work).await {
+        Ok(done) => done,
+        Err(problem) => return Err(skus.name_any_in(app, problem, &keys).await),
+    };
+    let shown = answer.records.iter().map(|record| record.key);
+    let shown = shown.chain(lost_lines.iter().map(|line| line.key));
+    let variant_ids = shown.map(|key| key.variant_id).collect();
+    skus.look_up(app, variant_ids).await;
+    let (headers, records) = respond(app, answer, orders, &skus).await?;
+    let expired = lost_lines.iter();
+    let expired = expired.map(|line| ExpiredLine::new(line, skus.of(line.key)));
+    let expired = expired.collect();
+    Ok((headers, Json(OrderRecords { records, expired })))
 }

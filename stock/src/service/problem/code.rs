@@ -30,6 +30,12 @@ impl Code {
         meaning: "the scope of the token does not allow the request",
     };
 
+    pub(in crate::service) const LIMIT_EXCEEDED: Self = Self {
+        name: "limit_exceeded",
+        status: 409,
+        meaning: "the customer would have more units of the product than the limit allows",
+    };
+
     of_library! {
         INVALID_JSON = InvalidJson,
         UNAUTHORIZED = Unauthorized,
@@ -54,7 +60,7 @@ impl Code {
     /// Every code, in the order of the statuses.
     pub(in crate::service) fn all() -> Vec<Self> {
         let mut all: Vec<_> = LibraryCode::ALL.iter().copied().map(Self::of).collect();
-        all.push(Self::FORBIDDEN);
+        all.extend([Self::FORBIDDEN, Self::LIMIT_EXCEEDED]);
         all.sort_by_key(|code| code.status);
         all
     }

@@ -11,7 +11,8 @@ use crate::settings::Scope;
 const RECORDS: [&str; 2] = ["/v1/stocks", "/v1/stocks/{variant_id}/{warehouse_id}"];
 
 /// The routes that `order` may get, too.
-const ORDERS: [&str; 3] = [
+const ORDERS: [&str; 4] = [
+    "/v1/orders/{order_id}",
     "/v1/stocks/{variant_id}/{warehouse_id}/holds",
     "/v1/orders/{order_id}/holds",
     "/v1/requests/{request_id}",
@@ -71,14 +72,15 @@ fn changes_an_order(route: &str, path: &str) -> bool {
         "/v1/orders/{order_id}",
     ];
     let operation = path.rsplit('/').next().unwrap_or_default();
-    subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation)
+    let is_return = route == "/v1/orders/{order_id}/return";
+    is_return || (subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation))
 }
 
 fn forbidden(scope: Scope, request: &str) -> Problem {
     let allowed = match scope {
         Scope::Read => "read and list records".to_owned(),
         Scope::Order => format!(
-            "read records, holds and earlier requests, and {}",
+            "read records, orders, holds and earlier requests, return orders, and {}",
             ORDER_OPERATIONS.join(", ")
         ),
         Scope::Monitor => "send GET requests".to_owned(),

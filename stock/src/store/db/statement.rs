@@ -101,6 +101,12 @@ impl From<Option<u64>> for Value<'_> {
     }
 }
 
+impl From<Hex<'_>> for Value<'_> {
+    fn from(Hex(text): Hex<'_>) -> Self {
+        Self::Text(Some(hex::encode(text).into()))
+    }
+}
+
 impl<'a> From<&'a str> for Value<'a> {
     fn from(text: &'a str) -> Self {
         Self::Text(Some(text.into()))

@@ -1,34 +1,50 @@
-//! Removes holds that have been closed for long.
+//! Removes the orders whose holds have all been closed for long. A part of an order would misstate the rest.
 
+use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::domain::request::OrderId;
 use crate::store::db::row::Row;
-use crate::store::db::statement::{Sql, Statement};
-use crate::store::{PageSize, Store, StoreError};
+use crate::store::db::statement::{Hex, Sql, Statement, unhex};
+use crate::store::{PageSize, Store, StoreError, customers};
 
 /// The holds above a number. For each: whether it was made before a time, and whether it has been closed since before.
 const AGES_OF_HOLDS: Sql = Sql {
-    mysql: "SELECT id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
+    mysql: "SELECT id, order_id, created_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_old,
             state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND AS is_over
         FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
-    sqlite: "SELECT id, created_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch') AS is_old,
+    sqlite: "SELECT id, order_id, created_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch') AS is_old,
             state <> 'open' AND updated_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch') AS is_over
         FROM stock_holds WHERE id > ? ORDER BY id LIMIT ?",
 };
 
-/// Removes holds by number, if they have been closed since before a time.
+/// A row for each order: its id if one of its holds has not been closed since before a time, and else NULL.
+const IN_USE: Sql = Sql {
+    mysql: concat!("SELECT (SELECT order_id FROM stock_holds FORCE INDEX (stock_holds_order)
+            WHERE (state = 'open' OR updated_at >= '1970-01-01' + INTERVAL ? MICROSECOND)
+                AND order_id = ", unhex!(ascii, "k.o"), " LIMIT 1) AS order_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k"),
+    sqlite: concat!("SELECT (SELECT order_id FROM stock_holds
+            WHERE (state = 'open' OR updated_at >= strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch'))
+                AND order_id = ", unhex!(sqlite, "k.value ->> 0"), " LIMIT 1) AS order_id
+        FROM json_each(?) AS k"),
+};
+
+/// Removes the holds of orders, if they have been closed since before a time.
 const DELETE_CLOSED_HOLDS: Sql = Sql {
-    mysql: "DELETE stock_holds
-        FROM (SELECT i FROM JSON_TABLE(?, '$[*]' COLUMNS (i BIGINT PATH '$[0]')) AS listed
-            ORDER BY i LIMIT 1000000) AS k
-        STRAIGHT_JOIN stock_holds FORCE INDEX (PRIMARY) ON stock_holds.id = k.i
-        WHERE state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND",
-    sqlite: "DELETE FROM stock_holds WHERE id IN (SELECT value ->> 0 FROM json_each(?))
-            AND state <> 'open' AND updated_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch')",
+    mysql: concat!("DELETE stock_holds
+        FROM (SELECT o FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
+            ORDER BY o LIMIT 1000000) AS k
+        STRAIGHT_JOIN stock_holds FORCE INDEX (stock_holds_order) ON order_id = ", unhex!(ascii, "k.o"), "
+        WHERE state <> 'open' AND updated_at < '1970-01-01' + INTERVAL ? MICROSECOND"),
+    sqlite: concat!("DELETE FROM stock_holds
+        WHERE order_id IN (SELECT ", unhex!(sqlite, "value ->> 0"), " FROM json_each(?))
+            AND state <> 'open' AND updated_at < strftime('%Y-%m-%d %H:%M:%f', ? / 1000000.0, 'unixepoch')"),
 };
 
 impl Store {
-    /// Removes the holds that have been closed since before this time, page by page. Returns how many.
+    /// Removes the holds of each order whose holds have all been closed since before this time, page by page. Returns
+    /// how many.
     ///
     /// Reads the holds in the order in which they were made, up to the first page without an old one.
     pub async fn prune_holds(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
@@ -39,17 +55,19 @@ impl Store {
         let before = u64::try_from(before).unwrap_or(u64::MAX);
         let mut removed = 0;
         let mut last = 0;
+        let mut kept = BTreeSet::new();
         loop {
             let values = [before, before, last, size.get().into()].map(Into::into);
             let ages = Statement::new(&AGES_OF_HOLDS, values);
             let ages = self.find(ages, HoldAge::of).await?;
-            let over: Vec<_> = ages.iter().filter(|age| age.is_over).collect();
-            if !over.is_empty() {
-                // The conditions are repeated, because an order may have opened its hold again.
-                let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])
-                    .rows(over.iter().map(|age| [age.id]))
-                    .bind(before);
-                removed += self.execute(delete).await?;
+            let over = ages.iter().filter(|age| age.is_over);
+            let mut orders: BTreeSet<_> = over.map(|age| &age.order_id).collect();
+            orders.retain(|order_id| !kept.contains(*order_id));
+            if !orders.is_empty() {
+                let in_use = self.find(in_use(&orders, before), order_in_use).await?;
+                kept.extend(in_use.into_iter().flatten());
+                orders.retain(|order_id| !kept.contains(*order_id));
+                removed += self.delete_orders(&orders, before).await?;
             }
             match ages.last() {
                 Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {
@@ -59,11 +77,47 @@ impl Store {
             }
         }
     }
+
+    /// Removes the holds and the customers of these orders. If a request has used one of them meanwhile, all are left to
+    /// the next pass. Returns how many holds were removed.
+    async fn delete_orders(
+        &self,
+        orders: &BTreeSet<&OrderId>,
+        before: u64,
+    ) -> Result<u64, StoreError> {
+        if orders.is_empty() {
+            return Ok(0);
+        }
+        let mut transaction = self.begin().await?;
+        let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])
+            .rows(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
+            .bind(before);
+        let removed = transaction.session.execute(delete).await?;
+        let customers = customers::delete(orders.iter().copied());
+        transaction.session.execute(customers).await?;
+        let used = transaction.find(in_use(orders, before), order_in_use);
+        if used.await?.iter().any(Option::is_some) {
+            transaction.rollback().await;
+            return Ok(0);
+        }
+        transaction.session.commit().await?;
+        Ok(removed)
+    }
+}
+
+fn in_use(orders: &BTreeSet<&OrderId>, before: u64) -> Statement<'static> {
+    let orders = orders.iter().map(|order_id| [Hex(order_id.as_str())]);
+    Statement::new(&IN_USE, [before.into()]).rows(orders)
+}
+
+fn order_in_use(row: &Row) -> Result<Option<OrderId>, StoreError> {
+    Ok(row.text("order_id")?.map(OrderId::stored))
 }
 
 /// How a hold stands to the time of the pruning.
 struct HoldAge {
     id: u64,
+    order_id: OrderId,
     /// It was made before that time.
     is_old: bool,
     /// It has been closed since before that time.
@@ -74,6 +128,7 @@ impl HoldAge {
     fn of(row: &Row) -> Result<Self, StoreError> {
         Ok(Self {
             id: row.serial()?,
+            order_id: OrderId::stored(row.string("order_id")?),
             is_old: row.unsigned("is_old")? != 0,
             is_over: row.unsigned("is_over")? != 0,
         })

@@ -1,83 +1,223 @@
 //! Statements that write holds.
+//!
+//! The totals of a hold are right while `counted_at` equals `updated_at`, which older versions set alone. On SQLite they
+//! could do so within the same millisecond, so this version writes three more digits than they do.
+
+use std::collections::BTreeSet;
 
 use crate::domain::hold::{Expiry, Hold};
-use crate::store::db::statement::{Hex, Sql, Statement, unhex};
+use crate::domain::hold_row::{HoldRow, Totals};
+use crate::store::db::statement::{Hex, Sql, Statement, Value, unhex};
 use crate::store::{StoreError, Transaction};
 
-/// Adds holds. Without `expires_in`, the time is NULL.
-const ADD_HOLDS: Sql = Sql {
-    mysql: concat!("INSERT INTO stock_holds
-            (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed, expires_at)
-        SELECT ", unhex!(ascii, "order_id"), ", stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed,
-            UTC_TIMESTAMP(6) + INTERVAL expires_in SECOND
-        FROM JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]',
-            order_id VARCHAR(128) CHARACTER SET ascii PATH '$[1]',
-            stock_id BIGINT PATH '$[2]', variant_id BIGINT PATH '$[3]', warehouse_id BIGINT PATH '$[4]',
-            locked BIGINT PATH '$[5]', reserved BIGINT PATH '$[6]', state VARCHAR(16) PATH '$[7]',
-            keeps BIGINT PATH '$[8]', expires_in BIGINT PATH '$[9]', lapsed BIGINT PATH '$[10]')) AS n"),
-    sqlite: concat!("INSERT INTO stock_holds
-            (order_id, stock_id, variant_id, warehouse_id, locked, reserved, state, lapsed, expires_at)
-        SELECT ", unhex!(sqlite, "value ->> 1"), ", value ->> 2, value ->> 3, value ->> 4, value ->> 5, value ->> 6, value ->> 7,
-            value ->> 10, strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 9) || ' seconds')
+/// The time of a write on SQLite.
+macro_rules! now {
+    () => {
+        "strftime('%Y-%m-%d %H:%M:%f000', 'now')"
+    };
+}
+
+/// The first columns of a `JSON_TABLE`, in the order of [`contents`].
+macro_rules! contents {
+    () => {
+        "locked BIGINT PATH '$[0]', reserved BIGINT PATH '$[1]', state VARCHAR(16) PATH '$[2]', lapsed BIGINT PATH '$[3]',
+        expires_in BIGINT PATH '$[4]', ordered BIGINT PATH '$[5]', placed BIGINT PATH '$[6]', counted BIGINT PATH '$[7]',
+        shipped BIGINT PATH '$[8]', cancelled BIGINT PATH '$[9]', refunded BIGINT PATH '$[10]',
+        expired BIGINT PATH '$[11]', returned BIGINT PATH '$[12]', lost BIGINT PATH '$[13]', replaced BIGINT PATH '$[14]', "
+    };
+}
+
+/// Adds holds that were only locked, as most are. Each column of a `JSON_TABLE` costs time.
+const ADD_LOCKED: Sql = Sql {
+    mysql: concat!("INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, ordered, placed,
+            expires_at, reserved, state, updated_at, counted_at)
+        SELECT ", unhex!(ascii, "o"), ", s, v, w, units, units, placed,
+            UTC_TIMESTAMP(6) + INTERVAL expires_in SECOND, 0, 'open', UTC_TIMESTAMP(6), UTC_TIMESTAMP(6)
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (s BIGINT PATH '$[0]', v BIGINT PATH '$[1]', w BIGINT PATH '$[2]',
+            units BIGINT PATH '$[3]', placed BIGINT PATH '$[4]', expires_in BIGINT PATH '$[5]',
+            o VARCHAR(128) CHARACTER SET ascii PATH '$[6]')) AS n"),
+    sqlite: concat!("INSERT INTO stock_holds (order_id, stock_id, variant_id, warehouse_id, locked, ordered, placed,
+            expires_at, reserved, state, updated_at, counted_at)
+        SELECT ", unhex!(sqlite, "value ->> 6"), ", value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 3,
+            value ->> 4, strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 5) || ' seconds'), 0, 'open',
+            ", now!(), ", ", now!(), "
+        FROM json_each(?)"),
+};
+
+/// Adds any holds. Without `expires_in`, the time is NULL.
+const ADD: Sql = Sql {
+    mysql: concat!("INSERT INTO stock_holds (locked, reserved, state, lapsed, expires_at, ordered, placed, counted_at,
+            shipped, cancelled, refunded, expired, returned, lost, replaced,
+            stock_id, variant_id, warehouse_id, order_id, updated_at)
+        SELECT locked, reserved, state, lapsed, UTC_TIMESTAMP(6) + INTERVAL expires_in SECOND, ordered, placed,
+            IF(counted = 1, UTC_TIMESTAMP(6), NULL), shipped, cancelled, refunded, expired, returned, lost, replaced,
+            s, v, w, ", unhex!(ascii, "o"), ", UTC_TIMESTAMP(6)
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (", contents!(), "s BIGINT PATH '$[15]', v BIGINT PATH '$[16]',
+            w BIGINT PATH '$[17]', o VARCHAR(128) CHARACTER SET ascii PATH '$[18]')) AS n"),
+    sqlite: concat!("INSERT INTO stock_holds (locked, reserved, state, lapsed, expires_at, ordered, placed, counted_at,
+            shipped, cancelled, refunded, expired, returned, lost, replaced,
+            stock_id, variant_id, warehouse_id, order_id, updated_at)
+        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3,
+            strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 4) || ' seconds'), value ->> 5, value ->> 6,
+            CASE value ->> 7 WHEN 1 THEN ", now!(), " END,
+            value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
+            value ->> 15, value ->> 16, value ->> 17, ", unhex!(sqlite, "value ->> 18"), ", ", now!(), "
         FROM json_each(?)"),
 };
 
 /// Writes over holds.
-const WRITE_HOLDS: Sql = Sql {
-    mysql: "UPDATE JSON_TABLE(?, '$[*]' COLUMNS (id BIGINT PATH '$[0]',
-            order_id VARCHAR(128) CHARACTER SET ascii PATH '$[1]',
-            stock_id BIGINT PATH '$[2]', variant_id BIGINT PATH '$[3]', warehouse_id BIGINT PATH '$[4]',
-            locked BIGINT PATH '$[5]', reserved BIGINT PATH '$[6]', state VARCHAR(16) PATH '$[7]',
-            keeps BIGINT PATH '$[8]', expires_in BIGINT PATH '$[9]', lapsed BIGINT PATH '$[10]')) AS n
+const WRITE: Sql = Sql {
+    mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (", contents!(), "id BIGINT PATH '$[15]', keeps BIGINT PATH '$[16]')) AS n
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (PRIMARY) ON h.id = n.id
         SET h.locked = n.locked, h.reserved = n.reserved, h.state = n.state, h.lapsed = n.lapsed,
-            h.updated_at = UTC_TIMESTAMP(6),
-            h.expires_at = IF(n.keeps = 1, h.expires_at, UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND)",
-    sqlite: "UPDATE stock_holds SET locked = n.v ->> 5, reserved = n.v ->> 6, state = n.v ->> 7, lapsed = n.v ->> 10,
-            updated_at = strftime('%Y-%m-%d %H:%M:%f', 'now'),
-            expires_at = CASE n.v ->> 8 WHEN 1 THEN expires_at
-                ELSE strftime('%Y-%m-%d %H:%M:%f', 'now', (n.v ->> 9) || ' seconds') END
-        FROM (SELECT value AS v FROM json_each(?)) AS n WHERE id = n.v ->> 0",
+            h.expires_at = IF(n.keeps = 1, h.expires_at, UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND),
+            h.ordered = GREATEST(h.ordered, n.ordered), h.placed = n.placed,
+            h.counted_at = IF(n.counted = 1, UTC_TIMESTAMP(6), NULL), h.updated_at = UTC_TIMESTAMP(6),
+            h.shipped = n.shipped, h.cancelled = n.cancelled, h.refunded = n.refunded, h.expired = n.expired,
+            h.returned = n.returned, h.lost = n.lost, h.replaced = n.replaced"),
+    sqlite: concat!("UPDATE stock_holds SET locked = n.v ->> 0, reserved = n.v ->> 1, state = n.v ->> 2, lapsed = n.v ->> 3,
+            expires_at = CASE n.v ->> 16 WHEN 1 THEN expires_at
+                ELSE strftime('%Y-%m-%d %H:%M:%f', 'now', (n.v ->> 4) || ' seconds') END,
+            ordered = MAX(ordered, n.v ->> 5), placed = n.v ->> 6,
+            counted_at = CASE n.v ->> 7 WHEN 1 THEN ", now!(), " END, updated_at = ", now!(), ",
+            shipped = n.v ->> 8, cancelled = n.v ->> 9, refunded = n.v ->> 10, expired = n.v ->> 11,
+            returned = n.v ->> 12, lost = n.v ->> 13, replaced = n.v ->> 14
+        FROM (SELECT value AS v FROM json_each(?)) AS n WHERE id = n.v ->> 15"),
+};
+
+/// Sets when holds expire, counted from one moment.
+const ALIGN: Sql = Sql {
+    mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
+            s BIGINT PATH '$[1]', expires_in BIGINT PATH '$[2]')) AS n
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
+            ON h.stock_id = n.s AND h.order_id = ", unhex!(ascii, "n.o"), "
+        SET h.expires_at = UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND"),
+    sqlite: concat!("UPDATE stock_holds SET expires_at = strftime('%Y-%m-%d %H:%M:%f', 'now', n.seconds || ' seconds')
+        FROM (SELECT h.id AS hold, k.value ->> 2 AS seconds FROM json_each(?) AS k CROSS JOIN stock_holds AS h
+            ON h.stock_id = k.value ->> 1 AND h.order_id = ", unhex!(sqlite, "k.value ->> 0"), ") AS n
+        WHERE id = n.hold"),
 };
 
 impl Transaction {
-    /// Writes holds: new ones, and over those that were read.
+    /// Writes holds: new ones, and over those that were read. Their totals are unknown afterwards.
     pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
-        self.execute_all(write(holds)).await
+        let rows: Vec<_> = holds.iter().cloned().map(HoldRow::from).collect();
+        self.execute_all(write(&rows)).await
     }
 }
 
 /// The statements that write these holds.
-pub(in crate::store) fn write(holds: &[Hold]) -> Vec<Statement<'static>> {
-    let (new, old): (Vec<_>, Vec<_>) = holds.iter().partition(|hold| hold.id.is_none());
-    let mut statements = Vec::new();
-    for (sql, holds) in [(&ADD_HOLDS, new), (&WRITE_HOLDS, old)] {
-        if !holds.is_empty() {
-            let rows = holds.iter().map(|hold| of_hold(hold));
-            statements.push(Statement::new(sql, []).rows(rows).must_write(holds.len()));
-        }
-    }
-    statements
+pub(in crate::store) fn write(rows: &[HoldRow]) -> Vec<Statement<'static>> {
+    let (new, old): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.hold.id.is_none());
+    let (locked, others): (Vec<_>, Vec<_>) = new.into_iter().partition(|row| is_only_locked(row));
+    let unaligned = timed_apart(rows, [&locked, &others, &old]);
+    [
+        statement(&ADD_LOCKED, &locked, of_locked),
+        statement(&ADD, &others, of_new),
+        statement(&WRITE, &old, of_old),
+        statement(&ALIGN, &unaligned, of_time),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
-/// The values of a hold: also whether it keeps its end, or else in how many seconds it
-/// ends.
-fn of_hold(hold: &Hold) -> impl serde::Serialize {
-    let expires_in = match hold.expiry {
+fn statement(
+    sql: &'static Sql,
+    rows: &[&HoldRow],
+    values: fn(&HoldRow) -> Vec<Value<'static>>,
+) -> Option<Statement<'static>> {
+    let values = rows.iter().map(|row| values(row));
+    (!rows.is_empty()).then(|| Statement::new(sql, []).rows(values).must_write(rows.len()))
+}
+
+fn is_only_locked(row: &HoldRow) -> bool {
+    row.totals == Some(Totals::default()) && row.hold.held.reserved == 0
+}
+
+/// The holds that get a time, of those orders whose times several statements set. The holds of one lock must have the
+/// very same time, because they expire together.
+fn timed_apart<'a>(rows: &'a [HoldRow], statements: [&[&HoldRow]; 3]) -> Vec<&'a HoldRow> {
+    if statements.iter().filter(|rows| !rows.is_empty()).count() < 2 {
+        return Vec::new();
+    }
+    let is_timed = |row: &HoldRow| expires_in(row).is_some();
+    let orders = statements.map(|rows| {
+        let timed = rows.iter().filter(|row| is_timed(row));
+        BTreeSet::from_iter(timed.map(|row| &row.hold.order_id))
+    });
+    let is_apart = |row: &HoldRow| {
+        let setters = orders.iter().filter(|it| it.contains(&row.hold.order_id));
+        setters.count() > 1
+    };
+    let timed = rows.iter().filter(|row| is_timed(row));
+    timed.filter(|row| is_apart(row)).collect()
+}
+
+fn expires_in(row: &HoldRow) -> Option<u64> {
+    match row.hold.expiry {
         Expiry::In(expires_in) => Some(expires_in.get()),
         Expiry::Never | Expiry::At(_) => None,
-    };
-    (
-        hold.id,
-        Hex(hold.order_id.as_str()),
-        hold.stock_id,
-        hold.key.variant_id.get(),
-        hold.key.warehouse_id.get(),
-        hold.held.locked,
-        hold.held.reserved,
-        hold.state.name(),
-        u8::from(hold.ends_at().is_some()),
-        expires_in,
-        u8::from(hold.lapsed),
-    )
+    }
+}
+
+fn of_locked(row: &HoldRow) -> Vec<Value<'static>> {
+    let hold = &row.hold;
+    vec![
+        hold.stock_id.into(),
+        hold.key.variant_id.get().into(),
+        hold.key.warehouse_id.get().into(),
+        hold.held.locked.into(),
+        u64::from(row.is_placed).into(),
+        expires_in(row).into(),
+        Hex(hold.order_id.as_str()).into(),
+    ]
+}
+
+fn of_new(row: &HoldRow) -> Vec<Value<'static>> {
+    let hold = &row.hold;
+    let mut values = contents(row);
+    values.push(hold.stock_id.into());
+    values.push(hold.key.variant_id.get().into());
+    values.push(hold.key.warehouse_id.get().into());
+    values.push(Hex(hold.order_id.as_str()).into());
+    values
+}
+
+/// Also says whether the hold keeps its time.
+fn of_old(row: &HoldRow) -> Vec<Value<'static>> {
+    let mut values = contents(row);
+    values.push(row.hold.id.into());
+    values.push(u64::from(row.hold.ends_at().is_some()).into());
+    values
+}
+
+fn of_time(row: &HoldRow) -> Vec<Value<'static>> {
+    let order_id = Hex(row.hold.order_id.as_str());
+    vec![
+        order_id.into(),
+        row.hold.stock_id.into(),
+        expires_in(row).into(),
+    ]
+}
+
+fn contents(row: &HoldRow) -> Vec<Value<'static>> {
+    let totals = row.totals.unwrap_or_default();
+    vec![
+        row.hold.held.locked.into(),
+        row.hold.held.reserved.into(),
+        row.hold.state.name().into(),
+        u64::from(row.hold.lapsed).into(),
+        expires_in(row).into(),
+        row.ordered.into(),
+        u64::from(row.is_placed).into(),
+        u64::from(row.totals.is_some()).into(),
+        totals.shipped.into(),
+        totals.cancelled.into(),
+        totals.refunded.into(),
+        totals.expired.into(),
+        totals.returned.into(),
+        totals.lost.into(),
+        totals.replaced.into(),
+    ]
 }

@@ -130,7 +130,7 @@ pub(in crate::store) fn in_range(numbers: &Range<u64>, most: usize) -> Statement
 
 /// An entry with its number and its time.
 pub(in crate::store) fn numbered(row: &Row) -> Result<NotedEntry, StoreError> {
-    let Entry { change, note } = entry(row)?;
+    let Entry { change, note, .. } = entry(row)?;
     let created_at = row.time("created_at")?;
     Ok(NotedEntry {
         id: row.serial()?,

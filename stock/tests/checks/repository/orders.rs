@@ -287,6 +287,71 @@ async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
     assert_eq!(explained(&subject.store, b).await.log.entries, 1);
 }
 
+/// A payment with lines locks what the order has lost, within the limit that the order keeps, and only once.
+#[apply(on_every_repository)]
+async fn a_late_payment_obeys_the_limit_and_its_units_are_shipped_and_returned(subject: &Subject) {
+    let [a, b] = two_records(subject, 10).await;
+    let [order, other] = [Order::new(subject), Order::new(subject)];
+    let place = async |order: &Order<'_>, key| {
+        let mut line = OrderLine::new(key, quantity(2));
+        line.limit = Some(quantity(3));
+        let mut request = order.request(Verb::Lock {
+            lines: vec![line],
+            expires_in: Some(seconds(3_600)),
+        });
+        request.customer = Some("ann".to_owned());
+        subject.repository().apply_order(request).await
+    };
+    let send = async |verb, units| {
+        let mut request = order.request(verb);
+        request.lines = Some(vec![OrderLine::new(a, quantity(units)).warehouses([])]);
+        subject.repository().apply_order(request).await
+    };
+    let is_limit = |error: RepositoryError| error.to_string().contains("the limit is 3");
+
+    place(&order, a).await.expect("locked");
+    assert!(place(&other, b).await.is_err_and(is_limit));
+    order.expire(a).await;
+    place(&other, b).await.expect("locked");
+    assert!(send(Verb::Reserve, 2).await.is_err_and(is_limit));
+    other.done(Verb::Unlock).await;
+    let paid = send(Verb::Reserve, 2).await.expect("paid");
+    assert_eq!(levels_of(&paid), [(8, 2, 0), (8, 0, 2)]);
+    let twice = send(Verb::Reserve, 2).await.expect_err("paid");
+    assert_eq!(twice.code(), "hold_exceeded");
+    assert!(is_limit(order.refused(lock_lines(&[(b, 2)])).await));
+
+    send(Verb::Deduct, 1).await.expect("shipped");
+    let returned = send(Verb::Return, 1).await.expect("returned");
+    assert_eq!(levels_of(&returned), [(9, 0, 1)]);
+    let twice = send(Verb::Return, 1).await.expect_err("returned");
+    assert_eq!(twice.code(), "hold_exceeded");
+    place(&other, b).await.expect("within the limit");
+    explained(&subject.store, a).await;
+}
+
+/// Each payment notice has its own id, and all come at once after the expiry.
+#[apply(on_concurrent_repositories)]
+async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
+    let keys = two_records(subject, 10).await;
+    let order = Order::new(subject);
+    order.done(lock_lines(&[(keys[0], 2)])).await;
+    order.expire(keys[0]).await;
+    let notices = subject.repositories.iter().cycle().zip(keys.iter().cycle());
+    let notices = notices.take(6).map(|(repository, key)| {
+        let mut request = order.request(Verb::Reserve);
+        request.lines = Some(vec![OrderLine::new(*key, quantity(2))]);
+        repository.apply_order(request)
+    });
+    let answers = futures_util::future::join_all(notices).await;
+    let mut refusals = answers.iter().filter_map(|answer| answer.as_ref().err());
+    assert_eq!(refusals.clone().count(), 5, "{answers:?}");
+    assert!(
+        refusals.all(|error| error.code().status() == 409),
+        "{answers:?}"
+    );
+}
+
 /// Makes one change just before the first request that it passes on.
 #[derive(Debug)]
 struct Overtaken {

@@ -10,6 +10,7 @@ use releases::{PATIENCE, programs};
 use serde_json::{Value, json};
 use testkit::eventually;
 
+use super::orders::{line, units, unknown};
 use super::stock;
 
 /// An instance of the release, which makes the tables, and one of the present version.
@@ -245,6 +246,44 @@ async fn the_release_reads_what_new_requests_wrote_and_expires_their_holds() -> 
         ))
         .await?;
     assert_eq!(late["body"]["code"], "hold_expired", "{late}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    old.expect(&create("1/0", 1, 20)).await?;
+
+    // The release leaves the levels of this hold as they were.
+    new.expect(&line("a", "touched/lock", 1, 2)).await?;
+    old.expect(&order("b", "1/0/lock", 1, "touched")).await?;
+    old.expect(&order("c", "1/0/unlock", 1, "touched")).await?;
+    assert_eq!(units(&new, "touched").await, unknown(2, 0));
+    new.expect(&line("d", "touched/reserve", 1, 2)).await?;
+    old.expect(&order("e", "1/0/deduct", 1, "touched")).await?;
+    new.expect(&line("f", "touched/deduct", 1, 1)).await?;
+    assert_eq!(units(&new, "touched").await, unknown(0, 0));
+
+    // The release must not be the one that unlocks this hold.
+    drop(old);
+    site.forget_leases().await?;
+    let lock = with(line("g", "late/lock", 1, 3), "customer", "ann");
+    new.expect(&with(lock, "expires_in", 1)).await?;
+    eventually(PATIENCE, async || units(&new, "late").await[0] == 0).await;
+    new.expect(&line("h", "late/lock", 1, 1)).await?;
+    new.expect(&line("i", "late/reserve", 1, 3)).await?;
+    new.expect(&line("j", "late/deduct", 1, 3)).await?;
+    new.expect(&line("k", "late/return", 1, 1)).await?;
+    assert_eq!(units(&new, "late").await, json!([0, 0, [3, 0, 0, 3, 1]]));
+
+    if !is_cbd55d1()? {
+        let old = site.serve(&programs::of_release("stock")?, &[]).await?;
+        let log = get("/v1/stocks/1/0/logs");
+        let (seen, written) = (old.expect(&log).await?, new.expect(&log).await?);
+        assert_knows(&seen["items"], &written["items"]);
+    }
     Ok(())
 }
 

@@ -94,8 +94,8 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
     let nobody = Client::new(writer.service.url());
     let callers = credentials.iter().map(|it| nobody.with_token(it));
     for caller in callers.chain([nobody.clone()]) {
-        forward(&caller, 1, 0).await.is_problem(401, "unauthorized");
-        let hello = caller.post("/internal/v1/hello", json!({})).await;
+        forward(&caller, 2, 0).await.is_problem(401, "unauthorized");
+        let hello = caller.post("/internal/v2/hello", json!({})).await;
         hello.is_problem(401, "unauthorized");
     }
     assert_eq!(figure(&writer.client, RECEIVED).await, 0.0);
@@ -105,10 +105,10 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
         format!("INSERT INTO stock_instances VALUES ('{own_name}', 'a:1', NULL, UTC_TIMESTAMP())");
     shop.database.query(&register).await.unwrap();
     let member = nobody.with_token(&unregistered);
-    forward(&member, 2, 0).await.is_problem(404, "not_found");
+    forward(&member, 1, 0).await.is_problem(404, "not_found");
     eventually(SOON, async || {
-        let token = forward(&member, 1, 0).await.ok()[0]["OtherLease"].as_u64();
-        let reply = forward(&member, 1, token.unwrap_or(0)).await.ok();
+        let token = forward(&member, 2, 0).await.ok()[0]["OtherLease"].as_u64();
+        let reply = forward(&member, 2, token.unwrap_or(0)).await.ok();
         reply[0]["Done"] != Value::Null
     })
     .await;
@@ -154,7 +154,7 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
     eventually(SOON, async || {
         let order = json!({"quantity": 1, "order_id": "secret-order"});
         sender.client.change(1, "lock", order).await.ok();
-        trap.got().matches("/internal/v1/hello").count() > 1
+        trap.got().matches("/internal/v2/hello").count() > 1
     })
     .await;
     let got = trap.got();

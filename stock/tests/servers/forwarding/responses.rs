@@ -10,7 +10,7 @@ use crate::support::service::Client;
 const WRITTEN: &str = r#"stock_batch_requests_count{repository="redlock"}"#;
 
 /// Requests for every route that changes stock, each with the status that it gets. `hot` is in all of them, and has 20
-/// units in warehouse 0 and 5 in warehouse 1. The next variant has 5.
+/// units in warehouse 0 and 5 in warehouse 1. The next variant has 5. The order `lost` has lost 3 units.
 fn script(hot: u64) -> Vec<(String, Value, u16)> {
     let cold = hot + 1;
     let record = |operation: &str| format!("/v1/stocks/{hot}/0/{operation}");
@@ -27,6 +27,8 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
             {"variant_id": hot, "quantity": of_hot}, {"sku": format!("cold-{cold}"), "quantity": of_cold}]})
     };
     let spread = |quantity: u64| json!({"lines": [{"variant_id": hot, "warehouse_ids": [1, 0], "quantity": quantity, "keep": 4}]});
+    let part = |quantity: u64| json!({"lines": [{"variant_id": hot, "quantity": quantity}]});
+    let limited = |quantity: u64| json!({"customer": format!("ann-{hot}"), "lines": [{"variant_id": hot, "quantity": quantity, "limit": 4}]});
     vec![
         (record("lock"), units(3), 200),
         (record("lock"), units(18), 409),
@@ -75,6 +77,17 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
         (order("c", "lock"), cart(1, 1), 200),
         (order("c", "unlock"), json!({}), 200),
         (order("c", "unlock"), json!({}), 409),
+        (order("d", "lock"), limited(4), 200),
+        (order("e", "lock"), limited(1), 409),
+        (order("d", "unlock"), part(1), 200),
+        (order("d", "reserve"), part(3), 200),
+        (order("d", "release"), part(1), 200),
+        (order("d", "deduct"), part(2), 200),
+        (order("d", "return"), part(3), 409),
+        (order("d", "return"), part(1), 200),
+        (order("lost", "lock"), part(1), 200),
+        (order("lost", "reserve"), part(4), 409),
+        (order("lost", "reserve"), part(3), 200),
     ]
 }
 
@@ -85,6 +98,11 @@ async fn create(client: &Client, hot: u64) {
         {"variant_id": hot + 1, "sku": format!("cold-{}", hot + 1), "stock": 5},
     ]});
     client.post("/v1/stocks", records).await.ok();
+    let cart = json!({"request_id": format!("{hot}-cart"), "expires_in": 1, "lines": [{"variant_id": hot, "quantity": 3}]});
+    let order = format!("/v1/orders/{hot}lost");
+    client.post(&format!("{order}/lock"), cart).await.ok();
+    let has_expired = async || client.get(&order).await.ok()["lines"][0]["expired"] == 3;
+    eventually(SOON, has_expired).await;
 }
 
 /// Sends each request, its retry, and another request under its id. Returns the responses, and the log of `hot`.
@@ -101,8 +119,9 @@ async fn play(client: &Client, hot: u64) -> Vec<Value> {
     }
     seen.push(client.get(&format!("/v1/stocks/{hot}/0")).await.ok());
     let mut log = client.get(&format!("/v1/stocks/{hot}/0/logs")).await.ok();
-    // The creation has a random id.
-    log["items"].as_array_mut().unwrap().pop();
+    // The creation and the expiry have ids that vary.
+    let entries = log["items"].as_array_mut().unwrap();
+    entries.truncate(entries.len() - 3);
     seen.push(without_times(log));
     seen
 }

@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use stock::order::{OrderRequest, Verb};
+use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Redlocked, StockRepository as _};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::backends::{Backend, leased, sim_locks};
-use crate::support::records::{fresh_order, lock_lines, make_many};
+use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
 
 /// The commands of MySQL's protocol that send a text, and that execute a prepared statement.
 const STATEMENTS: [u8; 2] = [0x03, 0x17];
@@ -74,4 +74,22 @@ async fn an_order_takes_three_round_trips_and_its_payment_four() {
         3
     );
     assert_eq!(round_trips(Verb::Reserve).await, 4);
+
+    let mut line = OrderLine::new(keys[0], quantity(1));
+    line.limit = Some(quantity(2));
+    let lines = vec![line, OrderLine::new(keys[1], quantity(1))];
+    let lock = Verb::Lock {
+        lines: lines.clone(),
+        expires_in: None,
+    };
+    let mut limited = OrderRequest::new(fresh_order(), lock);
+    limited.customer = Some("ann".to_owned());
+    let mut payment = OrderRequest::new(limited.order_id.clone(), Verb::Reserve);
+    payment.lines = Some(lines);
+    // The payment does not count the customer's units, because none was lost.
+    for (request, round_trips) in [(limited, 3), (payment, 4)] {
+        count.store(0, Ordering::SeqCst);
+        repository.apply_order(request).await.unwrap();
+        assert_eq!(count.load(Ordering::SeqCst), round_trips);
+    }
 }

@@ -7,8 +7,9 @@ use crate::support::backends::Backend;
 /// Fills the tables from `seq`, which has the numbers from 1 to `$N`.
 ///
 /// Record 1 has every second log entry, and all holds, of which only the last one is open. The last record is the only
-/// one in warehouse 9, and the only one that is running out. The first 100 entries and holds are from 2020.
-const FILL: [&str; 4] = [
+/// one in warehouse 9, and the only one that is running out. The first 100 entries and holds are from 2020. Each
+/// order has a customer of its own.
+const FILL: [&str; 5] = [
     "INSERT INTO product_stocks (id, product_id, variant_id, warehouse_id, stock, available_stock,
         locked_stock, held_locked, version)
     SELECT seq, seq - seq % 10, seq, 9 * (seq = $N), 1000 - 999 * (seq = $N), 1000 - 999 * (seq = $N) - (seq = 1),
@@ -25,6 +26,8 @@ const FILL: [&str; 4] = [
         created_at, updated_at)
     SELECT seq, seq + 10000000, 1, 1, 0, seq = $N, 0, CASE seq WHEN $N THEN 'open' ELSE 'closed' END, $TIME, $TIME
     FROM $SEQ",
+    "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most)
+    SELECT seq + 10000000, 0, seq + 20000000, 1, 0, 2 FROM $SEQ",
 ];
 
 const TIME: &str =
@@ -59,12 +62,18 @@ impl Tables {
         for sql in fill(rows, &numbers) {
             connection.execute(sql).await.unwrap();
         }
-        // A later checkpoint would count as reading.
-        connection
-            .execute("PRAGMA wal_checkpoint(TRUNCATE)")
-            .await
-            .unwrap();
-        Self { backend, rows }
+        let tables = Self { backend, rows };
+        tables.checkpoint().await;
+        tables
+    }
+
+    /// Moves what the test has written into SQLite's file. A later checkpoint would count as reading.
+    pub(super) async fn checkpoint(&self) {
+        if self.is_file() {
+            self.backend
+                .by_hand("PRAGMA wal_checkpoint(TRUNCATE)")
+                .await;
+        }
     }
 
     pub(super) fn is_file(&self) -> bool {

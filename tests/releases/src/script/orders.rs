@@ -64,7 +64,7 @@ pub(super) fn stored() -> Vec<Value> {
         },
     ]);
     let kept = order("kept", "20/1/lock", 1, "44");
-    vec![
+    let whole_orders = vec![
         with(lock("cart", &[split, line("MUG", 3)]), "expires_in", 600),
         lasting(noted(whole("cart", "extend"))),
         with(noted(lock("sold", &[largest])), "keep", 1),
@@ -83,6 +83,27 @@ pub(super) fn stored() -> Vec<Value> {
             "/v1/operations",
             json!({"request_id": "moved", "operations": moved}),
         ),
+    ];
+    [whole_orders, in_parts()].concat()
+}
+
+/// An order with a customer and a limit, whose units go all ways.
+fn in_parts() -> Vec<Value> {
+    let lines = |quantity: u64| {
+        [
+            json!({"sku": "CAP", "warehouse_id": 1, "quantity": quantity, "keep": 1, "limit": 10}),
+            json!({"variant_id": 20, "warehouse_ids": [1, 0], "quantity": quantity}),
+        ]
+    };
+    let part =
+        |operation, quantity| with(whole("parts", operation), "lines", lines(quantity).to_vec());
+    vec![
+        with(lock("parts", &lines(5)), "customer", "drop-7:c17"),
+        part("unlock", 1),
+        part("reserve", 4),
+        part("release", 1),
+        part("deduct", 2),
+        noted(part("return", 1)),
     ]
 }
 
@@ -102,6 +123,10 @@ pub(super) fn questions() -> Vec<Value> {
         "/v1/orders/cart/holds?limit=1&cursor=99",
         "/v1/orders/sent/holds",
         "/v1/orders/44/holds",
+        "/v1/orders/cart",
+        "/v1/orders/sent?limit=1",
+        "/v1/orders/sent?cursor=1",
+        "/v1/orders/parts",
         "/v1/requests/cart-extend",
     ];
     let retries = stored().into_iter().map(keyed).collect();
@@ -116,6 +141,7 @@ pub(super) fn questions() -> Vec<Value> {
 
 fn refusals() -> Vec<Value> {
     let kept = json!({"sku": "CAP", "quantity": 1, "keep": 50});
+    let limited = json!({"sku": "CAP", "quantity": 1, "limit": 4});
     let split = json!({"sku": "CAP", "quantity": 99, "warehouse_ids": [0, 1]});
     vec![
         // The log would have the same entries as for the stored requests with these ids.
@@ -125,6 +151,7 @@ fn refusals() -> Vec<Value> {
         whole("expired", "reserve"),
         lock("refused", &[line("MUG", 1), kept]),
         lock("refused", &[split]),
+        with(lock("refused", &[limited]), "customer", "drop-7:c17"),
         lock("refused", &[line("HAT", 1)]),
         change("refused", "20/1/remove", 32),
         records(&[json!({"sku": "CAP", "variant_id": 23, "stock": 1})]),
@@ -144,6 +171,17 @@ pub(super) fn changes() -> Vec<Value> {
         lock("next", &[line("CAP", 1), line("MUG", 1)]),
         noted(change("new-remove", "20/0/remove", 1)),
         get("/v1/stocks/20/0/logs?limit=1"),
+        with(lock("expired", &[line("CAP", 1)]), "request_id", "again"),
+        with(
+            whole("expired", "reserve"),
+            "lines",
+            [json!({"variant_id": 2, "quantity": 7})],
+        ),
+        with(
+            with(whole("parts", "return"), "lines", [line("CAP", 2)]),
+            "request_id",
+            "rest",
+        ),
     ]
 }
 

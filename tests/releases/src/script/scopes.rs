@@ -11,6 +11,7 @@ pub(super) fn questions() -> Vec<Value> {
     let requests = [
         get("/v1/stocks/3/0"),
         get("/v1/stocks/3/0/logs?limit=1"),
+        get("/v1/orders/open"),
         get("/v1/orders/open/holds"),
         get("/v1/requests/open-lock"),
         get("/v1/changes"),

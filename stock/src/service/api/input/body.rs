@@ -19,6 +19,9 @@ use crate::service::server::memory::Allowance;
 /// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
 const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
 
+/// The most bytes of an invalid body that is still compared with its URL.
+const SMALL: usize = 16 << 10;
+
 /// Windows programs begin UTF-8 with these bytes.
 const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
@@ -43,10 +46,12 @@ impl<T: DeserializeOwned + CheckedInUrl> FromRequest<App> for Body<T> {
                 Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
             })??;
         let text = utf8(&bytes)?;
-        if !in_url.is_empty() {
+        let body = parse(text);
+        // NOTE: a `Value` has no limits for its lists, so it is made only of a body that is valid or small.
+        if !in_url.is_empty() && (body.is_ok() || text.len() <= SMALL) {
             in_url.check(&parse(text)?)?;
         }
-        let body = parse(text)?;
+        let body = body?;
         if may_have_unnamed_list(text) {
             refuse_fields_by_position(&parse(text)?)?;
         }

@@ -6,9 +6,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::domain::operation::Quantity;
+use crate::domain::request::{MAX_ORDER_RECORDS, MAX_WAREHOUSES};
 use crate::domain::sku::Sku;
 use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
-use crate::service::api::input::{CheckedInUrl, SentKeys};
+use crate::service::api::input::{Bounded, CheckedInUrl, Listed, SentKeys};
 use crate::service::api::lines::{each_line, record_name};
 use crate::service::api::numbers::{IdInput, Number};
 use crate::service::problem::Problem;
@@ -51,11 +52,15 @@ macro_rules! body {
 
 body! {
     /// The lines of an order.
-    #[schema(example = json!({"request_id": "order-44-lock", "expires_in": 900, "lines": [{"variant_id": 1, "quantity": 2}]}))]
+    #[schema(example = json!({"request_id": "order-44-lock", "expires_in": 900, "customer": "drop-7:c17",
+        "lines": [{"sku": "TEE-M", "quantity": 2, "limit": 2}, {"sku": "MUG", "quantity": 1}]}))]
     OrderLock {
         /// Locked in this order.
-        #[schema(min_items = 1, max_items = 500)]
-        lines: Vec<OrderLineInput>,
+        #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
+        lines: Bounded<OrderLineInput>,
+        /// Needed for a `limit`. The first lock of an order fixes its customer, or none. Later locks may leave it out.
+        #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
+        customer: Option<String>,
         /// Seconds until the units are available again if the order is not paid. At most ten years.
         expires_in: Option<Number>,
         /// The `keep` of lines that have none.
@@ -66,7 +71,20 @@ body! {
 body! {
     /// A request that moves the units of an order.
     #[schema(example = json!({"request_id": "order-44-paid"}))]
-    OrderMove {}
+    OrderMove {
+        /// Moves just these units. Without lines, the request moves all units of the order.
+        #[schema(value_type = Option<Vec<OrderLineInput>>, min_items = 1, max_items = 500)]
+        lines: Option<Bounded<OrderLineInput>>,
+    }
+}
+
+body! {
+    /// Shipped units that came back.
+    #[schema(example = json!({"request_id": "order-44-return", "lines": [{"sku": "TEE-M", "quantity": 1}]}))]
+    OrderReturn {
+        #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
+        lines: Bounded<OrderLineInput>,
+    }
 }
 
 body! {
@@ -92,6 +110,10 @@ impl CheckedInUrl for OrderMove {
     const FIELDS: &[&str] = &["request_id"];
 }
 
+impl CheckedInUrl for OrderReturn {
+    const FIELDS: &[&str] = &["request_id"];
+}
+
 impl CheckedInUrl for OrderExtension {
     const FIELDS: &[&str] = &["request_id", "expires_in"];
 }
@@ -105,46 +127,111 @@ pub(super) struct OrderLineInput {
     sku: Option<String>,
     #[schema(value_type = Option<IdInput>)]
     variant_id: Option<Number>,
-    /// The default is 0.
+    /// A lock takes warehouse 0 by default. Other requests take from all holds of the variant, the lowest warehouse first.
     #[schema(value_type = Option<IdInput>)]
     warehouse_id: Option<Number>,
     /// Instead of `warehouse_id`: the first of these warehouses that has the whole quantity gets the hold.
     #[schema(value_type = Option<Vec<IdInput>>, min_items = 1, max_items = 16)]
-    warehouse_ids: Option<Vec<Number>>,
+    warehouse_ids: Option<Bounded<Warehouse>>,
     /// Number of units.
     quantity: Number,
     /// The line is refused, or its warehouse is passed over, if fewer units would stay available.
     keep: Option<Number>,
+    /// Only counts in a lock: the most units of the product that the customer may have, over all orders.
+    limit: Option<Number>,
+}
+
+impl Listed for OrderLineInput {
+    const MOST: usize = MAX_ORDER_RECORDS;
+    const PLURAL: &str = "lines";
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(transparent)]
+struct Warehouse(Number);
+
+impl Listed for Warehouse {
+    const MOST: usize = MAX_WAREHOUSES;
+    const PLURAL: &str = "warehouses";
+}
+
+/// The lines of a body.
+#[derive(Clone, Copy)]
+pub(super) struct Lines<'a>(&'a [OrderLineInput]);
+
+impl<'a> Lines<'a> {
+    /// The SKU of each line.
+    pub(super) fn skus(self) -> impl Iterator<Item = Option<&'a str>> {
+        self.0.iter().map(|line| line.sku.as_deref())
+    }
+
+    /// Adds the SKU of its line to an error.
+    pub(super) fn name_sku_in(self, problem: Problem) -> Problem {
+        match problem.line().and_then(|line| self.0.get(line - 1)) {
+            Some(line) => line.name_sku_in(problem),
+            None => problem,
+        }
+    }
+
+    /// `keep` counts for the lines that have none.
+    fn checked(self, keep: Option<Quantity>) -> Result<Vec<Line>, Problem> {
+        each_line(self.0, |line| line.line(keep))
+    }
 }
 
 impl OrderLock {
     pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, LockOrder>, Problem> {
         let expires_in = self.expires_in.as_ref().map(seconds).transpose()?;
         let keep = self.keep.as_ref().map(Number::keep).transpose()?;
-        let call = order.lock(each_line(&self.lines, |line| line.line(keep))?);
-        Ok(match expires_in {
-            Some(expires_in) => call.expires_in(expires_in),
-            None => call,
-        })
-    }
-
-    /// The SKU of each line.
-    pub(super) fn skus(&self) -> impl Iterator<Item = Option<&str>> {
-        self.lines.iter().map(|line| line.sku.as_deref())
-    }
-
-    /// Adds the SKU of its line to an error.
-    pub(super) fn name_sku_in(&self, problem: Problem) -> Problem {
-        match problem.line().and_then(|line| self.lines.get(line - 1)) {
-            Some(line) => line.name_sku_in(problem),
-            None => problem,
+        let mut call = order.lock(self.lines().checked(keep)?);
+        if let Some(expires_in) = expires_in {
+            call = call.expires_in(expires_in);
         }
+        if let Some(customer) = &self.customer {
+            call = call.customer(customer);
+        }
+        Ok(call)
+    }
+
+    pub(super) fn lines(&self) -> Lines<'_> {
+        Lines(&self.lines)
+    }
+}
+
+impl OrderMove {
+    /// Adds the lines to a call, if there are any.
+    pub(super) fn call<'a>(
+        &self,
+        call: Call<'a, MoveOrder>,
+    ) -> Result<Call<'a, MoveOrder>, Problem> {
+        if self.lines.is_none() {
+            return Ok(call);
+        }
+        Ok(call.lines(self.lines().checked(None)?))
+    }
+
+    pub(super) fn lines(&self) -> Lines<'_> {
+        Lines(self.lines.as_deref().unwrap_or_default())
+    }
+}
+
+impl OrderReturn {
+    pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
+        Ok(order.return_lines(self.lines().checked(None)?))
+    }
+
+    pub(super) fn lines(&self) -> Lines<'_> {
+        Lines(&self.lines)
     }
 }
 
 impl OrderExtension {
     pub(super) fn call<'a>(&self, order: &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> {
         Ok(order.extend(seconds(&self.expires_in)?))
+    }
+
+    pub(super) fn lines(&self) -> Lines<'_> {
+        Lines(&[])
     }
 }
 
@@ -171,12 +258,15 @@ impl OrderLineInput {
     fn line_of(&self, name: RecordName, keep: Option<Quantity>) -> Result<Line, Problem> {
         let mut line = Line::new(name, self.quantity.quantity()?.get());
         if let Some(ids) = &self.warehouse_ids {
-            let id = |id: &Number| Ok(id.id("an id in warehouse_ids")?.get());
+            let id = |Warehouse(id): &Warehouse| Ok(id.id("an id in warehouse_ids")?.get());
             line = line.warehouses(ids.iter().map(id).collect::<Result<Vec<_>, Problem>>()?);
         }
         let own_keep = self.keep.as_ref().map(Number::keep).transpose()?;
         if let Some(keep) = own_keep.or(keep) {
             line = line.keep(keep.get());
+        }
+        if let Some(limit) = &self.limit {
+            line = line.limit(limit.get("limit")?);
         }
         Ok(line)
     }

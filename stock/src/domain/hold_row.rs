@@ -1,0 +1,187 @@
+//! A hold with its totals: what has become of its units.
+//!
+//! The *lost* units of an order and a variant rise with each expiry, and fall with each lock in any warehouse. A
+//! transaction may write only the holds of the records that it has locked. So a lock notes in its own hold how many lost
+//! units of other holds it has `replaced`, and [`lost_units`] sets the two numbers off against each other.
+
+use crate::domain::hold::{Hold, HoldState};
+use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
+use crate::domain::request::{Change, Customer};
+
+/// A hold, with the columns that the frozen [`Hold`] has no room for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct HoldRow {
+    pub(crate) hold: Hold,
+    /// The product of its record.
+    pub(crate) product_id: Id,
+    /// The customer of its order, as it was read.
+    pub(crate) customer: Option<Customer>,
+    /// `None` for good once an older version has written the hold.
+    pub(crate) totals: Option<Totals>,
+    /// The total of all locks that are known.
+    pub(crate) ordered: u64,
+    /// Whether a lock of the whole order may have written the hold. That fixes the order's customer.
+    pub(crate) is_placed: bool,
+}
+
+/// The units that have left a hold, by their way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Totals {
+    pub(crate) shipped: u64,
+    pub(crate) cancelled: u64,
+    pub(crate) refunded: u64,
+    pub(crate) expired: u64,
+    pub(crate) returned: u64,
+    /// Expired units that were not locked again in this record.
+    pub(crate) lost: u64,
+    /// Lost units of the variant's other holds that were locked again in this record.
+    pub(crate) replaced: u64,
+}
+
+/// Units of a record that an order has lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LostLine {
+    pub(crate) key: StockKey,
+    /// `None` if the number is unknown.
+    pub(crate) quantity: Option<u64>,
+}
+
+impl From<Hold> for HoldRow {
+    /// Nothing is known beyond the hold.
+    fn from(hold: Hold) -> Self {
+        Self {
+            product_id: Id::default(),
+            customer: None,
+            totals: None,
+            ordered: hold.held.locked + hold.held.reserved,
+            is_placed: true,
+            hold,
+        }
+    }
+}
+
+impl HoldRow {
+    /// The row after a change that has made `hold`. `before` has the order's holds of that variant, sorted by warehouse.
+    pub(super) fn after(before: &[&Self], hold: Hold, product_id: Id, change: &Change) -> Self {
+        let index = before.iter().position(|row| row.hold.key == hold.key);
+        let mut row = match index {
+            Some(index) => Self {
+                hold,
+                ..before[index].clone()
+            },
+            None => Self {
+                hold,
+                product_id,
+                customer: None,
+                totals: Some(Totals::default()),
+                ordered: 0,
+                is_placed: false,
+            },
+        };
+        let units = change.quantity.get();
+        if change.operation != Operation::Lock {
+            row.totals = row.totals.and_then(|totals| totals.after(change));
+            return row;
+        }
+        row.ordered = (row.ordered + units).min(MAX_INTEGER);
+        if let Some(totals) = &mut row.totals {
+            let lost = lost_units(before);
+            let regained = units.min(lost.iter().sum());
+            let own = regained.min(index.map_or(0, |index| lost[index]));
+            totals.lost -= own;
+            totals.replaced += regained - own;
+        }
+        row
+    }
+
+    /// The units that were shipped and not returned. 0 if that is unknown.
+    pub(super) fn returnable(&self) -> u64 {
+        let totals = self.totals.unwrap_or_default();
+        totals.shipped.saturating_sub(totals.returned)
+    }
+
+    /// The units that count towards a limit.
+    pub(super) fn bought(&self) -> u64 {
+        match self.totals {
+            Some(_) => self.hold.held.locked + self.hold.held.reserved + self.returnable(),
+            None => self.ordered,
+        }
+    }
+
+    /// Whether the hold has a part in the lost units of its variant.
+    pub(crate) fn has_losses(&self) -> bool {
+        self.totals
+            .is_some_and(|totals| totals.lost > 0 || totals.replaced > 0)
+    }
+}
+
+impl Totals {
+    /// The totals after a change that is no lock. `None` if one of them would be too large for JSON.
+    fn after(mut self, change: &Change) -> Option<Self> {
+        let units = change.quantity.get();
+        let total = match change.operation {
+            Operation::Unlock if change.ended_at.is_some() => {
+                self.lost += units;
+                &mut self.expired
+            }
+            Operation::Unlock => &mut self.cancelled,
+            Operation::Release => &mut self.refunded,
+            Operation::Deduct => &mut self.shipped,
+            _ => return Some(self),
+        };
+        *total += units;
+        (*total <= MAX_INTEGER).then_some(self)
+    }
+}
+
+/// The lost units of each hold. `holds` are those of one order and one variant. Unknown totals count as 0.
+pub(super) fn lost_units(holds: &[&HoldRow]) -> Vec<u64> {
+    let totals = |row: &HoldRow| row.totals.unwrap_or_default();
+    let mut lost: Vec<_> = holds.iter().map(|row| totals(row).lost).collect();
+    for (own, row) in holds.iter().enumerate() {
+        let mut replaced = totals(row).replaced;
+        if replaced == 0 {
+            continue;
+        }
+        let others = (0..holds.len()).filter(|index| *index != own);
+        for index in others.chain([own]) {
+            let units = replaced.min(lost[index]);
+            lost[index] -= units;
+            replaced -= units;
+        }
+    }
+    lost
+}
+
+/// Says in words what has become of the order with these holds. `None` if all its units are still locked.
+pub(crate) fn history(holds: &[HoldRow]) -> Option<String> {
+    if holds.is_empty() {
+        return Some("the order is unknown".to_owned());
+    }
+    let sum = |units: fn(&HoldRow, Totals) -> u64| -> u64 {
+        let each = holds
+            .iter()
+            .map(|row| units(row, row.totals.unwrap_or_default()));
+        each.fold(0, u64::saturating_add)
+    };
+    let counted = [
+        (sum(|row, _| row.hold.held.reserved), "paid"),
+        (sum(|_, totals| totals.shipped), "shipped"),
+        (sum(|_, totals| totals.returned), "returned"),
+        (sum(|_, totals| totals.cancelled), "cancelled"),
+        (sum(|_, totals| totals.refunded), "refunded"),
+        (sum(|_, totals| totals.expired), "expired"),
+    ];
+    let counted = counted.iter().filter(|(units, _)| *units > 0);
+    let mut parts: Vec<_> = counted
+        .map(|(units, way)| format!("{units} {way}"))
+        .collect();
+    let uncounted = || holds.iter().filter(|row| row.totals.is_none());
+    if uncounted().any(|row| row.hold.lapsed || row.hold.state == HoldState::Expired) {
+        parts.push("an unknown number expired".to_owned());
+    }
+    if uncounted().any(|row| row.hold.state == HoldState::Closed) {
+        parts.push("an unknown number shipped or cancelled".to_owned());
+    }
+    (!parts.is_empty()).then(|| format!("units of the order: {}", parts.join(", ")))
+}

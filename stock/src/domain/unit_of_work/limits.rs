@@ -1,0 +1,122 @@
+//! Gives an order its customer, and checks the customer's limits.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::draft::{Applied, Draft};
+use super::rejection::{Rejected, Rejection};
+use crate::domain::customer::{Check, CustomerRow};
+use crate::domain::hold::Refusal;
+use crate::domain::operation::{Id, Operation};
+use crate::domain::request::{Customer, OrderId, WholeOrder};
+
+/// The limit of each product.
+type Limits = BTreeMap<Id, u64>;
+
+impl Draft<'_> {
+    /// The customer of the order: the stored one, or else the one that its first lock names. Must be called before any
+    /// change is applied.
+    pub(super) fn customer_of(&self, order: &WholeOrder) -> Result<Option<Customer>, Rejection> {
+        let rows = self.state.customer_rows(&order.order_id);
+        let stored = rows.first().map(|row| &row.customer);
+        let Some(named) = &order.customer else {
+            return Ok(stored.cloned());
+        };
+        let is_new = || !self.holds_of(&order.order_id).iter().any(|it| it.is_placed);
+        if stored.map_or_else(is_new, |stored| stored == named) {
+            return Ok(Some(named.clone()));
+        }
+        Err(Rejection::OtherCustomer {
+            order_id: order.order_id.clone(),
+        })
+    }
+
+    /// Checks the limits of the products that the request has locked, and adds the rows that say so.
+    pub(super) fn check_limits(
+        &mut self,
+        order_id: &OrderId,
+        customer: &Customer,
+    ) -> Result<(), Rejected> {
+        let stored = self.state.customer_rows(order_id);
+        let limits = self.limits(&stored);
+        let mut checks = Vec::new();
+        if !limits.is_empty() {
+            let mut purchases = self.state.purchases(customer);
+            purchases.orders.insert(order_id.clone());
+            self.check_units(&purchases.orders, &limits)?;
+            for (turn, (product_id, limit)) in (purchases.turn + 1..).zip(limits) {
+                checks.push(Some(Check {
+                    turn,
+                    product_id,
+                    limit,
+                }));
+            }
+        } else if stored.is_empty() {
+            checks.push(None);
+        }
+        let first = stored.last().map_or(0, |row| row.position + 1);
+        for (position, check) in (first..).zip(checks) {
+            self.edits.customer_rows.push(CustomerRow {
+                order_id: order_id.clone(),
+                position,
+                customer: customer.clone(),
+                check,
+            });
+        }
+        Ok(())
+    }
+
+    /// The limits of the locked products: the smallest one that a line names, or else the one that the order keeps.
+    fn limits(&self, stored: &[&CustomerRow]) -> Limits {
+        let mut limits = Limits::new();
+        for lock in self.locks() {
+            let change = self.request.changes.get(lock.line);
+            if let Some(named) = change.and_then(|change| change.limit) {
+                let limit = limits.entry(lock.record.product_id).or_insert(u64::MAX);
+                *limit = named.get().min(*limit);
+            }
+        }
+        let checks = stored.iter().filter_map(|row| row.check);
+        let kept: Limits = checks.map(|it| (it.product_id, it.limit)).collect();
+        for product_id in self.locks().map(|lock| lock.record.product_id) {
+            if let Some(kept) = kept.get(&product_id) {
+                limits.entry(product_id).or_insert(*kept);
+            }
+        }
+        limits
+    }
+
+    /// Blames the first line that takes the units of these orders past a limit.
+    fn check_units(&self, orders: &BTreeSet<OrderId>, limits: &Limits) -> Result<(), Rejected> {
+        let mut bought = BTreeMap::<Id, u64>::new();
+        for row in orders.iter().flat_map(|order_id| self.holds_of(order_id)) {
+            let units = bought.entry(row.product_id).or_default();
+            *units = units.saturating_add(row.bought());
+        }
+        // The holds have the units of all lines, so the walk goes back from the last one.
+        let mut refusal = None;
+        for lock in self.locks().rev() {
+            let product_id = lock.record.product_id;
+            let units = bought.entry(product_id).or_default();
+            if let Some(&limit) = limits.get(&product_id)
+                && *units > limit
+            {
+                let reason = Refusal::LimitExceeded {
+                    product_id,
+                    limit,
+                    units: *units,
+                };
+                refusal = Some(Rejection::refused(lock.record.key, reason).at(lock.line));
+            }
+            *units = units.saturating_sub(lock.entry.change.quantity.get());
+        }
+        refusal.map_or(Ok(()), Err)
+    }
+
+    /// The changes that have locked units.
+    fn locks(&self) -> impl DoubleEndedIterator<Item = &Applied> {
+        self.edits.applied.iter().filter(|applied| {
+            let change = &applied.entry.change;
+            change.action == Operation::Lock && change.quantity.get() > 0
+        })
+    }
+}

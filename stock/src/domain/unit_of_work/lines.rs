@@ -1,0 +1,221 @@
+//! Moves the units that the lines of a request name. A payment locks lost units again.
+
+use std::collections::BTreeSet;
+
+use super::draft::Draft;
+use super::rejection::{Rejected, Rejection};
+use crate::domain::hold::{Held, HoldState, Refusal};
+use crate::domain::hold_row::{HoldRow, lost_units};
+use crate::domain::levels::LevelsError;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::request::{Change, Portion, Step, WholeOrder};
+
+/// A line of a request.
+#[derive(Clone, Copy)]
+struct Line<'a> {
+    order: &'a WholeOrder,
+    step: &'a Step,
+    index: usize,
+    portion: &'a Portion,
+}
+
+impl WholeOrder {
+    /// The records that the lines need: those of the order's holds of their variants, and those in which a payment may
+    /// lock lost units again.
+    pub(crate) fn records_of_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
+        let variants: BTreeSet<_> = self.lines.iter().map(|line| line.variant_id).collect();
+        let mut keys: Vec<_> = holds.iter().map(|row| row.hold.key).collect();
+        keys.retain(|key| variants.contains(&key.variant_id));
+        if self.is_payment_of_lines() {
+            let lost = holds.iter().filter(|row| row.has_losses());
+            let lost: BTreeSet<_> = lost.map(|row| row.hold.key.variant_id).collect();
+            let late = self.lines.iter().filter(|it| lost.contains(&it.variant_id));
+            keys.extend(late.flat_map(Portion::keys));
+        }
+        keys
+    }
+
+    /// Whether the request may lock lost units again.
+    pub(crate) fn is_payment_of_lines(&self) -> bool {
+        let operation = self.step.as_ref().map(|step| step.operation);
+        operation == Some(Operation::Reserve) && !self.lines.is_empty()
+    }
+}
+
+impl Draft<'_> {
+    /// Moves the units of each line.
+    pub(super) fn move_lines(&mut self, order: &WholeOrder, step: &Step) -> Result<(), Rejected> {
+        let needed = order.records_of_lines(&self.holds_of(&order.order_id));
+        order.require_locked(&self.request.keys(), needed.into_iter())?;
+        for (index, portion) in order.lines.iter().enumerate() {
+            let line = Line {
+                order,
+                step,
+                index,
+                portion,
+            };
+            self.move_line(line).map_err(|error| error.at(index))?;
+        }
+        Ok(())
+    }
+
+    fn move_line(&mut self, line: Line<'_>) -> Result<(), Rejection> {
+        let holds = self.holds_of_variant(&line.order.order_id, line.portion.variant_id);
+        let mut missing = line.portion.quantity.get();
+        let mut moves = Vec::new();
+        for row in line.sources(&holds) {
+            let units = missing.min(line.movable(row));
+            moves.extend((units > 0).then_some((row.hold.key, units)));
+            missing -= units;
+        }
+        let keys = holds.iter().map(|row| row.hold.key);
+        let lost: Vec<_> = keys.zip(lost_units(&holds)).collect();
+        let may_be_late = line.step.operation == Operation::Reserve
+            && holds.iter().all(|row| row.totals.is_some())
+            && missing <= lost.iter().map(|(_, units)| units).sum();
+        if missing > 0 && !may_be_late {
+            return Err(line.shortage(&holds));
+        }
+        for (key, units) in moves {
+            self.move_units(line, key, units)?;
+        }
+        if missing > 0 {
+            self.pay_late(line, missing, lost)?;
+        }
+        Ok(())
+    }
+
+    fn move_units(&mut self, line: Line<'_>, key: StockKey, units: u64) -> Result<(), Rejection> {
+        let change = Change::new(key, line.step.operation, line.quantity(units)?);
+        self.apply(line.index, &line.complete(change))?;
+        // An `add` leaves holds alone.
+        if line.step.operation == Operation::Add
+            && let Some(mut row) = self.hold(&line.order.order_id, key).cloned()
+            && let Some(totals) = &mut row.totals
+        {
+            totals.returned += units;
+            self.put_hold(row);
+        }
+        Ok(())
+    }
+
+    /// Locks `missing` units again, and pays them. `lost` has the lost units of each record of the variant.
+    fn pay_late(
+        &mut self,
+        line: Line<'_>,
+        mut missing: u64,
+        mut lost: Vec<(StockKey, u64)>,
+    ) -> Result<(), Rejection> {
+        let portion = line.portion;
+        if !portion.warehouse_ids.is_empty() {
+            let quantity = line.quantity(missing)?;
+            let lock = Change::lock_in(portion.variant_id, &portion.warehouse_ids, quantity);
+            let key = portion.first_key();
+            self.lock_and_pay(line, lock.map_err(|_| Rejection::NotFound { key })?)?;
+            missing = 0;
+        }
+        // The records that have the units come first.
+        let kept = portion.keep.map_or(0, Quantity::get);
+        lost.sort_by_key(|&(key, units)| self.available(key) < Some(units.min(missing) + kept));
+        for (key, units) in lost {
+            let units = units.min(missing);
+            if units > 0 {
+                let lock = Change::new(key, Operation::Lock, line.quantity(units)?);
+                self.lock_and_pay(line, lock)?;
+                missing -= units;
+            }
+        }
+        self.settle_losses(line.order, portion.variant_id);
+        Ok(())
+    }
+
+    fn lock_and_pay(&mut self, line: Line<'_>, mut lock: Change) -> Result<(), Rejection> {
+        let units = lock.quantity.get();
+        lock.keep = line.portion.keep;
+        let key = self.apply(line.index, &line.complete(lock))?;
+        self.move_units(line, key, units)
+    }
+}
+
+impl Line<'_> {
+    /// The holds in the warehouses of the line, in their order.
+    fn named<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
+        let warehouses = &self.portion.warehouse_ids;
+        let rank = |row: &HoldRow| {
+            warehouses
+                .iter()
+                .position(|id| *id == row.hold.key.warehouse_id)
+        };
+        let mut named = holds.to_vec();
+        named.retain(|row| warehouses.is_empty() || rank(row).is_some());
+        named.sort_by_key(|row| rank(row));
+        named
+    }
+
+    /// The holds that the line takes from, in their order. Among several warehouses it chooses as its lock has done, so
+    /// that it leaves the units of other lines alone.
+    fn sources<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
+        let mut named = self.named(holds);
+        if self.portion.warehouse_ids.len() > 1 {
+            named.sort_by_key(|row| self.movable(row) < self.portion.quantity.get());
+        }
+        named
+    }
+
+    /// The units of a hold that the step can move.
+    fn movable(self, row: &HoldRow) -> u64 {
+        match self.step.operation {
+            Operation::Add => row.returnable(),
+            operation => row.hold.held.source(operation).0,
+        }
+    }
+
+    fn quantity(self, units: u64) -> Result<Quantity, Rejection> {
+        let key = self.portion.first_key();
+        Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
+    }
+
+    /// Adds the order, the reason and the reference.
+    fn complete(self, change: Change) -> Change {
+        Change {
+            order_id: Some(self.order.order_id.clone()),
+            reason: self.step.reason.clone(),
+            reference: self.step.reference.clone(),
+            ..change
+        }
+    }
+
+    /// Why the holds of the variant cannot give the units.
+    fn shortage(self, holds: &[&HoldRow]) -> Rejection {
+        let order_id = self.order.order_id.clone();
+        let operation = self.step.operation;
+        let quantity = self.portion.quantity.get();
+        let named = self.named(holds);
+        let is_unknown = |holds: &[&HoldRow]| holds.iter().any(|row| row.totals.is_none());
+        let has_lapsed = named.iter().any(|row| row.hold.lapsed);
+        let is_unpaid = named.iter().all(|row| row.hold.state == HoldState::Expired);
+        let refusal = match operation {
+            Operation::Reserve if is_unknown(holds) => Refusal::LostUnknown { order_id },
+            _ if named.is_empty() => Refusal::HoldNotFound { order_id },
+            Operation::Add if is_unknown(&named) => Refusal::ShippedUnknown { order_id },
+            Operation::Add => Refusal::ReturnExceeded {
+                order_id,
+                returnable: named.iter().map(|row| row.returnable()).sum(),
+                quantity,
+            },
+            Operation::Unlock if has_lapsed => Refusal::HoldExpired { order_id },
+            _ if is_unpaid && operation != Operation::Reserve => Refusal::HoldExpired { order_id },
+            _ => Refusal::HoldExceeded {
+                order_id,
+                held: Held {
+                    locked: named.iter().map(|row| row.hold.held.locked).sum(),
+                    reserved: named.iter().map(|row| row.hold.held.reserved).sum(),
+                },
+                operation,
+                quantity,
+            },
+        };
+        let key = named.first().map(|row| row.hold.key);
+        Rejection::refused(key.unwrap_or_else(|| self.portion.first_key()), refusal)
+    }
+}

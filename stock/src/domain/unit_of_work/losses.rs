@@ -1,0 +1,99 @@
+//! What a lock of a whole order or a late payment does about units that have expired.
+
+use super::draft::Draft;
+use super::rejection::Rejection;
+use crate::domain::hold::HoldState;
+use crate::domain::hold_row::{HoldRow, LostLine, lost_units};
+use crate::domain::operation::Id;
+use crate::domain::request::{MAX_ORDER_RECORDS, WholeOrder};
+
+impl Draft<'_> {
+    /// Completes the lock of a whole order. Its holds that have expired so far stop counting against its payment.
+    pub(super) fn renew_order(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
+        let holds = self.holds_of(&order.order_id);
+        let open = holds.iter().filter(|row| row.hold.state == HoldState::Open);
+        order.check_size(open.count())?;
+        let has_replaced = |row: &HoldRow| row.totals.is_some_and(|totals| totals.replaced > 0);
+        let is_locked_here = |row: &HoldRow| {
+            let mut applied = self.edits.applied.iter();
+            applied.any(|applied| applied.record.key == row.hold.key)
+        };
+        let mut rows = Vec::new();
+        for holds in holds.chunk_by(is_same_variant) {
+            let replaces = holds
+                .iter()
+                .any(|it| has_replaced(it) && is_locked_here(it));
+            for (row, lost) in holds.iter().zip(lost_units(holds)) {
+                if replaces && row.has_losses() {
+                    rows.push(settled(row, lost));
+                } else if row.hold.lapsed {
+                    rows.push((*row).clone());
+                }
+            }
+        }
+        if !rows.is_empty() {
+            order.require_locked(&self.request.keys(), rows.iter().map(|row| row.hold.key))?;
+        }
+        for mut row in rows {
+            row.hold.lapsed = false;
+            self.put_hold(row);
+        }
+        Ok(())
+    }
+
+    /// Completes a late payment of a variant. A hold stays lapsed only while it has lost units.
+    ///
+    /// It writes each hold that has lost any. So two late payments conflict even on different nodes of a cluster.
+    pub(super) fn settle_losses(&mut self, order: &WholeOrder, variant_id: Id) {
+        let holds = self.holds_of_variant(&order.order_id, variant_id);
+        let mut rows = Vec::new();
+        for (row, lost) in holds.iter().zip(lost_units(&holds)) {
+            if row.has_losses() {
+                let before = self
+                    .state
+                    .holds
+                    .get(&(order.order_id.clone(), row.hold.key));
+                let mut row = settled(row, lost);
+                row.hold.lapsed = lost > 0 && before.is_some_and(|slot| slot.row.hold.lapsed);
+                rows.push(row);
+            }
+        }
+        for row in rows {
+            self.put_hold(row);
+        }
+    }
+
+    /// What the order has lost, sorted by record. Must be called before [`renew_order`](Self::renew_order).
+    pub(super) fn lost_lines(&self, order: &WholeOrder) -> Vec<LostLine> {
+        let mut lines = Vec::new();
+        for holds in self.holds_of(&order.order_id).chunk_by(is_same_variant) {
+            let is_known = holds.iter().all(|row| row.totals.is_some());
+            for (row, lost) in holds.iter().zip(lost_units(holds)) {
+                let has_expired = row.hold.lapsed || row.hold.state == HoldState::Expired;
+                if lost > 0 || (row.totals.is_none() && has_expired) {
+                    lines.push(LostLine {
+                        key: row.hold.key,
+                        quantity: is_known.then_some(lost),
+                    });
+                }
+            }
+        }
+        // The log keeps them in one column.
+        lines.truncate(MAX_ORDER_RECORDS);
+        lines
+    }
+}
+
+fn is_same_variant(a: &&HoldRow, b: &&HoldRow) -> bool {
+    a.hold.key.variant_id == b.hold.key.variant_id
+}
+
+/// The row after the replaced units of its variant were set off against the lost ones.
+fn settled(row: &HoldRow, lost: u64) -> HoldRow {
+    let mut row = row.clone();
+    if let Some(totals) = &mut row.totals {
+        totals.lost = lost;
+        totals.replaced = 0;
+    }
+    row
+}

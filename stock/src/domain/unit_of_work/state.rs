@@ -1,0 +1,69 @@
+//! The rows, holds and customers of a transaction, after the requests that have succeeded.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use crate::domain::customer::CustomerRow;
+use crate::domain::hold_row::HoldRow;
+use crate::domain::operation::StockKey;
+use crate::domain::record::StockRow;
+use crate::domain::request::{Customer, OrderId};
+
+/// The order of a hold, and its record. So the holds of an order, and those of its variants, are next to each other.
+pub(super) type HoldKey = (OrderId, StockKey);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct State {
+    pub(super) rows: BTreeMap<StockKey, RowSlot>,
+    pub(super) holds: BTreeMap<HoldKey, HoldSlot>,
+    /// By order and position.
+    customer_rows: BTreeMap<(OrderId, u64), CustomerRow>,
+    /// Complete only for the customers whose limits may be checked.
+    customers: HashMap<Customer, Purchases>,
+    pub(super) new_customer_rows: Vec<CustomerRow>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct RowSlot {
+    pub(super) read: StockRow,
+    pub(super) now: StockRow,
+    pub(super) fence: Option<u64>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct HoldSlot {
+    pub(super) row: HoldRow,
+    pub(super) has_changed: bool,
+}
+
+/// The orders of a customer.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Purchases {
+    pub(super) orders: BTreeSet<OrderId>,
+    /// The turn of the latest check.
+    pub(super) turn: u64,
+}
+
+impl State {
+    pub(super) fn put_hold(&mut self, slot: HoldSlot) {
+        let key = (slot.row.hold.order_id.clone(), slot.row.hold.key);
+        self.holds.insert(key, slot);
+    }
+
+    pub(super) fn put_customer_row(&mut self, row: CustomerRow) {
+        let purchases = self.customers.entry(row.customer.clone()).or_default();
+        purchases.orders.insert(row.order_id.clone());
+        purchases.turn = purchases.turn.max(row.check.map_or(0, |check| check.turn));
+        self.customer_rows
+            .insert((row.order_id.clone(), row.position), row);
+    }
+
+    /// The rows of an order, the earliest first.
+    pub(super) fn customer_rows(&self, order_id: &OrderId) -> Vec<&CustomerRow> {
+        let all = (order_id.clone(), 0)..=(order_id.clone(), u64::MAX);
+        self.customer_rows.range(all).map(|(_, row)| row).collect()
+    }
+
+    pub(super) fn purchases(&self, customer: &Customer) -> Purchases {
+        self.customers.get(customer).cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,105 @@
+//! Reads an order, and says what has become of it.
+
+use std::time::SystemTime;
+
+use super::Inventory;
+use super::error::Error;
+use super::order::Order;
+use super::reads::Awaited;
+use crate::domain::hold::Held;
+use crate::domain::hold_row::{HoldRow, history};
+use crate::domain::operation::StockKey;
+use crate::domain::request::OrderId;
+use crate::domain::sku::{Sku, WithSku};
+use crate::store::{MAX_PAGE, PageSize};
+
+/// An order, with a page of its lines.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OrderStatus {
+    /// The customer that its first lock has named.
+    pub customer: Option<String>,
+    /// One line for each record, sorted by key.
+    pub lines: Vec<LineStatus>,
+    /// The cursor of the next page. `None` on the last page.
+    pub next: Option<u64>,
+}
+
+/// What has become of an order's units of one record. The totals are `None` once an older version has changed the hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LineStatus {
+    /// The record.
+    pub key: StockKey,
+    /// `None` if the variant has no SKU.
+    pub sku: Option<Sku>,
+    /// The units that are locked and reserved now.
+    pub held: Held,
+    /// When the locked units expire, by the database's clock.
+    pub expires_at: Option<SystemTime>,
+    /// The total of deducted units.
+    pub shipped: Option<u64>,
+    /// The total of unlocked units.
+    pub cancelled: Option<u64>,
+    /// The total of released units.
+    pub refunded: Option<u64>,
+    /// The total of expired units, including those that were locked again.
+    pub expired: Option<u64>,
+    /// The total of returned units.
+    pub returned: Option<u64>,
+}
+
+impl Order<'_> {
+    /// Returns the order with its first 1,000 lines. `None` if it was never locked, or was pruned.
+    pub async fn status(&self) -> Result<Option<OrderStatus>, Error> {
+        self.status_page(None, PageSize::clamped(MAX_PAGE)).await
+    }
+
+    /// Like [`status`](Self::status), with any page of the lines. `cursor` is the `next` of the previous page.
+    pub async fn status_page(
+        &self,
+        cursor: Option<u64>,
+        size: PageSize,
+    ) -> Result<Option<OrderStatus>, Error> {
+        let inventory = self.inventory;
+        let order_id = OrderId::new(&self.id)?;
+        let page = inventory.store().order_lines(&order_id, cursor, size);
+        let page = inventory.read_stored(Awaited::All, page).await?;
+        let Some(first) = page.items.first() else {
+            return Ok(None);
+        };
+        let customer = first.customer.as_ref().map(|it| it.as_str().to_owned());
+        let lines = inventory.with_skus(page.items, |row| row.hold.key).await?;
+        Ok(Some(OrderStatus {
+            customer,
+            lines: lines.into_iter().map(line_status).collect(),
+            next: page.next,
+        }))
+    }
+}
+
+fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
+    LineStatus {
+        key: row.hold.key,
+        sku,
+        held: row.hold.held,
+        expires_at: row.hold.ends_at(),
+        shipped: row.totals.map(|totals| totals.shipped),
+        cancelled: row.totals.map(|totals| totals.cancelled),
+        refunded: row.totals.map(|totals| totals.refunded),
+        expired: row.totals.map(|totals| totals.expired),
+        returned: row.totals.map(|totals| totals.returned),
+    }
+}
+
+impl Inventory {
+    /// If an order lacks the units for a request, adds to the error what has become of them. The error stays as it is if
+    /// the order cannot be read.
+    pub(super) async fn explain(&self, error: Error) -> Error {
+        let Some(order_id) = error.order_id() else {
+            return error;
+        };
+        let holds = Box::pin(self.store().all_holds(order_id)).await;
+        error.with_history(holds.ok().flatten().and_then(|holds| history(&holds)))
+    }
+}

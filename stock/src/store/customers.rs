@@ -1,0 +1,154 @@
+//! The table `stock_customer_orders`: the customer of an order, and the checks of its limits.
+//!
+//! A check locks nothing. It adds a row with the customer's next turn, which the database refuses if another transaction
+//! has taken that turn. So checks also exclude each other on different nodes of a cluster.
+
+use std::collections::BTreeSet;
+
+use super::StoreError;
+use super::db::row::Row;
+use super::db::statement::{Hex, Sql, Statement, Value, unhex};
+use crate::domain::customer::{Check, CustomerRow};
+use crate::domain::hold_row::HoldRow;
+use crate::domain::request::{Customer, OrderId, Request};
+
+/// Makes a statement that finds rows by one column, from that column and its index.
+macro_rules! select_by {
+    ($column:literal, $index:literal) => {
+        Sql {
+            mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
+                FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+                STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted")),
+            sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most
+                FROM json_each(?) CROSS JOIN stock_customer_orders ON ", $column, " = ", unhex!(sqlite, "value ->> 0")),
+        }
+    };
+}
+
+const OF_ORDERS: Sql = select_by!("order_id", "PRIMARY");
+const OF_CUSTOMERS: Sql = select_by!("customer", "stock_customer_orders_turn");
+
+const INSERT: Sql = Sql {
+    mysql: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most) VALUES ?",
+    sqlite: "INSERT INTO stock_customer_orders (order_id, position, customer, turn, product_id, most)
+        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5 FROM json_each(?)",
+};
+
+const DELETE: Sql = Sql {
+    mysql: concat!("DELETE stock_customer_orders
+        FROM (SELECT o FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
+            ORDER BY o LIMIT 1000000) AS k
+        STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = ", unhex!(ascii, "k.o")),
+    sqlite: concat!("DELETE FROM stock_customer_orders
+        WHERE order_id IN (SELECT ", unhex!(sqlite, "value ->> 0"), " FROM json_each(?))"),
+};
+
+/// The search for the rows that some requests need. It is empty while they have nothing to do with customers.
+pub(super) struct CustomerSearch<'a> {
+    requests: &'a [&'a Request],
+    /// The orders that may lock units, and have a customer or get one.
+    orders: BTreeSet<&'a OrderId>,
+    /// The customers whose limits may be checked.
+    pub(super) limited: BTreeSet<Customer>,
+}
+
+impl<'a> CustomerSearch<'a> {
+    pub(super) fn new(requests: &'a [&'a Request]) -> Self {
+        let mut orders = BTreeSet::new();
+        let mut limited = BTreeSet::new();
+        for request in requests {
+            if let Some((order, customer)) = request.order.as_ref().zip(request.customer()) {
+                orders.insert(&order.order_id);
+                if request.changes.iter().any(|change| change.limit.is_some()) {
+                    limited.insert(customer.clone());
+                }
+            }
+        }
+        Self {
+            requests,
+            orders,
+            limited,
+        }
+    }
+
+    pub(super) fn statements(&self) -> Vec<Statement<'static>> {
+        let mut statements = Vec::new();
+        if !self.orders.is_empty() {
+            let orders = self.orders.iter().map(|order_id| [Hex(order_id.as_str())]);
+            statements.push(Statement::new(&OF_ORDERS, []).rows(orders));
+        }
+        if !self.limited.is_empty() {
+            let customers = self.limited.iter().map(|customer| [Hex(customer.as_str())]);
+            statements.push(Statement::new(&OF_CUSTOMERS, []).rows(customers));
+        }
+        statements
+    }
+
+    /// Takes what was found. Returns true if it shows customers or limits that the requests have not named, and the
+    /// search must be repeated.
+    pub(super) fn widen(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
+        let size = self.orders.len() + self.limited.len();
+        let with_customer = || holds.iter().filter(|row| row.customer.is_some());
+        if with_customer().next().is_some() {
+            let mut changes = self.requests.iter().flat_map(|request| &request.changes);
+            let has_expiry = changes.any(|change| change.ended_at.is_some());
+            let order_of = |row: &'_ HoldRow| row.hold.order_id.clone();
+            let bound: BTreeSet<_> = with_customer().map(order_of).collect();
+            let lost = with_customer().filter(|row| has_expiry || row.has_losses());
+            let lost: BTreeSet<_> = lost.map(order_of).collect();
+            for order in self.requests.iter().filter_map(|it| it.order.as_ref()) {
+                let id = &order.order_id;
+                let may_be_late = order.is_payment_of_lines() && lost.contains(id);
+                if may_be_late || (order.step.is_none() && bound.contains(id)) {
+                    self.orders.insert(id);
+                }
+            }
+        }
+        for row in rows {
+            if row.check.is_some() && self.orders.contains(&row.order_id) {
+                self.limited.insert(row.customer.clone());
+            }
+        }
+        self.orders.len() + self.limited.len() > size
+    }
+}
+
+/// A statement that adds these rows, if there are any. Sorted rows make deadlocks rare.
+pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|row| &row.customer);
+    let values = rows.iter().map(|row| values(row)).collect();
+    (!rows.is_empty()).then(|| Statement::new(&INSERT, [Value::Tuples(values)]))
+}
+
+/// A statement that removes the rows of these orders.
+pub(super) fn delete<'a>(orders: impl Iterator<Item = &'a OrderId>) -> Statement<'static> {
+    Statement::new(&DELETE, []).rows(orders.map(|order_id| [Hex(order_id.as_str())]))
+}
+
+fn values(row: &CustomerRow) -> Vec<Value<'_>> {
+    vec![
+        row.order_id.as_str().into(),
+        row.position.into(),
+        row.customer.as_str().into(),
+        row.check.map(|check| check.turn).into(),
+        row.check.map(|check| check.product_id.get()).into(),
+        row.check.map(|check| check.limit).into(),
+    ]
+}
+
+pub(super) fn customer_row(row: &Row) -> Result<CustomerRow, StoreError> {
+    let check = |turn| -> Result<Check, StoreError> {
+        Ok(Check {
+            turn,
+            product_id: row.id("product_id")?,
+            limit: row.unsigned("most")?,
+        })
+    };
+    Ok(CustomerRow {
+        order_id: OrderId::stored(row.string("order_id")?),
+        position: row.unsigned("position")?,
+        customer: Customer::stored(row.string("customer")?),
+        check: row.optional("turn")?.map(check).transpose()?,
+    })
+}

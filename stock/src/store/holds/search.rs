@@ -1,0 +1,191 @@
+//! Finds the holds that requests need, however many closed ones their orders have.
+//!
+//! Most orders are small, and the cheapest statement reads all their holds. That statement has a limit. If it finds more,
+//! the search is repeated, and reads of the large orders only what the requests can change.
+
+use std::collections::{BTreeSet, HashMap};
+
+use super::rows::hold_row;
+use crate::domain::hold_row::HoldRow;
+use crate::domain::operation::Id;
+use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, Request};
+use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
+use crate::store::{Store, StoreError};
+
+/// An order with more holds is large.
+const LARGE: usize = 200;
+
+/// How much the limit grows if many small orders exceed it.
+const GROWTH: usize = 4;
+
+const OF_ORDERS: Sql = select_rows!(
+    concat!(
+        "JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order) ON h.order_id = ",
+        unhex!(ascii, "k.o")
+    ),
+    concat!(
+        "json_each(?) AS k CROSS JOIN stock_holds AS h ON h.order_id = ",
+        unhex!(sqlite, "k.value ->> 0")
+    ),
+    "LIMIT ?"
+);
+
+/// Holds by their order and their variant, in all warehouses.
+const OF_VARIANTS: Sql = select_rows!(
+    concat!("JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', v BIGINT PATH '$[1]')) AS k
+        STRAIGHT_JOIN product_stocks AS r FORCE INDEX (product_stocks_key) ON r.variant_id = k.v
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
+            ON h.stock_id = r.id AND h.order_id = ", unhex!(ascii, "k.o")),
+    concat!("json_each(?) AS k CROSS JOIN product_stocks AS r ON r.variant_id = k.value ->> 1
+        CROSS JOIN stock_holds AS h ON h.stock_id = r.id AND h.order_id = ", unhex!(sqlite, "k.value ->> 0")),
+    ""
+);
+
+/// Makes a statement that reads some holds of one order.
+macro_rules! of_one_order {
+    ($rest:literal) => {
+        select_rows!(
+            "stock_holds AS h FORCE INDEX (stock_holds_live)",
+            "stock_holds AS h INDEXED BY stock_holds_live",
+            $rest
+        )
+    };
+}
+
+const OPEN: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
+const LAPSED: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed > 0");
+
+/// A closed hold, if there is one. It has the customer, and shows that not all holds have expired.
+const SAMPLE: Sql = of_one_order!("WHERE h.order_id = ? LIMIT 1");
+
+/// The search for the holds of some requests.
+pub(in crate::store) struct HoldSearch<'a> {
+    requests: &'a [&'a Request],
+    /// The orders of which all holds are read.
+    small: BTreeSet<&'a OrderId>,
+    large: BTreeSet<&'a OrderId>,
+    /// The most holds of the small orders.
+    most: usize,
+}
+
+impl<'a> HoldSearch<'a> {
+    pub(in crate::store) fn new(requests: &'a [&'a Request]) -> Self {
+        let mut small = BTreeSet::new();
+        let mut size = 0;
+        for request in requests {
+            small.extend(request.changes.iter().filter_map(|it| it.hold_of()));
+            size += request.changes.len();
+            if let Some(order) = &request.order {
+                small.insert(&order.order_id);
+                size += order.keys.len();
+            }
+        }
+        Self {
+            requests,
+            small,
+            large: BTreeSet::new(),
+            most: LARGE + 2 * size,
+        }
+    }
+
+    /// The statement for the small orders, if there are any.
+    pub(in crate::store) fn of_small_orders(&self) -> Option<Statement<'static>> {
+        (!self.small.is_empty()).then(|| of_orders(self.small.iter().copied(), self.most))
+    }
+
+    /// The statements for the large orders.
+    pub(in crate::store) fn of_large_orders(&self) -> Vec<Statement<'a>> {
+        let mut variants = BTreeSet::<(&OrderId, Id)>::new();
+        let mut whole = BTreeSet::new();
+        for request in self.requests.iter().filter(|_| !self.large.is_empty()) {
+            let changes = request.changes.iter();
+            variants.extend(changes.filter_map(|it| Some((it.hold_of()?, it.key.variant_id))));
+            if let Some(order) = &request.order {
+                variants.extend(
+                    order
+                        .lines
+                        .iter()
+                        .map(|it| (&order.order_id, it.variant_id)),
+                );
+                whole.insert(&order.order_id);
+            }
+        }
+        let mut statements = Vec::new();
+        for &order_id in whole.intersection(&self.large) {
+            let of_order = |sql| Statement::new(sql, [order_id.as_str().into()]);
+            statements.extend([&SAMPLE, &OPEN, &LAPSED].map(of_order));
+        }
+        variants.retain(|(order_id, _)| self.large.contains(order_id));
+        if !variants.is_empty() {
+            let rows = variants.iter();
+            let rows =
+                rows.map(|(order_id, variant_id)| (Hex(order_id.as_str()), variant_id.get()));
+            statements.push(Statement::new(&OF_VARIANTS, []).rows(rows));
+        }
+        statements
+    }
+
+    /// Takes the holds that were found of the small orders. Returns true if they are not all, and the search must be
+    /// repeated.
+    pub(in crate::store) fn narrow(&mut self, found: &[HoldRow]) -> bool {
+        if found.len() <= self.most {
+            return false;
+        }
+        let mut counts = HashMap::<&OrderId, usize>::new();
+        for row in found {
+            *counts.entry(&row.hold.order_id).or_default() += 1;
+        }
+        // A basket needs only the holds of its variants.
+        let whole = self.requests.iter().filter_map(|it| it.order.as_ref());
+        let whole: BTreeSet<_> = whole.map(|order| &order.order_id).collect();
+        let is_large = |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&LARGE);
+        let large: Vec<_> = self.small.iter().copied().filter(is_large).collect();
+        if large.is_empty() {
+            self.most *= GROWTH;
+        }
+        self.large.extend(large);
+        self.small.retain(|id| !self.large.contains(id));
+        true
+    }
+}
+
+impl Store {
+    /// The holds that a request needs, sorted by record. Locks nothing.
+    pub(crate) async fn holds_for(&self, request: &Request) -> Result<Vec<HoldRow>, StoreError> {
+        let requests = [request];
+        let mut search = HoldSearch::new(&requests);
+        let mut holds = Vec::new();
+        while let Some(statement) = search.of_small_orders() {
+            let found = self.find(statement, hold_row).await?;
+            if !search.narrow(&found) {
+                holds = found;
+                break;
+            }
+        }
+        for statement in search.of_large_orders() {
+            holds.extend(self.find(statement, hold_row).await?);
+        }
+        holds.sort_by_key(|row| row.hold.key);
+        holds.dedup_by_key(|row| row.hold.key);
+        Ok(holds)
+    }
+
+    /// All holds of an order. `None` if it has more than one lock can give it. Locks nothing.
+    pub(crate) async fn all_holds(
+        &self,
+        order_id: &OrderId,
+    ) -> Result<Option<Vec<HoldRow>>, StoreError> {
+        let statement = of_orders([order_id].into_iter(), MAX_ORDER_RECORDS);
+        let holds = self.find(statement, hold_row).await?;
+        Ok((holds.len() <= MAX_ORDER_RECORDS).then_some(holds))
+    }
+}
+
+/// Finds one hold more than `most`, if there is one.
+fn of_orders<'a>(orders: impl Iterator<Item = &'a OrderId>, most: usize) -> Statement<'static> {
+    let orders = orders.map(|order_id| [Hex(order_id.as_str())]);
+    Statement::new(&OF_ORDERS, [])
+        .rows(orders)
+        .bind(most as u64 + 1)
+}

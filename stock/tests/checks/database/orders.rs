@@ -1,0 +1,222 @@
+//! What keeps the holds of an order together: their expiry, their pruning, their totals and their customer.
+
+use std::time::{Duration, SystemTime};
+
+use macro_rules_attribute::apply;
+use serde_json::{Value, json};
+use stock::expiry::HoldExpiry;
+use stock::order::{OrderRequest, Verb};
+use stock::store::PageSize;
+use stock::{ErrorKind, Inventory, Line, NewRecord, RecordName};
+use testkit::eventually;
+
+use super::on_every_database;
+use crate::checks::limits::each_customer_gets_exactly_the_limit;
+use crate::support::backends::Backend;
+use crate::support::inventory::open;
+use crate::support::program::Service;
+use crate::support::records::{fresh_order, lock_lines, make_many};
+use crate::support::service::Client;
+
+const SOON: Duration = Duration::from_secs(30);
+const HOUR: Duration = Duration::from_secs(3_600);
+
+/// One instance that shares its transactions, and one that does not.
+pub(super) async fn two_instances(backend: &Backend) -> [Service; 2] {
+    let start = async |kind| {
+        Service::start(&[("DATABASE_URL", &backend.url), ("STOCK_REPOSITORY", kind)]).await
+    };
+    [start("redlock").await, start("row-lock").await]
+}
+
+/// An inventory with ten units of `A` and of `B`, which are sizes of one product.
+async fn shop(backend: &Backend) -> Inventory {
+    let inventory = open(backend).await;
+    let records = ["A", "B"].map(|sku| NewRecord::new(sku, 10).product(7));
+    inventory.create_all(records).await.unwrap();
+    inventory
+}
+
+/// Ends the time of all holds, and waits until an instance has unlocked them.
+async fn expire_all(backend: &Backend) {
+    let timed = "WHERE expires_at IS NOT NULL";
+    let overdue = format!("UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000' {timed}");
+    backend.by_hand(&overdue).await;
+    let left = format!("SELECT id FROM stock_holds {timed}");
+    eventually(SOON, async || backend.by_hand(&left).await.is_empty()).await;
+}
+
+#[apply(on_every_database)]
+async fn forty_customers_get_two_units_each_from_two_instances(backend: &Backend) {
+    let services = two_instances(backend).await;
+    let clients = services.each_ref().map(|it| Client::new(it.url()));
+    each_customer_gets_exactly_the_limit(&clients.each_ref()).await;
+}
+
+/// The lock adds one hold and changes another one, and each page of the expiry has a single hold.
+#[apply(on_every_database)]
+async fn the_holds_of_one_lock_expire_in_one_request(backend: &Backend) {
+    let repository = backend.row_lock();
+    let keys = make_many(repository.as_ref(), 3, 10).await;
+    let order = fresh_order();
+    let lock = async |lines: &[_], seconds| {
+        let mut verb = lock_lines(lines);
+        if let Verb::Lock { expires_in, .. } = &mut verb {
+            *expires_in = Some(crate::support::records::seconds(seconds));
+        }
+        let request = OrderRequest::new(order.clone(), verb);
+        repository.apply_order(request).await.unwrap();
+    };
+    lock(&[(keys[0], 1), (keys[1], 1)], 600).await;
+    lock(&[(keys[1], 1), (keys[2], 3)], 1).await;
+    let expiry = HoldExpiry {
+        page: PageSize::clamped(1),
+        ..HoldExpiry::new(repository.clone())
+    };
+    let has_expired = async || {
+        expiry
+            .pass()
+            .await
+            .unwrap()
+            .is_some_and(|it| it.expired > 0)
+    };
+    eventually(SOON, has_expired).await;
+
+    let unlocks =
+        "SELECT quantity FROM product_stock_logs WHERE action = 'unlock' ORDER BY quantity";
+    assert_eq!(backend.by_hand(unlocks).await, [Some(2), Some(3)]);
+    let requests =
+        "SELECT COUNT(DISTINCT request_id) FROM product_stock_logs WHERE action = 'unlock'";
+    assert_eq!(backend.by_hand(requests).await, [Some(1)]);
+}
+
+#[apply(on_every_database)]
+async fn an_order_is_pruned_whole_and_then_no_longer_counts(backend: &Backend) {
+    let inventory = shop(backend).await;
+    let order = inventory.order("1");
+    let lock = order.lock([("A", 5)]).customer("ann").expires_in(HOUR);
+    lock.await.unwrap();
+    order.lock([("B", 1)]).await.unwrap();
+    expire_all(backend).await;
+    let prune = async || {
+        let pruned = backend
+            .store
+            .prune_holds(SystemTime::now() + HOUR, PageSize::clamped(1));
+        pruned.await.unwrap()
+    };
+    assert_eq!(prune().await, 0);
+    assert_eq!(order.reserve().await.unwrap_err().code(), "hold_expired");
+
+    order.reserve().lines([("B", 1)]).await.unwrap();
+    order.deduct().await.unwrap();
+    let next = inventory.order("2");
+    let next = || next.lock([Line::new("A", 1).limit(1)]).customer("ann");
+    let error = next().await.unwrap_err();
+    assert!(
+        matches!(
+            error.kind(),
+            ErrorKind::LimitExceeded {
+                limit: 1,
+                units: 2,
+                ..
+            }
+        ),
+        "{error}"
+    );
+    assert_eq!(
+        (error.code().name(), error.line()),
+        ("insufficient_stock", Some(1))
+    );
+    assert_eq!(prune().await, 2);
+    assert_eq!(order.status().await.unwrap(), None);
+    next().await.unwrap();
+    order.lock([("A", 1)]).customer("bob").await.unwrap();
+}
+
+/// The statement is what an older release does to a hold whose levels end as they began.
+#[apply(on_every_database)]
+async fn totals_are_unknown_for_good_after_a_write_of_an_older_release(backend: &Backend) {
+    let inventory = shop(backend).await;
+    let order = inventory.order("1");
+    order
+        .lock([("A", 3), ("B", 1)])
+        .customer("ann")
+        .await
+        .unwrap();
+    order.unlock().lines([("A", 1)]).await.unwrap();
+    let older = "UPDATE stock_holds SET updated_at = '2026-01-01 00:00:00.000' WHERE locked = 2";
+    backend.by_hand(older).await;
+    order.reserve().await.unwrap();
+    order.deduct().await.unwrap();
+
+    let lines = order.status().await.unwrap().unwrap().lines;
+    let shipped = |sku: &str| {
+        let mut lines = lines.iter();
+        lines
+            .find(|it| it.sku.as_ref().unwrap().as_str() == sku)
+            .unwrap()
+            .shipped
+    };
+    assert_eq!([shipped("A"), shipped("B")], [None, Some(1)]);
+    let error = order.return_lines([("A", 1)]).await.unwrap_err();
+    assert!(
+        error.code() == "hold_exceeded" && error.to_string().contains("`add`"),
+        "{error}"
+    );
+    let error = order.reserve().lines([("A", 1)]).await.unwrap_err();
+    assert_eq!(error.code(), "hold_expired");
+    // All three locked units of A count, and the one of B.
+    let next = inventory.order("2");
+    let next = |limit| next.lock([Line::new("B", 1).limit(limit)]).customer("ann");
+    assert_eq!(next(4).await.unwrap_err().code(), "insufficient_stock");
+    next(5).await.unwrap();
+}
+
+/// Requests read only a part of the holds of such an order.
+#[apply(on_every_database)]
+async fn an_order_with_many_closed_holds_follows_the_same_rules(backend: &Backend) {
+    let inventory = shop(backend).await;
+    let names: Vec<_> = (1..=1_000).map(RecordName::variant).collect();
+    let records = names.iter().map(|name| NewRecord::new(name.clone(), 1));
+    inventory.create_all(records).await.unwrap();
+    let elsewhere = RecordName::sku("A").warehouse(1);
+    let record = NewRecord::new(elsewhere.clone(), 10).product(7);
+    inventory.create_all([record]).await.unwrap();
+    let till = inventory.order("till");
+    for names in names.chunks(500) {
+        let lines = names.iter().map(|name| (name.clone(), 1));
+        till.lock(lines).customer("ann").await.unwrap();
+        assert_eq!(till.unlock().await.unwrap().records.len(), 500);
+    }
+    let other = till.lock([("A", 1)]).customer("bob").await;
+    assert_eq!(other.unwrap_err().code(), "invalid_request");
+    let lock = till.lock([Line::new("A", 3).limit(3)]).customer("ann");
+    lock.expires_in(HOUR).await.unwrap();
+    expire_all(backend).await;
+    assert_eq!(till.reserve().await.unwrap_err().code(), "hold_expired");
+    till.lock([(elsewhere, 1)]).await.unwrap();
+    let too_many = till.reserve().lines([("A", 4)]).await;
+    assert_eq!(too_many.unwrap_err().code(), "hold_exceeded");
+    till.reserve().lines([("A", 3)]).await.unwrap();
+    assert_eq!(
+        till.lock([("B", 1)]).await.unwrap_err().code(),
+        "insufficient_stock"
+    );
+    assert_eq!(till.deduct().await.unwrap().records.len(), 2);
+
+    let service = Service::start(&[("DATABASE_URL", &backend.url)]).await;
+    let client = Client::new(service.url());
+    let first = client.get("/v1/orders/till").await.ok();
+    let lines = first["lines"].as_array().unwrap();
+    assert!(
+        lines
+            .iter()
+            .map(|it| it["variant_id"].as_u64().unwrap())
+            .eq(1..=1_000)
+    );
+    let path = format!("/v1/orders/till?cursor={}", first["next_cursor"]);
+    let last = client.get(&path).await.ok();
+    let lines = last["lines"].as_array().unwrap().iter();
+    let shipped: Value = lines.map(|it| it["shipped"].clone()).collect();
+    assert_eq!((shipped, last.get("next_cursor")), (json!([2, 1]), None));
+}

@@ -1,0 +1,12 @@
+//! Limits hold while instances forward their orders.
+
+use super::shop::Shop;
+use crate::checks::limits::each_customer_gets_exactly_the_limit;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn forty_customers_get_two_units_each_from_instances_that_forward() {
+    let shop = Shop::open().await;
+    let instances = [shop.instance(&[]).await, shop.instance(&[]).await];
+    shop.registered(2).await;
+    each_customer_gets_exactly_the_limit(&instances.each_ref().map(|it| &it.client)).await;
+}

@@ -2,10 +2,7 @@
 //!
 //! It uses the public API of the library, and adds options, exit statuses, a child process and its signals.
 
-mod acquire;
-mod child;
 mod data;
-mod family;
 mod inspect;
 mod list;
 mod options;
@@ -14,13 +11,8 @@ mod preflight;
 mod release;
 mod run;
 mod settings;
-mod signals;
 mod status;
-mod supervisor;
-mod target;
-mod terminal;
 mod watch;
-mod watchdog;
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -30,6 +22,7 @@ use clap::{CommandFactory as _, Parser as _};
 
 use crate::options::{Cli, Command};
 use crate::output::{Failure, Output};
+use crate::run::watchdog;
 use crate::status::{OK, SYSTEM, USAGE};
 
 fn main() -> ExitCode {

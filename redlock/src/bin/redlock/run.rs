@@ -1,20 +1,29 @@
 //! `redlock run`: runs a command for as long as a lock is held, and no longer.
 
+mod acquire;
+mod child;
+mod family;
+mod signals;
+mod supervisor;
+mod target;
+mod terminal;
+pub(crate) mod watchdog;
+
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
 
-use crate::acquire::{acquire, warn_of_duplicates};
+use self::acquire::{acquire, warn_of_duplicates};
+use self::signals::{self, Signals};
+use self::supervisor::{Outcome, Supervisor, Timing};
+use self::target::Target;
+use self::watchdog::Watchdog;
 use crate::options::Run;
 use crate::output::{self, Failure, Output};
 use crate::settings::Urls;
-use crate::signals::{self, Signals};
 use crate::status::{Exit, OK};
-use crate::supervisor::{Outcome, Supervisor, Timing};
-use crate::target::Target;
-use crate::watchdog::Watchdog;
 
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
 /// expires with the ttl.

@@ -20,10 +20,10 @@ use tokio::time::sleep;
 pub(crate) use self::handle::Watchdog;
 use self::link::Link;
 pub(crate) use self::link::{Moment, Order, Report};
-use crate::child;
-use crate::family::{Change, Family, Reach};
-use crate::signals::Signals;
-use crate::terminal::Terminal;
+use crate::run::child;
+use crate::run::family::{Change, Family, Reach};
+use crate::run::signals::Signals;
+use crate::run::terminal::Terminal;
 
 /// The first argument of a watchdog. The job's standard input follows.
 pub(crate) const ARGUMENT: &str = "--internal-watchdog";

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use crate::data;
 use crate::options::{IfHeld, Patience, Run};
 use crate::output::{Failure, Output};
-use crate::target::Target;
+use crate::run::target::Target;
 
 /// A longer wait for the lock is explained.
 const MOMENT: Duration = Duration::from_secs(1);

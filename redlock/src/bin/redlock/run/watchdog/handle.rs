@@ -14,9 +14,9 @@ use tokio::signal::unix::{self, SignalKind};
 
 use super::ARGUMENT;
 use super::link::{Link, Order, Report};
-use crate::child;
-use crate::family::{self, Family, Reach};
 use crate::output::Failure;
+use crate::run::child;
+use crate::run::family::{self, Family, Reach};
 
 /// A running watchdog. It kills the job if this is dropped.
 pub(crate) struct Watchdog {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::options::Run;
 use crate::output::shown;
-use crate::watchdog::BEAT;
+use crate::run::watchdog::BEAT;
 
 /// The grace period without `--grace`.
 const GRACE: Duration = Duration::from_secs(3);

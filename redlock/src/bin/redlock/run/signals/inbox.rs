@@ -27,16 +27,16 @@ mod linux {
     use tokio::net::unix::pipe::Receiver;
 
     use super::OF_TERMINALS;
-    use crate::signals::Arrival;
+    use crate::run::signals::Arrival;
 
-    pub(in crate::signals) struct Inbox {
+    pub(in crate::run::signals) struct Inbox {
         file: SignalFd,
         /// The same file. Safe Rust can register it with tokio only as a pipe.
         readiness: Receiver,
     }
 
     impl Inbox {
-        pub(in crate::signals) fn new(signals: SigSet) -> io::Result<Self> {
+        pub(in crate::run::signals) fn new(signals: SigSet) -> io::Result<Self> {
             signals.thread_block()?;
             let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
             let file = SignalFd::with_flags(&signals, flags)?;
@@ -44,7 +44,7 @@ mod linux {
             Ok(Self { file, readiness })
         }
 
-        pub(in crate::signals) async fn next(&mut self) -> Arrival {
+        pub(in crate::run::signals) async fn next(&mut self) -> Arrival {
             // This fails only without a runtime.
             while self.readiness.readable().await.is_ok() {
                 let read = || read(&self.file).ok_or_else(|| io::ErrorKind::WouldBlock.into());
@@ -55,7 +55,7 @@ mod linux {
             std::future::pending().await
         }
 
-        pub(in crate::signals) fn try_next(&mut self) -> Option<Arrival> {
+        pub(in crate::run::signals) fn try_next(&mut self) -> Option<Arrival> {
             read(&self.file)
         }
     }
@@ -81,13 +81,13 @@ mod portable {
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
     use super::OF_TERMINALS;
-    use crate::signals::Arrival;
-    use crate::terminal::Terminal;
+    use crate::run::signals::Arrival;
+    use crate::run::terminal::Terminal;
 
-    pub(in crate::signals) struct Inbox(UnboundedReceiver<Arrival>);
+    pub(in crate::run::signals) struct Inbox(UnboundedReceiver<Arrival>);
 
     impl Inbox {
-        pub(in crate::signals) fn new(signals: SigSet) -> io::Result<Self> {
+        pub(in crate::run::signals) fn new(signals: SigSet) -> io::Result<Self> {
             signals.thread_block()?;
             let (sender, receiver) = unbounded_channel();
             let terminal = Terminal::open();
@@ -102,14 +102,14 @@ mod portable {
             Ok(Self(receiver))
         }
 
-        pub(in crate::signals) async fn next(&mut self) -> Arrival {
+        pub(in crate::run::signals) async fn next(&mut self) -> Arrival {
             match self.0.recv().await {
                 Some(arrival) => arrival,
                 None => std::future::pending().await,
             }
         }
 
-        pub(in crate::signals) fn try_next(&mut self) -> Option<Arrival> {
+        pub(in crate::run::signals) fn try_next(&mut self) -> Option<Arrival> {
             self.0.try_recv().ok()
         }
     }

@@ -4,7 +4,7 @@
 //! redlock ── watchdog ── command ── descendants
 //! ```
 //!
-//! **Processes.** `redlock` holds the lock and decides. The [watchdog](crate::watchdog) is the
+//! **Processes.** `redlock` holds the lock and decides. The [watchdog](crate::run::watchdog) is the
 //! parent of the command, and carries the decisions out. It is outside the process group of
 //! `redlock`, so it outlives a signal to that group. Each of the two kills the job if the other
 //! dies.
@@ -37,12 +37,12 @@ use redlock::{Guard, LossReason};
 use tokio::time::{sleep, timeout};
 
 pub(crate) use self::timing::Timing;
-use crate::family::{KILLED, Reach};
 use crate::output::{Failure, Output};
-use crate::signals::{Arrival, Meaning, Signals};
+use crate::run::family::{KILLED, Reach};
+use crate::run::signals::{Arrival, Meaning, Signals};
+use crate::run::terminal::{self, Terminal};
+use crate::run::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 use crate::status::Exit;
-use crate::terminal::{self, Terminal};
-use crate::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 
 /// How a job has ended.
 pub(crate) enum Outcome {

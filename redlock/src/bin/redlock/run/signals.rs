@@ -14,7 +14,7 @@ use rustix::process::{Resource, Rlimit, setrlimit};
 
 use self::inbox::Inbox;
 use crate::output::Failure;
-use crate::terminal::{Terminal, send_to_own_group};
+use crate::run::terminal::{Terminal, send_to_own_group};
 
 /// Any other signal that ends a process acts like SIGKILL.
 const HANDLED: [Signal; 11] = [

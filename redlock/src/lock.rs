@@ -105,19 +105,24 @@ impl LockRequest {
         self
     }
 
-    /// Keeps the resource locked for `time` from its acquisition, also if the guard is released sooner or the process
-    /// ends. So a short job runs once, although several hosts start it at slightly different times. The ttl is then at
-    /// least `time`, so [`max_ttl`](crate::Builder::max_ttl) is the limit. Default: zero.
+    /// Keeps the resource locked for `time` from its acquisition, also if the guard is released
+    /// sooner or the process ends. So a short job runs once, although several hosts start it at
+    /// different times. Default: zero.
+    ///
+    /// The limit is a week, and [`max_ttl`](crate::Builder::max_ttl) for a reader. The ttl becomes
+    /// at least `time`, but never more than `max_ttl`. For a longer `time`, a quorum of nodes
+    /// prolongs the key before the request succeeds, which costs one more round trip. The lease is
+    /// valid and renewed as usual. If a majority of nodes restarts without data, it forgets the key.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
     /// use std::time::Duration;
     ///
-    /// let guard = redlock.try_lock("report:2026-12-17").hold_at_least(Duration::from_secs(5)).await?;
+    /// let guard = redlock.try_lock("report:2026-12-17").hold_at_least(Duration::from_secs(3600)).await?;
     /// guard.release().await?;
     ///
-    /// // Another host, 300 ms later.
+    /// // Another host, a minute later.
     /// let error = redlock.try_lock("report:2026-12-17").await.unwrap_err();
     /// assert!(error.is_contended());
     /// # Ok(()) }

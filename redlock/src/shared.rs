@@ -88,16 +88,19 @@ impl Shared {
     }
 
     /// Sends the release of `claim` to each node that `may_hold` it. If `keep` is not zero, the keys expire after it.
+    /// It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
     /// Returns at once and needs no runtime.
     pub(crate) fn release(
         &self,
         claim: &Arc<Claim>,
         keep: Duration,
+        prolonged: Duration,
         may_hold: impl Fn(usize) -> bool,
         on_decided: Option<OnDecided>,
     ) -> Arc<Round> {
         // Without a lease there was no lock, so subscribers need no notice.
-        let (notify, ttl) = (on_decided.is_some(), self.nodes.limits.max_ttl);
+        let notify = on_decided.is_some();
+        let ttl = self.nodes.limits.max_ttl.max(prolonged);
         self.nodes.ask_and_then(on_decided, |node| {
             may_hold(node).then(|| Request::Release {
                 claim: Arc::clone(claim),

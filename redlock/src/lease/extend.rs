@@ -30,7 +30,7 @@ impl Lease {
                 nodes.ask(|_| {
                     Some(Request::Extend {
                         claim: Arc::clone(claim),
-                        ttl,
+                        ttl: ttl.max(self.left_to_keep()),
                         token,
                     })
                 })
@@ -101,7 +101,7 @@ impl Lease {
             nodes.ask(|node| {
                 is_lost(node).then(|| Request::Heal {
                     claim: Arc::clone(claim),
-                    ttl,
+                    ttl: ttl.max(self.left_to_keep()),
                     token,
                 })
             })

@@ -206,6 +206,7 @@ impl Attempt<'_> {
             return Err(failed(self.explain(&verdict)));
         }
         let top = self.settle(&verdict, extra).await.map_err(failed)?;
+        self.prolong(top).await.map_err(failed)?;
         let elapsed = nodes.clock.now().since(self.start);
         let Some(validity) = nodes.limits.validity(ttl, elapsed) else {
             return Err(failed(LockError::InvalidTtl {
@@ -265,6 +266,28 @@ impl Attempt<'_> {
         }
     }
 
+    /// Makes a quorum keep the keys for the time of `hold_at_least`, if that outlasts the ttl. The
+    /// acquire does not ask for it, because a client that loses and dies would leave such keys.
+    async fn prolong(&self, token: FencingToken) -> Result<(), LockError> {
+        let nodes = &self.acquisition.shared.nodes;
+        let LockOptions { ttl, at_least, .. } = self.acquisition.options;
+        if at_least <= ttl {
+            return Ok(());
+        }
+        let request = Request::Extend {
+            claim: Arc::clone(&self.claim),
+            ttl: self.start.after(at_least).since(nodes.clock.now()),
+            token,
+        };
+        let round = nodes.ask(|_| Some(request.clone()));
+        let limit = nodes.limits.round(ttl);
+        let verdict = nodes.wait(&round, Until::Decided, limit, ttl).await;
+        match verdict.tally.outcome() {
+            Outcome::Won => Ok(()),
+            _ => Err(self.unavailable(&verdict)),
+        }
+    }
+
     /// Returns the error of a failed round: contended or unavailable, by what made the quorum impossible.
     fn explain(&self, verdict: &Verdict) -> LockError {
         let held = || verdict.held();
@@ -303,6 +326,7 @@ impl Drop for Attempt<'_> {
             self.acquisition.shared.release(
                 &self.claim,
                 Duration::ZERO,
+                self.acquisition.options.at_least,
                 |node| self.round.may_hold(node),
                 None,
             );

@@ -114,9 +114,16 @@ fn end(shared: &Arc<Shared>, lease: &Lease) -> Result<Option<Arc<Round>>, LossRe
         metrics::count("redlock_handovers_total", None, 1);
         return Ok(None);
     }
-    let (queue, keys) = (Arc::clone(&shared.queue), Arc::clone(lease.claim().keys()));
+    let queue = Arc::clone(&shared.queue);
+    let keys = Arc::clone(lease.claim().keys());
     let on_decided = Box::new(move |listeners| queue.released(&keys, listeners));
-    let round = shared.release(lease.claim(), keep, |_| true, Some(on_decided));
+    let round = shared.release(
+        lease.claim(),
+        keep,
+        Duration::ZERO,
+        |_| true,
+        Some(on_decided),
+    );
     released.map(|()| Some(round))
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::error::LockError;
 use crate::protocol::fencing::MAX_FENCE_FLOOR;
-use crate::protocol::limits::{Access, Limits, LockOptions};
+use crate::protocol::limits::{Access, Limits, LockOptions, TtlProblem};
 use crate::protocol::resource::invalid_owner;
 
 /// How a request wants its lock.
@@ -46,12 +46,14 @@ impl Terms {
 
     /// Returns the terms that attempts use, or the first mistake.
     pub(super) fn checked(mut self, limits: &Limits) -> Result<Self, LockError> {
-        let LockOptions { floor, .. } = self.options;
-        // The keys must outlive a process that ends early.
-        let ttl = self.options.ttl.max(self.options.at_least);
-        limits
-            .check(ttl)
-            .map_err(|problem| LockError::InvalidTtl { ttl, problem })?;
+        let floor = self.options.floor;
+        let invalid = |problem| {
+            let LockOptions { ttl, at_least, .. } = self.options;
+            let is_ttl_wrong = ttl > limits.max_ttl && problem != TtlProblem::AboveWeek;
+            let ttl = if is_ttl_wrong { ttl } else { ttl.max(at_least) };
+            LockError::InvalidTtl { ttl, problem }
+        };
+        let ttl = limits.lease_time(&self.options).map_err(invalid)?;
         if floor > MAX_FENCE_FLOOR {
             return Err(LockError::InvalidFenceFloor { floor });
         }

@@ -10,6 +10,9 @@ const DRIFT_FLOOR: Duration = Duration::from_millis(2);
 /// How long a fencing counter lives after its last use, by default. No lease may outlive its counter.
 pub(crate) const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
+const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
 const SECOND: Duration = Duration::from_secs(1);
 
 /// How long a node keeps the `max_ttl` that a client has told it. Clients repeat theirs every five seconds.
@@ -44,6 +47,9 @@ pub enum TtlProblem {
         /// How long the round took.
         round: Duration,
     },
+    /// The time of [`hold_at_least`](crate::LockRequest::hold_at_least) is too long.
+    #[error("`hold_at_least` allows at most a week")]
+    AboveWeek,
 }
 
 /// The options of a lock request.
@@ -96,6 +102,22 @@ impl Limits {
         } else {
             Ok(())
         }
+    }
+
+    /// Returns the ttl of the leases of a request. It covers `at_least` as far as `max_ttl` allows.
+    /// The restart guard protects no longer lease, so beyond that only the keys live longer.
+    pub(crate) fn lease_time(&self, options: &LockOptions) -> Result<Duration, TtlProblem> {
+        let covered = match options.access {
+            // Each reader is a line in one key, which every operation of the others rewrites.
+            Access::Shared => options.at_least,
+            Access::Exclusive if options.at_least > WEEK.max(self.max_ttl) => {
+                return Err(TtlProblem::AboveWeek);
+            }
+            Access::Exclusive => options.at_least.min(self.max_ttl),
+        };
+        let ttl = options.ttl.max(covered);
+        self.check(ttl)?;
+        Ok(ttl)
     }
 
     /// Returns the validity of a lease whose round took `elapsed`: `ttl − elapsed − drift`. `None` if nothing is left.

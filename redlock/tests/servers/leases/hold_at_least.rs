@@ -2,10 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use redlock::{LockError, TtlProblem};
-use testkit::RedisServer;
+use testkit::{RedisServer, Reply, eventually};
 
-use crate::support::{SECOND, connected, lock_keys, millis};
+use crate::support::{SECOND, command, connected, lock_keys, millis};
+
+const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 #[tokio::test]
 async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
@@ -23,24 +26,72 @@ async fn a_lock_that_was_held_for_long_enough_is_free_at_its_release() {
 }
 
 #[tokio::test]
-async fn the_time_is_at_most_the_longest_lease() {
+async fn the_time_is_at_most_a_week_and_for_a_reader_the_longest_lease() {
     let servers = RedisServer::fleet(1).await.unwrap();
     let redlock = connected(&servers).await;
-    for time in [11 * SECOND, Duration::MAX] {
-        let refused = redlock
-            .try_lock("report")
-            .hold_at_least(time)
-            .await
-            .unwrap_err();
-        let LockError::InvalidTtl {
-            ttl,
-            problem: TtlProblem::AboveMax { max_ttl },
-            ..
-        } = refused
-        else {
+    let above_max = TtlProblem::AboveMax {
+        max_ttl: 10 * SECOND,
+    };
+    for (request, time, expected) in [
+        (redlock.try_lock("a"), WEEK + SECOND, TtlProblem::AboveWeek),
+        (redlock.try_lock("a"), Duration::MAX, TtlProblem::AboveWeek),
+        (redlock.try_lock_shared("a"), 11 * SECOND, above_max),
+        (redlock.try_lock_shared("a"), Duration::MAX, above_max),
+    ] {
+        let refused = request.hold_at_least(time).await.unwrap_err();
+        let LockError::InvalidTtl { ttl, problem, .. } = refused else {
             panic!("{refused:?}")
         };
-        assert_eq!((ttl, max_ttl), (time, 10 * SECOND));
+        assert_eq!((ttl, problem), (time, expected));
     }
     assert_eq!(lock_keys(&servers).await, Vec::<String>::new());
+}
+
+/// Whether `server` keeps the key for almost a week.
+async fn keeps_for_a_week(server: &RedisServer, key: &str) -> bool {
+    let Reply::Int(left) = command(server, &["TTL", key]).await else {
+        panic!("TTL returns a number")
+    };
+    u64::try_from(left).is_ok_and(|left| (WEEK.as_secs() - 600..=WEEK.as_secs()).contains(&left))
+}
+
+#[tokio::test]
+async fn a_week_prolongs_the_keys_and_neither_the_lease_nor_the_restart_guard() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    for request in [
+        redlock.try_lock("a"),
+        redlock.lock(["b", "c"]),
+        redlock.lock_any(["d", "e"]),
+    ] {
+        let guard = request.renew(false).hold_at_least(WEEK).await.unwrap();
+        assert!(guard.validity() < 10 * SECOND, "{guard:?}");
+        let names = guard.resource().names().to_vec();
+        let is_kept = async || {
+            let mut nodes = 0;
+            for server in &servers {
+                let keys = names.iter().map(|name| keeps_for_a_week(server, name));
+                nodes += usize::from(!join_all(keys).await.contains(&false));
+            }
+            nodes >= 2
+        };
+        assert!(is_kept().await, "before the work begins");
+        guard.extend(SECOND).await.unwrap();
+        assert!(guard.validity() < 10 * SECOND, "{guard:?}");
+        guard.release().await.unwrap();
+        assert!(is_kept().await, "after the release");
+    }
+    let told = command(&servers[0], &["GET", "redlock:max_ttl"]).await;
+    assert_eq!(told, Reply::from("10000"));
+}
+
+#[tokio::test]
+async fn a_node_that_has_lost_the_key_gets_it_back_for_the_whole_time() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    let guard = redlock.lock("report").hold_at_least(WEEK).await.unwrap();
+    eventually(30 * SECOND, || keeps_for_a_week(&servers[2], "report")).await;
+    command(&servers[2], &["DEL", "report"]).await;
+    guard.extend(10 * SECOND).await.unwrap();
+    eventually(30 * SECOND, || keeps_for_a_week(&servers[2], "report")).await;
 }

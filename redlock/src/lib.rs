@@ -75,6 +75,7 @@ mod shared;
 // Only rustdoc reads these pages, so editing one does not rebuild the crate.
 /// What a lock promises, and why.
 ///
+/// [command]: crate::command
 /// [reference]: crate::reference
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
@@ -83,6 +84,7 @@ pub mod safety {}
 /// From the first lock to production.
 ///
 // The first definition of a link counts, so these replace the page's links to files.
+/// [command]: crate::command
 /// [reference]: crate::reference
 /// [safety]: crate::safety
 ///
@@ -90,9 +92,17 @@ pub mod safety {}
 #[cfg(all(feature = "sim", feature = "tls"))]
 pub mod guide {}
 
-/// Options, the command, keys on the nodes, and metrics.
+/// The `redlock` command: recipes, and the rules for jobs.
 ///
+/// [reference]: crate::reference
 /// [safety]: crate::safety
+///
+#[cfg_attr(doc, doc = include_str!("../docs/command.md"))]
+pub mod command {}
+
+/// Options, flags and exit statuses, keys on the nodes, and metrics.
+///
+/// [command]: crate::command
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
 pub mod reference {}
@@ -108,6 +118,8 @@ pub use manager::inspect::{Inspection, NodeInspection, NodeState};
 pub use manager::list::{ListedLock, Listing};
 pub use manager::lock_state::LockState;
 pub use manager::preflight::{NodePreflight, Preflight};
+#[doc(hidden)]
+pub use manager::votes::Votes;
 pub use manager::watch::Watch;
 pub use manager::{HeldLease, Redlock};
 pub use node::Node;

@@ -7,6 +7,7 @@ pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;
+pub(crate) mod votes;
 pub(crate) mod watch;
 
 use std::fmt;

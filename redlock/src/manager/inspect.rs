@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::Redlock;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
-use crate::protocol::quorum::on_quorum;
-use crate::protocol::resource::{Resource, holder, owner_of};
-use crate::round::Until;
-use crate::round::nodes::CONNECTING;
+use crate::protocol::quorum::{on_quorum, quorum};
+use crate::protocol::resource::{Resource, SHARED, holder, owner_of};
+use crate::round::nodes::{CONNECTING, Nodes};
+use crate::round::{Until, Verdict};
 
 /// The state of a resource on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,11 +66,60 @@ impl Inspection {
     /// # Ok(()) }
     /// ```
     pub fn holder(&self) -> Option<String> {
-        on_quorum(
-            self.nodes.iter().filter_map(|node| node.state.value()),
-            self.nodes.len(),
-        )
-        .map(owner_of)
+        self.value().map(owner_of)
+    }
+
+    /// Reads the replies to [`Request::Inspect`].
+    pub(super) fn of(verdict: Verdict, nodes: &Nodes) -> Self {
+        let inspect = |(node, reply): (&str, _)| {
+            let state = match reply {
+                Ok(Reply::Keys(keys)) => keys.into_iter().find_map(held).unwrap_or(NodeState::Free),
+                Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
+                Err(failure) => NodeState::Error(failure),
+            };
+            NodeInspection {
+                node: node.to_owned(),
+                state,
+            }
+        };
+        Self {
+            nodes: verdict.replies(nodes).map(inspect).collect(),
+        }
+    }
+}
+
+// For the `redlock` command.
+#[doc(hidden)]
+impl Inspection {
+    /// Returns the value that is on a quorum of nodes.
+    pub fn value(&self) -> Option<&[u8]> {
+        let values = self.nodes.iter().filter_map(|node| node.state.value());
+        on_quorum(values, self.nodes.len())
+    }
+
+    /// Returns the nodes that failed.
+    pub fn failures(&self) -> Vec<NodeFailure> {
+        let failure = |node: &NodeInspection| match &node.state {
+            NodeState::Error(failure) => Some(failure.clone()),
+            NodeState::Free | NodeState::Held { .. } => None,
+        };
+        self.nodes.iter().filter_map(failure).collect()
+    }
+
+    /// Whether a quorum of nodes has responded.
+    pub fn has_quorum(&self) -> bool {
+        self.has_quorum_without(self.failures().len())
+    }
+
+    /// Whether keys that never expire leave no quorum.
+    pub fn is_blocked_by_data(&self) -> bool {
+        let data = self.nodes.iter().filter(|node| node.state.is_data());
+        !self.has_quorum_without(data.count())
+    }
+
+    /// Whether a quorum is left without this many nodes.
+    pub fn has_quorum_without(&self, missing: usize) -> bool {
+        self.nodes.len() >= quorum(self.nodes.len()) + missing
     }
 }
 
@@ -80,6 +129,24 @@ impl NodeState {
         match self {
             Self::Held { value, .. } => Some(holder(value)),
             Self::Free | Self::Error(_) => None,
+        }
+    }
+
+    /// Whether the key never expires. It is then no lease, and may be data of an application.
+    #[doc(hidden)]
+    pub fn is_data(&self) -> bool {
+        matches!(self, Self::Held { remaining, .. } if remaining.is_none())
+    }
+
+    /// Returns the owner of each reader, if this is a shared lock.
+    #[doc(hidden)]
+    pub fn readers(&self) -> Vec<String> {
+        match self {
+            Self::Held {
+                value,
+                remaining: Some(remaining),
+            } if holder(value) == SHARED.as_bytes() => readers(value, *remaining),
+            _ => Vec::new(),
         }
     }
 }
@@ -98,8 +165,8 @@ impl Redlock {
     ///
     /// A node that fails is listed with its error. An invalid resource is an error of every node, without I/O.
     pub async fn inspect(&self, resource: impl Into<Resource>) -> Inspection {
-        let (shared, nodes) = (&self.shared, &self.shared.nodes);
-        let keys = match resource.into().keys(&shared.prefix) {
+        let nodes = &self.shared.nodes;
+        let keys = match resource.into().keys(&self.shared.prefix) {
             Ok(keys) => keys,
             Err(invalid) => {
                 let error =
@@ -129,21 +196,20 @@ impl Redlock {
                 CONNECTING,
             )
             .await;
-        let state = |(node, reply): (&str, _)| {
-            let state = match reply {
-                Ok(Reply::Keys(keys)) => keys.into_iter().find_map(held).unwrap_or(NodeState::Free),
-                Ok(other) => NodeState::Error(NodeFailure::unexpected(node, &other)),
-                Err(failure) => NodeState::Error(failure),
-            };
-            NodeInspection {
-                node: node.to_owned(),
-                state,
-            }
-        };
-        Inspection {
-            nodes: verdict.replies(nodes).map(state).collect(),
-        }
+        Inspection::of(verdict, nodes)
     }
+}
+
+/// Returns the owners in the `value` of a shared lock whose key has this time `remaining`. After
+/// its first line, the value has two lines for each reader: its own value, and how many
+/// milliseconds before the key it ends.
+fn readers(value: &[u8], remaining: Duration) -> Vec<String> {
+    let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
+    let owner = |reader: &[&[u8]]| {
+        let early = str::from_utf8(reader[1]).ok()?.parse().ok()?;
+        (Duration::from_millis(early) < remaining).then(|| owner_of(reader[0]))
+    };
+    lines.chunks_exact(2).filter_map(owner).collect()
 }
 
 fn held(key: KeyState) -> Option<NodeState> {
@@ -166,15 +232,25 @@ impl fmt::Display for Inspection {
 
 impl fmt::Display for NodeInspection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (value, remaining) = match &self.state {
-            NodeState::Free => return write!(f, "{}: free", self.node),
-            NodeState::Error(failure) => return failure.fmt(f),
-            NodeState::Held { value, remaining } => (value.escape_ascii(), remaining),
-        };
-        match remaining {
-            Some(remaining) => write!(f, "{}: held by {value} for {remaining:?}", self.node),
+        let node = &self.node;
+        match &self.state {
+            NodeState::Free => write!(f, "{node}: free"),
+            NodeState::Error(failure) => failure.fmt(f),
             // The value may be the data of an application.
-            None => write!(f, "{}: a key that never expires, so no lease", self.node),
+            NodeState::Held {
+                remaining: None, ..
+            } => write!(f, "{node}: a key that never expires, so no lease"),
+            NodeState::Held {
+                value,
+                remaining: Some(remaining),
+            } => {
+                let holder = match self.state.readers().len() {
+                    0 => value.escape_ascii().to_string(),
+                    1 => "1 reader".to_owned(),
+                    readers => format!("{readers} readers"),
+                };
+                write!(f, "{node}: held by {holder}; lease ends in {remaining:?}")
+            }
         }
     }
 }

@@ -74,7 +74,8 @@ impl Redlock {
             let prefix = shorten(prefix);
             return Err(ListError::InvalidPrefix { prefix });
         }
-        let (nodes, key_prefix) = (&self.shared.nodes, &self.shared.prefix);
+        let nodes = &self.shared.nodes;
+        let key_prefix = &self.shared.prefix;
         let (keys, failures) = scan(nodes, &format!("{key_prefix}{prefix}")).await;
         if nodes.len() - failures.len() < nodes.quorum() {
             return Err(ListError::Unavailable { nodes: failures });
@@ -110,7 +111,8 @@ impl Listing {
 
 /// Returns the sorted lock keys with `prefix` that any node has, and the nodes that failed.
 async fn scan(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
-    let (mut keys, mut failures) = (BTreeSet::new(), Vec::new());
+    let mut keys = BTreeSet::new();
+    let mut failures = Vec::new();
     for (node, found) in nodes.names().zip(nodes.held_keys(prefix).await) {
         match found {
             Ok(found) => keys.extend(found),

@@ -4,12 +4,13 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::inspect::{Inspection, NodeInspection, NodeState};
 use crate::error::{Cause, NodeError, NodeFailure};
-use crate::node::{KeyState, Reply, Request};
-use crate::protocol::quorum::Outcome;
+use crate::node::Request;
+use crate::protocol::quorum::{Outcome, quorum};
 use crate::protocol::resource::{holder, owner_of};
+use crate::round::Until;
 use crate::round::nodes::Nodes;
-use crate::round::{Until, Verdict};
 
 /// The state of a lock, as [`Redlock::watch`](crate::Redlock::watch) reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,8 +36,8 @@ pub enum LockState {
 }
 
 /// A lock key on one node.
-struct Entry {
-    holder: Vec<u8>,
+struct Entry<'a> {
+    holder: &'a [u8],
     remaining: Duration,
 }
 
@@ -57,19 +58,32 @@ impl LockState {
         let limit = nodes.limits.node_timeout;
         let verdict = nodes.wait(&round, Until::Decided, limit, connecting).await;
         let has_timed_out = verdict.tally.outcome() == Outcome::Pending;
-        match Self::of(verdict, nodes) {
+        match Inspection::of(verdict, nodes).state() {
             Self::Unknown { .. } if !has_timed_out => {
                 let verdict = nodes.wait(&round, Until::Complete, limit, connecting).await;
-                Self::of(verdict, nodes)
+                Inspection::of(verdict, nodes).state()
             }
             state => state,
         }
     }
+}
 
-    fn of(verdict: Verdict, nodes: &Nodes) -> Self {
-        let (mut entries, mut failures) = (Vec::new(), Vec::new());
-        for (node, reply) in verdict.replies(nodes) {
-            match reply.and_then(|reply| Entry::of(node, reply)) {
+impl Inspection {
+    /// Returns what the nodes show together, by the rule of [`watch`](crate::Redlock::watch) and
+    /// [`list`](crate::Redlock::list). The state is unknown if the nodes that failed could complete
+    /// a quorum.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// assert_eq!(redlock.inspect("leader").await.state(), redlock::LockState::Free);
+    /// # Ok(()) }
+    /// ```
+    pub fn state(&self) -> LockState {
+        let mut entries = Vec::new();
+        let mut failures = Vec::new();
+        for node in &self.nodes {
+            match Entry::of(node) {
                 Ok(entry) => entries.extend(entry),
                 Err(failure) => failures.push(failure),
             }
@@ -81,39 +95,37 @@ impl LockState {
             same.collect()
         });
         let largest = groups.max_by_key(Vec::len).unwrap_or_default();
-        let has_quorum = nodes.len() - failures.len() >= nodes.quorum();
-        let may_be_held = largest.len() + failures.len() >= nodes.quorum();
-        match largest.get(nodes.quorum() - 1) {
-            Some(entry) => Self::Held {
-                owner: owner_of(&entry.holder),
+        let quorum = quorum(self.nodes.len());
+        let may_be_held = largest.len() + failures.len() >= quorum;
+        match largest.get(quorum - 1) {
+            Some(entry) => LockState::Held {
+                owner: owner_of(entry.holder),
                 remaining: entry.remaining,
             },
-            None if has_quorum && !may_be_held => Self::Free,
-            None => Self::Unknown { nodes: failures },
+            None if self.has_quorum_without(failures.len()) && !may_be_held => LockState::Free,
+            None => LockState::Unknown { nodes: failures },
         }
     }
 }
 
-impl Entry {
-    /// Reads the reply of `node`. Of several keys, the first held one counts.
-    fn of(node: &str, reply: Reply) -> Result<Option<Self>, NodeFailure> {
-        let Reply::Keys(keys) = reply else {
-            return Err(NodeFailure::unexpected(node, &reply));
-        };
-        match keys.into_iter().find(|key| *key != KeyState::Free) {
-            None | Some(KeyState::Free) => Ok(None),
-            Some(KeyState::Held {
+impl<'a> Entry<'a> {
+    /// Returns the lease on `node`, if it has one.
+    fn of(node: &'a NodeInspection) -> Result<Option<Self>, NodeFailure> {
+        match &node.state {
+            NodeState::Free => Ok(None),
+            NodeState::Error(failure) => Err(failure.clone()),
+            NodeState::Held {
                 value,
                 remaining: Some(remaining),
-            }) => Ok(Some(Self {
-                holder: holder(&value).to_vec(),
-                remaining,
+            } => Ok(Some(Self {
+                holder: holder(value),
+                remaining: *remaining,
             })),
             // The value may be the data of an application, so it is not shown.
-            Some(KeyState::Held { .. }) => {
+            NodeState::Held { .. } => {
                 let detail = "the key never expires, so it is no lease";
                 let error = NodeError::new(Cause::WrongType, detail);
-                Err(NodeFailure::new(node, &error))
+                Err(NodeFailure::new(&node.node, &error))
             }
         }
     }

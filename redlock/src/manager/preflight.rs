@@ -4,11 +4,11 @@ mod trial;
 
 use std::fmt;
 
-use self::trial::{Outcome, Report, Trial};
+use self::trial::{Report, Trial, TrialResult};
 use super::Redlock;
+use super::votes::Votes;
 use crate::error::{Cause, NodeFailure};
 use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED};
-use crate::protocol::quorum::quorum;
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
 
@@ -46,11 +46,16 @@ pub struct NodePreflight {
 impl Preflight {
     /// Whether a quorum of nodes votes.
     pub fn has_quorum(&self) -> bool {
-        let voting = self
-            .nodes
-            .iter()
-            .filter(|node| node.info.is_ok() && node.ineligible.is_none());
-        voting.count() >= quorum(self.nodes.len())
+        self.votes().has_quorum()
+    }
+
+    /// Counts the nodes that vote.
+    #[doc(hidden)]
+    pub fn votes(&self) -> Votes {
+        Votes::of(self.nodes.iter().map(|node| match &node.info {
+            Ok(_) => node.ineligible.as_ref(),
+            Err(failure) => Some(&failure.cause),
+        }))
     }
 }
 
@@ -91,7 +96,8 @@ impl Redlock {
             preflight.nodes.push(findings.into_state(node));
         }
         if nodes.len().is_multiple_of(2) {
-            let (all, fewer) = (nodes.len(), nodes.len() - 1);
+            let all = nodes.len();
+            let fewer = all - 1;
             preflight.warnings.push(format!(
                 "{all} nodes survive no more failures than {fewer} would: use an odd number"
             ));
@@ -125,24 +131,24 @@ impl Redlock {
             problems.push(format!("does not vote: {}", refusal.reason()));
         }
         match &findings.outcome {
-            Outcome::Failed(failure) if failure.cause == Cause::Timeout => {
+            TrialResult::Failed(failure) if failure.cause == Cause::Timeout => {
                 let detail = &failure.detail;
                 problems.push(format!("does not vote, because it is too slow: {detail}"));
             }
-            Outcome::Failed(failure) if !findings.is_explained() => {
+            TrialResult::Failed(failure) if !findings.is_explained() => {
                 let detail = &failure.detail;
                 problems.push(format!(
                     "does not vote, because it refuses to write: {detail}"
                 ));
             }
-            Outcome::NameForbidden => problems.push(format!(
+            TrialResult::NameForbidden => problems.push(format!(
                 "the user may not use the key `{}:…`; set the key prefix that it may use, or allow \
                  `~{}*`",
                 trial::name(&self.shared),
                 self.shared.prefix,
             )),
-            Outcome::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
-            Outcome::Failed(_) | Outcome::Locked | Outcome::NotTried => {}
+            TrialResult::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
+            TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }
         problems.extend(findings.is_unverified.then(|| UNVERIFIED.to_owned()));
         problems.extend(NodeInfo::problems(info, self.max_ttl));
@@ -154,7 +160,7 @@ impl Redlock {
 /// What is known about one node.
 struct Findings {
     report: Report,
-    outcome: Outcome,
+    outcome: TrialResult,
     /// Why the handle refuses new locks by itself.
     refusal: Option<NodeFailure>,
     is_unverified: bool,
@@ -169,9 +175,9 @@ impl Findings {
     }
 
     fn into_state(self, node: &str) -> NodePreflight {
-        let restricts_names = matches!(self.outcome, Outcome::NameForbidden);
+        let restricts_names = matches!(self.outcome, TrialResult::NameForbidden);
         let failure = match self.outcome {
-            Outcome::Failed(failure) => Some(failure),
+            TrialResult::Failed(failure) => Some(failure),
             _ => self.report.as_ref().err().cloned(),
         };
         let ineligible = self.refusal.or(failure).map(|failure| failure.cause);

@@ -1,7 +1,5 @@
 //! `redlock list`: shows the locks that are held.
 
-use std::io::Write as _;
-
 use redlock::{ListError, ListedLock, Listing};
 use serde_json::{Value, json};
 
@@ -27,18 +25,17 @@ pub(crate) async fn list(options: &options::List, output: Output) -> Result<u8, 
     } else {
         lines(&listing)
     };
-    // A script would take a list that was cut off for a shorter one.
     for line in lines {
-        writeln!(output.stdout(), "{line}")
-            .map_err(|error| Failure::system("the list cannot be printed", &error))?;
+        output::print(format!("{line}\n").as_bytes())?;
     }
     Ok(OK)
 }
 
 fn lines(listing: &Listing) -> Vec<String> {
     let held = listing.locks.iter().map(|lock| {
-        let (name, left) = (output::name(&lock.name), output::shown(lock.remaining));
-        format!("{name}: held by {} for {left}", lock.owner)
+        let name = output::name(&lock.name);
+        let left = output::shown(lock.remaining);
+        format!("{name}: held by {}; lease ends in {left}", lock.owner)
     });
     let unknown = listing.unknown.iter();
     let unknown = unknown.map(|name| format!("{}: unknown", output::name(name)));

@@ -2,7 +2,6 @@
 //!
 //! It uses the public API of the library, and adds options, exit statuses, a child process and its signals.
 
-mod data;
 mod inspect;
 mod list;
 mod options;
@@ -12,6 +11,7 @@ mod release;
 mod run;
 mod settings;
 mod status;
+mod summary;
 mod watch;
 
 use std::io::Write as _;
@@ -19,6 +19,7 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
+use clap_complete::Shell;
 
 use crate::options::{Cli, Command};
 use crate::output::{Failure, Output};
@@ -35,16 +36,16 @@ fn main() -> ExitCode {
         let served = runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
         return ExitCode::from(served.map_or(SYSTEM, |()| OK));
     }
-    let cli = match Cli::try_parse() {
+    let mut cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => return misused(&error),
     };
-    let output = Output::new(cli.command.json());
-    let status = execute(&cli.command, output).unwrap_or_else(|failure| {
-        output.failure(&failure);
-        failure.status
-    });
-    ExitCode::from(status)
+    let output = Output::new(cli.command.nodes_mut().is_some_and(|nodes| nodes.json));
+    exit_code(execute(&mut cli.command, output), output)
+}
+
+fn exit_code(result: Result<u8, Failure>, output: Output) -> ExitCode {
+    ExitCode::from(result.unwrap_or_else(|failure| output.failure(&failure)))
 }
 
 /// Returns a runtime with one thread, because no subcommand needs more.
@@ -54,24 +55,30 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
         .build()
 }
 
-fn execute(command: &Command, output: Output) -> Result<u8, Failure> {
-    if let Command::Completions { shell } = command {
-        clap_complete::generate(*shell, &mut Cli::command(), "redlock", &mut output.stdout());
-        return Ok(OK);
+fn execute(command: &mut Command, output: Output) -> Result<u8, Failure> {
+    if let Some(nodes) = command.nodes_mut() {
+        settings::read_max_ttl(nodes)?;
     }
     let runtime =
         runtime().map_err(|error| Failure::system("the process cannot be set up", &error))?;
     runtime.block_on(async {
-        match command {
+        match &*command {
             Command::Run(options) => run::run(options, output).await,
             Command::Inspect(options) => inspect::inspect(options, output).await,
             Command::List(options) => list::list(options, output).await,
             Command::Watch(options) => watch::watch(options).await,
             Command::Release(options) => release::release(options, output).await,
             Command::Preflight(options) => preflight::preflight(options, output).await,
-            Command::Completions { .. } => Ok(OK),
+            Command::Completions { shell } => completions(*shell),
         }
     })
+}
+
+fn completions(shell: Shell) -> Result<u8, Failure> {
+    // The generator would panic at an error of standard output.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "redlock", &mut script);
+    output::print(&script).map(|()| OK)
 }
 
 /// Prints an error of clap. Help and version are no errors. All others exit with `EX_USAGE`, not with clap's 2, because
@@ -81,8 +88,8 @@ fn misused(error: &clap::Error) -> ExitCode {
         error.kind(),
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
     ) {
-        let _ = error.print();
-        return ExitCode::SUCCESS;
+        let printed = output::printed(error.print());
+        return exit_code(printed.map(|()| OK), Output::new(false));
     }
     let plain = error.to_string();
     let message = without_secrets(&plain);

@@ -1,16 +1,20 @@
 //! The options of the command line.
 
+mod values;
+
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
-use redlock::{MAX_ANY_NAMES, RestartGuard};
+use redlock::RestartGuard;
 
-const ALLOWED_TIMES: &str =
-    "expected seconds, or times with a unit, such as 500ms, 10s, 5m or 1h30m";
-const ALLOWED_GUARDS: &str = "expected max-ttl, off or whole seconds from 1 to 86400";
+pub(crate) use self::values::{Wait, flag_value, restart_guard, time};
+use self::values::{slots, wait};
+
+/// The library's default.
+const MAX_TTL: Duration = Duration::from_secs(10);
 
 /// Fault-tolerant locks over independent Redis nodes, for shells and cron.
 #[derive(Debug, Parser)]
@@ -38,16 +42,16 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Whether the output is JSON.
-    pub(crate) fn json(&self) -> bool {
+    /// Returns the options that all subcommands with nodes have.
+    pub(crate) fn nodes_mut(&mut self) -> Option<&mut NodeOptions> {
         match self {
-            Self::Run(run) => run.nodes.json,
-            Self::Inspect(inspect) => inspect.nodes.json,
-            Self::List(list) => list.nodes.json,
-            Self::Watch(watch) => watch.nodes.json,
-            Self::Release(release) => release.nodes.json,
-            Self::Preflight(preflight) => preflight.nodes.json,
-            Self::Completions { .. } => false,
+            Self::Run(run) => Some(&mut run.nodes),
+            Self::Inspect(inspect) => Some(&mut inspect.nodes),
+            Self::List(list) => Some(&mut list.nodes),
+            Self::Watch(watch) => Some(&mut watch.nodes),
+            Self::Release(release) => Some(&mut release.nodes),
+            Self::Preflight(preflight) => Some(&mut preflight.nodes),
+            Self::Completions { .. } => None,
         }
     }
 }
@@ -67,13 +71,16 @@ impl Command {
 /// the foreground of a terminal to the command. The command is stopped while redlock is stopped,
 /// and killed if redlock is killed.
 ///
+/// A systemd unit needs KillMode=mixed. Otherwise systemd signals each process too, and the
+/// command gets SIGTERM twice.
+///
 /// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock; 69 if no quorum of
 /// nodes answers; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
 /// started or found.
 #[derive(Debug, Args)]
 #[command(
     after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
-  redlock run report --at-least 5s --if-held skip -- /usr/local/bin/report.sh"
+  redlock run report --at-least 1h --if-held skip --wait 2m -- /usr/local/bin/report.sh"
 )]
 pub(crate) struct Run {
     /// The resource to lock. Several are locked all or none.
@@ -99,14 +106,14 @@ pub(crate) struct Run {
     pub(crate) ttl: Duration,
     /// How long to wait for the lock: a time, 0 for one attempt, or forever. Default: about 16s, which outlasts
     /// the quarantine of restarted nodes.
-    #[arg(long, value_parser = patience, value_name = "TIME")]
-    pub(crate) wait: Option<Patience>,
-    /// What to do if another client holds the lock: wait, or skip the command and exit with 0. With skip, `--wait` is
-    /// only for nodes that are not ready, and for attempts that no client wins.
+    #[arg(long, value_parser = wait, value_name = "TIME")]
+    pub(crate) wait: Option<Wait>,
+    /// What to do if another client holds the lock: wait, or skip the command and exit with 0 at
+    /// once. With skip, `--wait` still applies while nodes are unreachable, or when hosts tie.
     #[arg(long, default_value = "wait", value_name = "ACTION")]
     pub(crate) if_held: IfHeld,
-    /// Shortest time for which the resource stays locked, even if the command ends sooner. At most the longest lease. A
-    /// few seconds cover the differences between the clocks of several hosts.
+    /// Shortest time for which the resource stays locked, even if the command ends sooner or the
+    /// host crashes. At most a week, or --max-ttl with --shared.
     #[arg(long, default_value = "0", value_parser = time, value_name = "TIME")]
     pub(crate) at_least: Duration,
     /// Longest time for the command. After that it is ended as if the lock were lost, and the lock
@@ -117,6 +124,10 @@ pub(crate) struct Run {
     /// renewed, at most half of the ttl [default: 3s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) grace: Option<Duration>,
+    /// Which processes get forwarded signals and SIGTERM: all of the job, or the command first and
+    /// its descendants once it is gone. SIGKILL always reaches all.
+    #[arg(long, default_value = "all", value_name = "PROCESSES")]
+    pub(crate) signal: Recipients,
     /// Readable start of the lock value, shown by `inspect`. Default: host:pid.
     #[arg(long, value_name = "TEXT")]
     pub(crate) owner: Option<String>,
@@ -136,11 +147,18 @@ impl Run {
             .map(String::as_str)
             .collect()
     }
+
+    /// Returns the ttl of the lease. As in the library, it covers `--at-least` up to `--max-ttl`.
+    pub(crate) fn lease_time(&self) -> Duration {
+        self.ttl.max(self.at_least.min(self.nodes.longest_lease()))
+    }
 }
 
 /// Show the holder of a resource on each node, without locking it.
 ///
-/// Exit status: 0 if a quorum of nodes answered, free or not; else 69.
+/// The state is held, free, or unknown if it depends on a node that failed.
+///
+/// Exit status: 0 if a quorum of nodes responded, whatever the state; else 69.
 #[derive(Debug, Args)]
 pub(crate) struct Inspect {
     /// The resource.
@@ -187,7 +205,7 @@ pub(crate) struct Watch {
 /// stays. The holder is not notified. It may continue to work until its next renewal fails.
 ///
 /// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was free; 75 if another
-/// client took it meanwhile, or the key never expires; 69 if no quorum of nodes answers.
+/// client took it meanwhile, the holder keeps restoring it, or the key never expires; 69 if no quorum of nodes answers.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The resource.
@@ -207,12 +225,15 @@ pub(crate) struct Release {
 ///
 /// It tries a lock with a short-lived key of its own, so give it the --key-prefix of `run`.
 ///
-/// Exit status: 0 if a quorum of nodes votes, else 69.
+/// Exit status: 0 if a quorum of nodes votes, else 69. With --strict, any warning gives 69.
 #[derive(Debug, Args)]
 pub(crate) struct Preflight {
     /// Show every node, and the problems that cannot be detected.
     #[arg(long, short)]
     pub(crate) verbose: bool,
+    /// Fail on any warning, such as one dead node. For monitoring.
+    #[arg(long)]
+    pub(crate) strict: bool,
     #[command(flatten)]
     pub(crate) nodes: NodeOptions,
 }
@@ -230,7 +251,8 @@ pub(crate) struct NodeOptions {
     /// How long a node may take to answer. Connecting may take up to two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
-    /// Longest lease time used by any client. Must be the same everywhere [default: 10s].
+    /// Longest lease time used by any client. Must be the same everywhere, so prefer the variable
+    /// REDLOCK_MAX_TTL [default: 10s].
     #[arg(long, value_parser = time, value_name = "TIME")]
     pub(crate) max_ttl: Option<Duration>,
     /// How long a restarted node does not vote: max-ttl, off, or seconds. Default: REDLOCK_RESTART_GUARD, else max-ttl.
@@ -260,6 +282,34 @@ pub(crate) struct NodeOptions {
     pub(crate) json: bool,
 }
 
+impl NodeOptions {
+    /// Returns `--max-ttl`, or its default.
+    pub(crate) fn longest_lease(&self) -> Duration {
+        self.max_ttl.unwrap_or(MAX_TTL)
+    }
+}
+
+/// Returns advice on the flags that allow a lease of `ttl`, if the longest one is `max_ttl`.
+pub(crate) fn flags_for_ttl(ttl: Duration, max_ttl: Duration) -> String {
+    let time = flag_value(ttl);
+    if ttl <= max_ttl {
+        return format!("`--ttl {time}`");
+    }
+    format!(
+        "`--ttl {time} --max-ttl {time}`. All clients of these nodes need the same --max-ttl, \
+         which REDLOCK_MAX_TTL={time} sets too"
+    )
+}
+
+/// Which processes of a job get a signal first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Recipients {
+    /// The command and all its descendants. For scripts.
+    All,
+    /// The command alone. For a program that stops its workers itself, such as Celery or gunicorn.
+    Command,
+}
+
 /// What to do if another client holds the lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum IfHeld {
@@ -267,56 +317,6 @@ pub(crate) enum IfHeld {
     Wait,
     /// Do not run the command, and exit with 0.
     Skip,
-}
-
-/// How long to wait for a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
-    /// One attempt.
-    Once,
-    /// This long.
-    For(Duration),
-    /// Without a limit.
-    Forever,
-}
-
-fn patience(text: &str) -> Result<Patience, String> {
-    match text {
-        "forever" => Ok(Patience::Forever),
-        _ => match time(text) {
-            Ok(Duration::ZERO) => Ok(Patience::Once),
-            Ok(time) => Ok(Patience::For(time)),
-            Err(error) => Err(format!("{error}, or 0, or forever")),
-        },
-    }
-}
-
-fn slots(text: &str) -> Result<usize, String> {
-    match text.parse() {
-        Ok(count @ 1..=MAX_ANY_NAMES) => Ok(count),
-        _ => Err(format!("expected a number from 1 to {MAX_ANY_NAMES}")),
-    }
-}
-
-fn time(text: &str) -> Result<Duration, String> {
-    if let Ok(seconds) = text.parse() {
-        return Ok(Duration::from_secs(seconds));
-    }
-    humantime::parse_duration(text).map_err(|error| format!("{error}; {ALLOWED_TIMES}"))
-}
-
-/// Parses a restart guard.
-///
-/// # Errors
-///
-/// Returns the allowed values.
-pub(crate) fn restart_guard(text: &str) -> Result<RestartGuard, String> {
-    match (text, text.parse()) {
-        ("max-ttl", _) => Ok(RestartGuard::MaxTtl),
-        ("off", _) => Ok(RestartGuard::Off),
-        (_, Ok(seconds @ 1..=86_400)) => Ok(RestartGuard::For(Duration::from_secs(seconds))),
-        _ => Err(ALLOWED_GUARDS.to_owned()),
-    }
 }
 
 #[cfg(test)]
@@ -334,18 +334,5 @@ mod tests {
     fn generated_table_of_flags_is_current() {
         let flags = testkit::documents::flags(&Cli::command(), |_| true);
         testkit::documents::assert_current("redlock/docs/reference.md", "flags", &flags);
-    }
-
-    #[test]
-    fn waits_are_read() {
-        assert_eq!(patience("0"), Ok(Patience::Once));
-        assert_eq!(patience("0s"), Ok(Patience::Once));
-        assert_eq!(
-            patience("1m 30s"),
-            Ok(Patience::For(Duration::from_secs(90)))
-        );
-        assert_eq!(patience("forever"), Ok(Patience::Forever));
-        assert_eq!(patience("15"), Ok(Patience::For(Duration::from_secs(15))));
-        assert!(patience("1.5").unwrap_err().contains("expected seconds"));
     }
 }

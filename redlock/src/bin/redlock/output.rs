@@ -1,5 +1,7 @@
-//! Output for people or for programs: answers, events, and failures with their exit status. Passwords are never
+//! Output for people or for programs: results, events, and failures with their exit status. Passwords are never
 //! printed, because nodes are shown by names without them.
+
+pub(crate) mod stderr;
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
@@ -8,9 +10,10 @@ use std::time::Duration;
 use redlock::{Cause, LockError, LossReason, NodeFailure, TtlProblem};
 use serde_json::{Map, Value, json};
 
+use crate::options::flag_value;
 use crate::status::{CONTENDED, LOST, NOT_FOUND, NOT_STARTABLE, SYSTEM, UNAVAILABLE, USAGE};
 
-/// Prints answers and messages.
+/// Prints results and messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Output {
     json: bool,
@@ -22,21 +25,25 @@ impl Output {
         Self { json }
     }
 
-    /// Prints the answer of a subcommand on standard output, as text or JSON.
-    pub(crate) fn answer(self, text: impl FnOnce() -> String, value: impl FnOnce() -> Value) {
+    /// Prints the result of a subcommand on standard output, as text or JSON.
+    pub(crate) fn result(
+        self,
+        text: impl FnOnce() -> String,
+        value: impl FnOnce() -> Value,
+    ) -> Result<(), Failure> {
         let line = if self.json {
             value().to_string()
         } else {
             text()
         };
-        let _ = writeln!(self.stdout(), "{line}");
+        print(format!("{line}\n").as_bytes())
     }
 
     /// Prints an event for programs on standard error, because standard output belongs to the command under the lock.
     pub(crate) fn event(self, event: &str, mut value: Value) {
         if self.json {
             value["event"] = json!(event);
-            complain(&value.to_string());
+            stderr::print(&value.to_string());
         }
     }
 
@@ -45,12 +52,12 @@ impl Output {
         if self.json {
             self.event("warning", json!({ "message": message }));
         } else {
-            complain(&format!("redlock: {message}"));
+            stderr::print(&format!("redlock: {message}"));
         }
     }
 
-    /// Prints the failure that ends the process.
-    pub(crate) fn failure(self, failure: &Failure) {
+    /// Prints the failure that ends the process, and returns its exit status.
+    pub(crate) fn failure(self, failure: &Failure) -> u8 {
         if self.json {
             let mut value = Value::Object(failure.details.clone());
             value["code"] = json!(failure.code);
@@ -58,35 +65,25 @@ impl Output {
             value["message"] = json!(failure.message);
             self.event("error", value);
         } else {
-            complain(&format!("redlock: {}", failure.message));
+            stderr::print(&format!("redlock: {}", failure.message));
         }
-    }
-
-    /// Returns standard output. A closed pipe is no error.
-    pub(crate) fn stdout(self) -> impl io::Write {
-        Forgiving(io::stdout())
+        failure.status
     }
 }
 
-/// Writes to standard error. A closed pipe is no error.
-fn complain(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
+/// Writes to standard output.
+pub(crate) fn print(bytes: &[u8]) -> Result<(), Failure> {
+    printed(io::stdout().write_all(bytes))
 }
 
-/// Standard output that ignores a closed pipe.
-struct Forgiving(io::Stdout);
-
-impl io::Write for Forgiving {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match self.0.write(bytes) {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(bytes.len()),
-            result => result,
+/// Flushes standard output after a write. Fails if something is missing, because a script would
+/// take the rest for the whole. A closed pipe is no error: its reader has seen enough.
+pub(crate) fn printed(written: io::Result<()>) -> Result<(), Failure> {
+    match written.and_then(|()| io::stdout().flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Failure::system("the result cannot be printed", &error))
         }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        let _ = self.0.flush();
-        Ok(())
+        _ => Ok(()),
     }
 }
 
@@ -276,7 +273,17 @@ impl From<LockError> for Failure {
                 problem: TtlProblem::AboveMax { max_ttl },
                 ..
             } => Self::usage(format!(
-                "--at-least: {ttl:?} is longer than the longest lease, the --max-ttl of {max_ttl:?}"
+                "--at-least: {} is too long: with --shared, at most the --max-ttl of {} is allowed",
+                flag_value(*ttl),
+                flag_value(*max_ttl),
+            )),
+            LockError::InvalidTtl {
+                ttl,
+                problem: TtlProblem::AboveWeek,
+                ..
+            } => Self::usage(format!(
+                "--at-least: {} is too long: at most a week is allowed",
+                flag_value(*ttl),
             )),
             _ => Self::usage(message),
         }

@@ -28,7 +28,7 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     } else {
         votes(&preflight)
     };
-    output.answer(
+    output.result(
         || {
             if options.verbose {
                 format!("{votes}\n{preflight}")
@@ -36,16 +36,10 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
                 summary(&votes, &preflight)
             }
         },
-        || {
-            json!({
-                "quorum": quorum,
-                "nodes": preflight.nodes.iter().map(node).collect::<Vec<_>>(),
-                "warnings": preflight.warnings,
-            })
-        },
-    );
+        || object(&preflight),
+    )?;
     if quorum {
-        Ok(OK)
+        strictness(options, &preflight)
     } else if locks_some_names {
         Err(Failure::unavailable(
             "no quorum of lock nodes votes on every name",
@@ -53,6 +47,17 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     } else {
         Err(Failure::unavailable("no quorum of lock nodes votes"))
     }
+}
+
+/// Returns the status for nodes that have a quorum.
+fn strictness(options: &options::Preflight, preflight: &Preflight) -> Result<u8, Failure> {
+    if !options.strict || preflight.warnings.is_empty() {
+        return Ok(OK);
+    }
+    let warnings = preflight.warnings.join("; ");
+    Err(Failure::unavailable(format!(
+        "a quorum of lock nodes votes, but --strict allows no warning: {warnings}"
+    )))
 }
 
 /// What matters: how many nodes vote, and what to fix.
@@ -65,30 +70,29 @@ fn summary(votes: &str, preflight: &Preflight) -> String {
 }
 
 fn votes(preflight: &Preflight) -> String {
-    let (all, voting) = (
-        preflight.nodes.len(),
-        preflight
-            .nodes
-            .iter()
-            .filter(|node| votes_now(node))
-            .count(),
-    );
+    let votes = preflight.votes();
+    let all = votes.nodes();
+    let voting = votes.voting();
     match voting {
         1 if all == 1 => "the only node votes".to_owned(),
         _ if voting == all => format!("all {all} nodes vote"),
-        _ if preflight.has_quorum() => format!("{voting} of {all} nodes vote, which is enough"),
+        _ if votes.has_quorum() => format!("{voting} of {all} nodes vote, which is enough"),
         _ => format!("{voting} of {all} nodes vote: no lock can be taken"),
     }
 }
 
-fn votes_now(node: &NodePreflight) -> bool {
-    node.info.is_ok() && node.ineligible.is_none()
+fn object(preflight: &Preflight) -> Value {
+    json!({
+        "quorum": preflight.has_quorum(),
+        "nodes": preflight.nodes.iter().map(node).collect::<Value>(),
+        "warnings": preflight.warnings,
+    })
 }
 
 fn node(node: &NodePreflight) -> Value {
     json!({
         "node": node.node,
-        "votes": votes_now(node),
+        "votes": node.ineligible.is_none(),
         "ineligible": node.ineligible.as_ref().map(output::cause),
         // The former name of `ineligible`.
         "barred": node.ineligible.as_ref().map(output::cause),

@@ -1,26 +1,23 @@
 //! `redlock release --force`: releases the lock of another client.
 //!
-//! One script compares and deletes the value that was seen on a node. A lock that another client takes in the meantime
-//! has another value, and stays.
+//! A holder restores its lease on a minority of nodes that has lost it. So the key is deleted on
+//! all nodes at once, and again until an inspection no longer finds it.
 
-use std::fmt;
-use std::time::Duration;
+mod node;
 
-use redis::{Cmd, Script};
-use redlock::node::NodeError;
-use redlock::{NodeInspection, NodeState, RedisNode};
+use futures_util::future::join_all;
+use redlock::{Inspection, NodeState, Redlock};
 use serde_json::{Value, json};
 
-use crate::data;
-use crate::inspect::{Verdict, unanswered};
+use self::node::{Deletion, Node};
 use crate::options;
-use crate::output::{self, Failure, Output};
+use crate::output::{Failure, Output};
 use crate::settings::Urls;
 use crate::status::OK;
+use crate::summary::{Data, Summary, require_quorum};
 
-const RELEASE: &str = include_str!("release.lua");
-/// How much longer than the node timeout a release may take, because it opens a connection.
-const CONNECTING: Duration = Duration::from_secs(2);
+/// How often the key is deleted before the command gives up.
+const PASSES: usize = 5;
 
 pub(crate) async fn release(options: &options::Release, output: Output) -> Result<u8, Failure> {
     let resource = &options.resource;
@@ -32,158 +29,93 @@ pub(crate) async fn release(options: &options::Release, output: Output) -> Resul
     }
     let urls = Urls::read(&options.nodes)?;
     let redlock = urls.observer(&options.nodes)?;
-    let inspection = redlock.inspect(resource.as_str()).await;
-    let verdict = Verdict::of(&inspection)?;
-    if !verdict.answered() {
-        return Err(unanswered(&inspection));
-    }
-    let keeps_data = !options.include_data;
-    if keeps_data && data::blocks_quorum(&inspection) {
+    let data = Data::of(options.include_data);
+    let (summary, first) = Summary::read(&redlock, resource, data).await?;
+    require_quorum(&first)?;
+    if matches!(summary, Summary::Data) {
         return Err(Failure::data(resource));
     }
-    let key = format!("{}{resource}", options.nodes.key_prefix);
-    let mut nodes = Vec::new();
-    for (node, seen) in urls.nodes(&options.nodes)?.iter().zip(inspection.nodes) {
-        let outcome = if keeps_data && data::is_data(&seen.state) {
-            Outcome::Kept
-        } else {
-            take_away(node, &key, &seen.state, options.nodes.node_timeout).await
-        };
-        nodes.push(Node { seen, outcome });
-    }
-    output.answer(
-        || text(resource, &verdict, &nodes),
-        || json!({ "resource": resource, "nodes": nodes.iter().map(Node::json).collect::<Vec<_>>() }),
-    );
-    judge(resource, &nodes)
-}
-
-/// One node: what was seen there, and the result.
-struct Node {
-    seen: NodeInspection,
-    outcome: Outcome,
-}
-
-enum Outcome {
-    /// There was nothing to delete.
-    Free,
-    /// The value that was seen is deleted.
-    Released,
-    /// The key never expires, so it may be data.
-    Kept,
-    /// The key no longer held that value.
-    Changed,
-    /// The result is unknown.
-    Failed(String),
-}
-
-async fn take_away(node: &RedisNode, key: &str, seen: &NodeState, patience: Duration) -> Outcome {
-    let value = match seen {
-        NodeState::Held { value, .. } => value,
-        NodeState::Error(failure) => return Outcome::Failed(failure.cause.to_string()),
-        _ => return Outcome::Free,
+    let handles = urls.nodes(&options.nodes)?.into_iter().zip(&first.nodes);
+    let mut release = Release {
+        options,
+        nodes: handles
+            .map(|(it, seen)| Node::new(it, seen, data))
+            .collect(),
+        last: first,
     };
-    let limit = patience.saturating_mul(2).saturating_add(CONNECTING);
-    match tokio::time::timeout(limit, delete(node, key, value)).await {
-        Ok(Ok(redis::Value::Int(1))) => Outcome::Released,
-        Ok(Ok(_)) => Outcome::Changed,
-        Ok(Err(error)) => Outcome::Failed(error.to_string()),
-        Err(_) => Outcome::Failed("timeout".to_owned()),
-    }
+    release.run(&redlock).await;
+    let nodes = || release.nodes.iter();
+    output.result(
+        || {
+            let lines: Vec<_> = nodes().map(ToString::to_string).collect();
+            format!("{resource}: was {summary}\n{}", lines.join("\n"))
+        },
+        || json!({ "resource": resource, "nodes": nodes().map(Node::json).collect::<Value>() }),
+    )?;
+    release.status()
 }
 
-/// Runs the script with `EVAL`, or with `SCRIPT LOAD` and `EVALSHA` if the user may not do that.
-async fn delete(node: &RedisNode, key: &str, value: &[u8]) -> Result<redis::Value, NodeError> {
-    let call = |name: &str, script: &str| {
-        let mut command = Cmd::new();
-        command.arg(name).arg(script).arg(1).arg(key).arg(value);
-        command
-    };
-    match node.query(call("EVAL", RELEASE)).await {
-        Err(error) if error.is_lasting() => {}
-        answer => return answer,
-    }
-    let mut load = Cmd::new();
-    load.arg("SCRIPT").arg("LOAD").arg(RELEASE);
-    node.query(load).await?;
-    node.query(call("EVALSHA", Script::new(RELEASE).get_hash()))
-        .await
+/// The release of one lock on all nodes.
+struct Release<'a> {
+    options: &'a options::Release,
+    nodes: Vec<Node>,
+    /// The newest inspection.
+    last: Inspection,
 }
 
-fn judge(resource: &str, nodes: &[Node]) -> Result<u8, Failure> {
-    let quorum = nodes.len() / 2 + 1;
-    let failed: Vec<_> = nodes
-        .iter()
-        .filter(|node| matches!(node.outcome, Outcome::Failed(_)))
-        .collect();
-    if nodes.len() - failed.len() < quorum {
-        let list: Vec<_> = failed.iter().map(ToString::to_string).collect();
-        return Err(Failure::unavailable(format!(
-            "no quorum of lock nodes released `{resource}`: {}",
-            list.join("; ")
-        )));
-    }
-    if nodes
-        .iter()
-        .any(|node| matches!(node.outcome, Outcome::Changed))
-    {
-        let message =
-            format!("another client has locked `{resource}` meanwhile; its lock was not released");
-        return Err(Failure::contended(message));
-    }
-    Ok(OK)
-}
-
-fn text(resource: &str, verdict: &Verdict, nodes: &[Node]) -> String {
-    let lines: Vec<_> = nodes.iter().map(ToString::to_string).collect();
-    format!("{resource}: was {verdict}\n{}", lines.join("\n"))
-}
-
-impl Node {
-    fn word(&self) -> &'static str {
-        match self.outcome {
-            Outcome::Free => "free",
-            Outcome::Released => "released",
-            Outcome::Kept => "kept",
-            Outcome::Changed => "changed",
-            Outcome::Failed(_) => "error",
+impl Release<'_> {
+    async fn run(&mut self, redlock: &Redlock) {
+        let resource = self.options.resource.as_str();
+        let key = format!("{}{resource}", self.options.nodes.key_prefix);
+        let timeout = self.options.nodes.node_timeout;
+        for _ in 0..PASSES {
+            let left = self.left();
+            if !left.contains(&true) {
+                return;
+            }
+            let nodes = self.nodes.iter_mut().zip(&self.last.nodes).zip(left);
+            let nodes = nodes.filter_map(|(node, is_left)| is_left.then_some(node));
+            join_all(nodes.map(|(node, seen)| node.delete(&key, seen, timeout))).await;
+            if self.nodes.iter().any(Node::has_failed) {
+                // With such a node, one restored key may be a quorum. It may be on its way.
+                tokio::time::sleep(timeout).await;
+            }
+            self.last = redlock.inspect(resource).await;
         }
     }
 
-    fn json(&self) -> Value {
-        let mut value = json!({ "node": self.seen.node, "outcome": self.word() });
-        if let NodeState::Held {
-            value: bytes,
-            remaining,
-            ..
-        } = &self.seen.state
-            && !matches!(self.outcome, Outcome::Kept)
-        {
-            value["value"] = json!(output::value(bytes));
-            value["remaining_ms"] = json!(remaining.map(output::millis));
-        }
-        if let Outcome::Failed(reason) = &self.outcome {
-            value["detail"] = json!(reason);
-        }
-        value
+    /// Returns for each node whether it has a lock that the first inspection saw, and can delete it.
+    fn left(&self) -> Vec<bool> {
+        let was_seen = |state: &NodeState| self.nodes.iter().any(|node| node.had(state));
+        let nodes = self.nodes.iter().zip(&self.last.nodes);
+        nodes
+            .map(|(node, now)| node.may_delete() && was_seen(&now.state))
+            .collect()
     }
-}
 
-impl fmt::Display for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = &self.seen.node;
-        let whose = self
-            .seen
-            .state
-            .value()
-            .map(output::value)
-            .unwrap_or_default();
-        match &self.outcome {
-            Outcome::Free => write!(f, "{name}: free"),
-            Outcome::Released => write!(f, "{name}: released {whose}"),
-            Outcome::Kept => write!(f, "{name}: kept a key that never expires"),
-            Outcome::Changed => write!(f, "{name}: {whose} was no longer there"),
-            Outcome::Failed(reason) => write!(f, "{name}: {reason}"),
+    fn status(&self) -> Result<u8, Failure> {
+        let resource = &self.options.resource;
+        let failed = self.nodes.iter().filter(|node| node.has_failed());
+        let failed: Vec<_> = failed.map(ToString::to_string).collect();
+        if !self.last.has_quorum_without(failed.len()) {
+            return Err(Failure::unavailable(format!(
+                "no quorum of lock nodes released `{resource}`: {}",
+                failed.join("; ")
+            )));
         }
+        require_quorum(&self.last)?;
+        if self.left().contains(&true) {
+            return Err(Failure::contended(format!(
+                "the holder of `{resource}` renews it faster than it can be deleted; end the holder, \
+                 or try again from a host that is nearer to the nodes"
+            )));
+        }
+        let any = |deletion: Deletion| self.nodes.iter().any(|node| node.deletion == deletion);
+        if any(Deletion::Changed) && !any(Deletion::Released) && self.last.value().is_some() {
+            return Err(Failure::contended(format!(
+                "another client has locked `{resource}` meanwhile; its lock was not released"
+            )));
+        }
+        Ok(OK)
     }
 }

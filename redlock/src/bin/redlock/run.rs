@@ -14,24 +14,36 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
+use tokio::time::timeout;
 
 use self::acquire::{acquire, warn_of_duplicates};
-use self::signals::{self, Signals};
-use self::supervisor::{Outcome, Supervisor, Timing};
+use self::signals::Signals;
+use self::supervisor::{Ending, Supervisor, Timing};
 use self::target::Target;
 use self::watchdog::Watchdog;
-use crate::options::Run;
-use crate::output::{self, Failure, Output};
+use crate::options::{IfHeld, Run, Wait, flag_value};
+use crate::output::{self, Failure, Output, stderr};
 use crate::settings::Urls;
 use crate::status::{Exit, OK};
 
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
 /// expires with the ttl.
 const CLOSING: Duration = Duration::from_millis(500);
+/// Longest wait for standard error before the command starts, so that our lines usually come first.
+const FIRST_LINES: Duration = Duration::from_millis(100);
+/// Longest wait for standard error at the end, after a signal.
+const LAST_LINES: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     let mut signals = Signals::listen()?;
-    let exit = with_manager(options, &mut signals, output).await?;
+    stderr::start_thread().map_err(|error| Failure::system("a thread cannot start", &error))?;
+    let result = lock_and_run(options, &mut signals, output).await;
+    let exit = result.unwrap_or_else(|failure| Exit::Status(output.failure(&failure)));
+    // The lock is released, so a slow reader delays only the exit.
+    tokio::select! {
+        () = stderr::flush() => {}
+        () = signals.asked_to_end() => drop(timeout(LAST_LINES, stderr::flush()).await),
+    }
     if let Exit::Signal(signal) = exit
         && let Ok(signal) = Signal::try_from(signal)
     {
@@ -40,11 +52,8 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     Ok(exit.status())
 }
 
-async fn with_manager(
-    options: &Run,
-    signals: &mut Signals,
-    output: Output,
-) -> Result<Exit, Failure> {
+/// Builds the lock manager, and warns of options that do not fit together.
+fn manager(options: &Run, output: Output) -> Result<Redlock, Failure> {
     let urls = Urls::read(&options.nodes)?;
     let redlock = urls.manager(&options.nodes, |builder| {
         let builder = builder.ttl(options.ttl);
@@ -53,76 +62,114 @@ async fn with_manager(
             None => builder,
         }
     })?;
-    urls.warning().inspect(|warning| output.warn(warning));
     if options.max_hold == Some(Duration::ZERO) {
         return Err(LockError::InvalidMaxHold.into());
     }
-    if let Some(warning) = options.grace.and(Timing::of(options).warning()) {
-        output.warn(&warning);
+    let grace = Timing::of(options).warning(options.nodes.longest_lease());
+    let warnings = [urls.warning(), options.grace.and(grace), late_host(options)];
+    for warning in warnings.iter().flatten() {
+        output.warn(warning);
     }
-    let outcome = under_the_lock(&redlock, options, signals, output).await;
-    if !redlock.close(CLOSING).await && outcome.is_ok() {
+    Ok(redlock)
+}
+
+/// Returns a warning if a host that reaches the nodes late could run the job a second time.
+fn late_host(options: &Run) -> Option<String> {
+    let wait = match options.wait? {
+        Wait::Once => return None,
+        Wait::For(wait) => wait,
+        Wait::Forever => Duration::MAX,
+    };
+    let runs_once = options.if_held == IfHeld::Skip && !options.shared;
+    (runs_once && !options.at_least.is_zero() && wait > options.at_least).then(|| {
+        format!(
+            "--wait is longer than the --at-least of {}, so a host that reaches the nodes late may \
+             run the command again; make --at-least the longer time",
+            flag_value(options.at_least)
+        )
+    })
+}
+
+/// How the wait for the lock has ended.
+enum Start {
+    Locked(Guard),
+    Skipped,
+    Interrupted(Signal),
+}
+
+async fn lock_and_run(
+    options: &Run,
+    signals: &mut Signals,
+    output: Output,
+) -> Result<Exit, Failure> {
+    let redlock = manager(options, output)?;
+    let target = Target::of(options)?;
+    let acquired = tokio::select! {
+        biased;
+        // A dropped attempt releases what it has acquired.
+        signal = signals.next_ending() => Ok(Start::Interrupted(signal)),
+        acquired = acquire(&redlock, &target, options, output) => {
+            acquired.map(|guard| guard.map_or(Start::Skipped, Start::Locked))
+        }
+    };
+    let was_held = matches!(acquired, Ok(Start::Locked(_)));
+    let result = match acquired {
+        Ok(Start::Locked(guard)) => run_job(guard, &target, options, signals, output).await,
+        Ok(Start::Skipped) => {
+            output.event("skipped", json!({ "resources": options.resources() }));
+            Ok(Exit::Status(OK))
+        }
+        Ok(Start::Interrupted(signal)) => Ok(Exit::Signal(signal as i32)),
+        Err(failure) => Err(failure),
+    };
+    redlock.close(CLOSING).await;
+    if was_held && result.is_ok() && !redlock.are_releases_confirmed() {
         let most = output::shown(options.ttl.max(options.at_least));
         output.warn(&format!(
             "no quorum of nodes confirmed the release; the lock ends in {most} at the latest"
         ));
     }
     warn_of_duplicates(&redlock, output);
-    outcome
+    result
 }
 
-async fn under_the_lock(
-    redlock: &Redlock,
+async fn run_job(
+    guard: Guard,
+    target: &Target<'_>,
     options: &Run,
     signals: &mut Signals,
     output: Output,
 ) -> Result<Exit, Failure> {
-    let target = Target::of(options)?;
-    let guard = tokio::select! {
-        biased;
-        // A dropped attempt releases what it has acquired.
-        signal = signals.next_ending() => return Ok(Exit::Signal(signal as i32)),
-        acquired = acquire(redlock, &target, options, output) => acquired?,
-    };
-    let Some(guard) = guard else {
-        output.event("skipped", json!({ "resources": options.resources() }));
-        return Ok(Exit::Status(OK));
-    };
     let names = target.locked(&guard);
     let mut acquired = json!({ "resources": names, "fence": guard.fence().get() });
     if let Some(slot) = target.slot(&guard) {
         acquired["slot"] = json!(slot);
     }
     output.event("acquired", acquired);
-    let watchdog = Watchdog::start(&options.command, &environment(&target, &guard))
+    let watchdog = Watchdog::start(&options.command, &environment(target, &guard))
         .await
         .map_err(|error| Failure::system("the command cannot be watched", &error))?;
-    let supervisor = Supervisor::new(&guard, signals, watchdog, Timing::of(options), output);
+    let _ = timeout(FIRST_LINES.min(guard.validity() / 8), stderr::flush()).await;
+    let supervisor = Supervisor::new(&guard, signals, watchdog, options, output);
     match supervisor.run().await? {
-        Outcome::Ended(exit) => {
+        Ending::Exited(exit) => {
             release(guard, &names, exit.status(), output).await?;
             Ok(exit)
         }
-        Outcome::Lost { reason, is_gone } => {
-            let what = if is_gone {
-                "the command was ended"
-            } else {
-                "the command was killed and is not gone yet"
-            };
-            Err(Failure::lost(&names.join(", "), reason, what))
+        Ending::Lost { reason, remains } => {
+            let what = remains.to_string();
+            Err(Failure::lost(&names.join(", "), reason, &what))
         }
     }
 }
 
-fn environment(target: &Target<'_>, guard: &Guard) -> Vec<(&'static str, String)> {
-    let mut variables = vec![
-        ("REDLOCK_FENCE", guard.fence().to_string()),
-        ("REDLOCK_RESOURCE", target.locked(guard).join("\n")),
-    ];
-    if let Some(slot) = target.slot(guard) {
-        variables.push(("REDLOCK_SLOT", slot.to_string()));
-    }
-    variables
+/// Returns the variables of the command. `None` removes one that an outer run has set.
+fn environment(target: &Target<'_>, guard: &Guard) -> [(&'static str, Option<String>); 3] {
+    [
+        ("REDLOCK_FENCE", Some(guard.fence().to_string())),
+        ("REDLOCK_RESOURCE", Some(target.locked(guard).join("\n"))),
+        ("REDLOCK_SLOT", target.slot(guard).map(|it| it.to_string())),
+    ]
 }
 
 /// Releases the lock. Fails if it was lost before the command ended with `status`.

@@ -7,10 +7,11 @@ use redis::{ClientTlsConfig, TlsCertificates};
 use redlock::node::{mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
-use crate::options::{NodeOptions, restart_guard};
+use crate::options::{NodeOptions, flag_value, flags_for_ttl, restart_guard, time};
 use crate::output::{Failure, Output};
 
 const NODES: &str = "REDLOCK_NODES";
+const MAX_TTL: &str = "REDLOCK_MAX_TTL";
 const GUARD: &str = "REDLOCK_RESTART_GUARD";
 const ALLOWED_NODES: &str = "expected redis://, rediss:// or unix:// URLs, separated by commas";
 
@@ -120,8 +121,22 @@ impl Urls {
     fn refused(&self, error: &ConfigError) -> Failure {
         let source = match error {
             ConfigError::InvalidTtl { .. } => "--ttl",
-            ConfigError::MaxTtlBelowTtl { .. } => "--max-ttl",
-            ConfigError::MaxTtlTooLong { .. } => "--max-ttl, --remember-tokens",
+            &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => {
+                return Failure::usage(format!(
+                    "--ttl: {} is longer than the --max-ttl of {}; use a shorter one, or {}",
+                    flag_value(ttl),
+                    flag_value(max_ttl),
+                    flags_for_ttl(ttl, max_ttl),
+                ));
+            }
+            &ConfigError::MaxTtlTooLong { max_ttl, allowed } => {
+                let max_ttl = flag_value(max_ttl);
+                return Failure::usage(format!(
+                    "--max-ttl: {max_ttl} is longer than the --remember-tokens of {}; use a shorter \
+                     one, or `--remember-tokens {max_ttl}`",
+                    flag_value(allowed),
+                ));
+            }
             ConfigError::InvalidCertificate { what, .. } => match *what {
                 "CA certificate" => "--cacert",
                 "client certificate" => "--cert",
@@ -172,6 +187,17 @@ fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
         let path = if is_secret { "***" } else { &path };
         Failure::usage(format!("{option}: `{path}` cannot be read: {error}"))
     })
+}
+
+/// Takes `--max-ttl` from its variable, unless it is given.
+pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), Failure> {
+    if options.max_ttl.is_none()
+        && let Some(text) = variable(MAX_TTL)?
+    {
+        let invalid = |why| Failure::usage(format!("{MAX_TTL}: `{text}` cannot be used: {why}"));
+        options.max_ttl = Some(time(&text).map_err(invalid)?);
+    }
+    Ok(())
 }
 
 fn guard(options: &NodeOptions) -> Result<RestartGuard, Failure> {

@@ -27,7 +27,7 @@ pub(super) type Report = Result<Option<NodeInfo>, NodeFailure>;
 
 /// The result of the trial on one node.
 #[derive(Clone, Debug)]
-pub(super) enum Outcome {
+pub(super) enum TrialResult {
     /// The node has not sent its report.
     NotTried,
     Locked,
@@ -42,17 +42,17 @@ pub(super) enum Outcome {
 pub(super) struct Trial<'a> {
     shared: &'a Shared,
     claim: Arc<Claim>,
-    /// For each node. [`Outcome::Locked`] until a step fails.
-    outcomes: Vec<Outcome>,
+    /// For each node. [`TrialResult::Locked`] until a step fails.
+    outcomes: Vec<TrialResult>,
 }
 
 impl Trial<'_> {
     /// Returns the outcome for each node.
-    pub(super) async fn run(shared: &Shared, reports: &[Report]) -> Vec<Outcome> {
+    pub(super) async fn run(shared: &Shared, reports: &[Report]) -> Vec<TrialResult> {
         let key = owner_value(&name(shared), shared.nodes.rng.bytes());
         let first = |report: &Report| match report {
-            Ok(_) => Outcome::Locked,
-            Err(_) => Outcome::NotTried,
+            Ok(_) => TrialResult::Locked,
+            Err(_) => TrialResult::NotTried,
         };
         let mut trial = Trial {
             shared,
@@ -78,7 +78,7 @@ impl Trial<'_> {
             for (node, (_, reply)) in verdict.replies(&self.shared.nodes).enumerate() {
                 let Err(failure) = reply else { continue };
                 if std::mem::take(&mut suspects[node]) && failure.cause == Cause::Protocol {
-                    self.outcomes[node] = Outcome::Failed(failure);
+                    self.outcomes[node] = TrialResult::Failed(failure);
                 }
             }
         }
@@ -96,7 +96,7 @@ impl Trial<'_> {
                 }
             })
         });
-        let is_tried = |outcome| matches!(outcome, &Outcome::Locked);
+        let is_tried = |outcome| matches!(outcome, &TrialResult::Locked);
         let tried: Vec<_> = self.outcomes.iter().map(is_tried).collect();
         self.lock(&tried).await;
         let mut silent = self.release(&tried).await;
@@ -110,8 +110,8 @@ impl Trial<'_> {
         // The nodes that are left in `silent` are the result.
         let _ = timeout(nodes.limits.node_timeout, hearing).await;
         for node in silent {
-            if matches!(self.outcomes[node], Outcome::Locked) {
-                self.outcomes[node] = Outcome::LockedWithoutNotice;
+            if matches!(self.outcomes[node], TrialResult::Locked) {
+                self.outcomes[node] = TrialResult::LockedWithoutNotice;
             }
         }
     }
@@ -135,7 +135,7 @@ impl Trial<'_> {
             if tried[node]
                 && let Err(failure) = reply
             {
-                self.outcomes[node] = Outcome::Failed(failure);
+                self.outcomes[node] = TrialResult::Failed(failure);
             }
         }
     }
@@ -156,7 +156,7 @@ impl Trial<'_> {
 
     /// Finds out which key a user may not use. Servers before Redis 7.2 do not tell.
     async fn find_forbidden_keys(&mut self) {
-        let is_refused = |outcome: &Outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Auth);
+        let is_refused = |outcome: &TrialResult| matches!(outcome, TrialResult::Failed(failure) if failure.cause == Cause::Auth);
         let refused: Vec<_> = self.outcomes.iter().map(is_refused).collect();
         let read = async |keys: &[String]| {
             let request = Request::Inspect { keys: keys.into() };
@@ -169,8 +169,8 @@ impl Trial<'_> {
         for (node, failures) in counters.into_iter().zip(locks).enumerate() {
             match failures {
                 _ if !refused[node] => {}
-                (None, Some(_)) => self.outcomes[node] = Outcome::NameForbidden,
-                (Some(counter), None) => self.outcomes[node] = Outcome::Failed(counter),
+                (None, Some(_)) => self.outcomes[node] = TrialResult::NameForbidden,
+                (Some(counter), None) => self.outcomes[node] = TrialResult::Failed(counter),
                 _ => {}
             }
         }

@@ -43,7 +43,7 @@ async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
     let text = stdout(&listed);
     let starts: Vec<_> = text
         .lines()
-        .filter_map(|line| line.split(" for ").next())
+        .filter_map(|line| line.split("; lease ends in ").next())
         .collect();
     assert_eq!(
         starts,

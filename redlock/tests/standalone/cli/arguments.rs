@@ -81,9 +81,24 @@ async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
             &["--ttl", "'1.5'", "seconds", "500ms, 10s"],
         ),
         (
-            &["run", "x", "--at-least", "11", "--", "true"],
+            &["run", "x", "--shared", "--at-least", "11", "--", "true"],
             NODES,
-            &["--at-least", "11s", "--max-ttl of 10s"],
+            &["--at-least", "11s", "--shared", "--max-ttl of 10s"],
+        ),
+        (
+            &["run", "x", "--at-least", "8d", "--", "true"],
+            NODES,
+            &["--at-least", "8days", "at most a week"],
+        ),
+        (
+            &["run", "x", "--signal", "some", "--", "true"],
+            NODES,
+            &["--signal", "some", "all, command"],
+        ),
+        (
+            &["preflight", "--nodes", "redis://127.0.0.1:1"],
+            ("REDLOCK_MAX_TTL", "soon"),
+            &["REDLOCK_MAX_TTL", "`soon`", "500ms, 10s"],
         ),
         (
             &["run", "x", "--if-held", "run", "--", "true"],

@@ -7,13 +7,12 @@ use futures_util::future::join_all;
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use tokio::time::sleep;
 
-use crate::data;
-use crate::options::{IfHeld, Patience, Run};
+use crate::options::{IfHeld, Run, Wait};
 use crate::output::{Failure, Output};
 use crate::run::target::Target;
 
 /// A longer wait for the lock is explained.
-const MOMENT: Duration = Duration::from_secs(1);
+const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Acquires the lock, and explains a long wait. `None` if another client holds it and the command is to be skipped.
 pub(crate) async fn acquire(
@@ -28,14 +27,14 @@ pub(crate) async fn acquire(
                 return acquire_unless_held(redlock, target, options).await;
             }
             None => target.lock(redlock),
-            Some(Patience::Once) => target.try_lock(redlock),
-            Some(Patience::For(wait)) => target.lock(redlock).wait(wait),
-            Some(Patience::Forever) => target.lock(redlock).wait(None),
+            Some(Wait::Once) => target.try_lock(redlock),
+            Some(Wait::For(wait)) => target.lock(redlock).wait(wait),
+            Some(Wait::Forever) => target.lock(redlock).wait(None),
         };
         Ok(Some(with_limits(request, options).await?))
     };
     let explaining = async {
-        sleep(MOMENT).await;
+        sleep(EXPLAIN_AFTER).await;
         if let Some(reason) = too_few_nodes(redlock) {
             output.warn(&reason);
             return pending().await;
@@ -62,7 +61,7 @@ pub(crate) async fn acquire(
 async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String>, Failure> {
     let choices = target.choices();
     let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it.clone()))).await;
-    inspections.retain(|inspection| !data::blocks_quorum(inspection));
+    inspections.retain(|inspection| !inspection.is_blocked_by_data());
     if inspections.is_empty() {
         return Err(Failure::data(&choices[0].names().join(", ")));
     }
@@ -94,11 +93,12 @@ async fn acquire_unless_held(
     let limit = match options.wait {
         None => Duration::from_secs(15),
         // Clients that ask at the same moment may take the nodes from each other. One of them wins soon.
-        Some(Patience::Once) => Duration::from_secs(1),
-        Some(Patience::For(wait)) => wait.max(Duration::from_secs(1)),
-        Some(Patience::Forever) => Duration::MAX,
+        Some(Wait::Once) => Duration::from_secs(1),
+        Some(Wait::For(wait)) => wait.max(Duration::from_secs(1)),
+        Some(Wait::Forever) => Duration::MAX,
     };
-    let (started, mut contended_since) = (Instant::now(), None);
+    let started = Instant::now();
+    let mut contended_since = None;
     loop {
         let error = match with_limits(target.try_lock(redlock), options).await {
             Ok(guard) => return Ok(Some(guard)),
@@ -135,10 +135,10 @@ async fn acquire_unless_held(
 
 /// Explains the wait, if the nodes that vote are no quorum.
 fn too_few_nodes(redlock: &Redlock) -> Option<String> {
-    let failures = redlock.node_failures();
-    if 2 * failures.len() < redlock.node_status().len() {
+    if redlock.votes().has_quorum() {
         return None;
     }
+    let failures = redlock.node_failures();
     let is_fresh = |failure: &NodeFailure| matches!(failure.cause, Cause::Quarantined { .. });
     let hint = if failures.iter().any(is_fresh) {
         " (in tests, `--restart-guard off` skips this wait)"

@@ -4,24 +4,27 @@
 //! every descendant by its parents. With `ps`, as on macOS, orphans are found by their process
 //! group, or because they were seen before. With neither, the job is the command's process group.
 
+mod children;
 mod table;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid, getpgrp, getpid, getppid, getsid};
-use rustix::process::{WaitOptions, wait};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
+use self::children::adopt_orphans;
+pub(crate) use self::children::{Change, changed_children};
+pub(crate) use self::table::WATCHDOG_NAME;
 use self::table::{Process, Source, State};
-use crate::status::Exit;
 
 /// A process that survives SIGKILL for this long hangs in the kernel, or belongs to another user.
 pub(crate) const KILLED: Duration = Duration::from_secs(5);
 /// How often to check whether killed processes have ended.
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often to look for processes that were started while their parents were being stopped.
 const FREEZES: usize = 8;
 
@@ -35,13 +38,8 @@ pub(crate) enum Reach {
     CommandsGroup,
     /// The command alone.
     Command,
-}
-
-/// What has happened to a child process.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Change {
-    Ended(Exit),
-    Stopped(i32),
+    /// The command, if a signal from the terminal has missed it.
+    CommandOutsideCallersGroup,
 }
 
 /// The command and its descendants.
@@ -57,7 +55,7 @@ pub(crate) struct Family {
     command: Option<Pid>,
     /// The group that was made for the command, until it is empty and its id may be reused.
     own_group: Option<Pid>,
-    /// The processes at the last look, parents before their children.
+    /// The processes at the last search, parents before their children.
     members: Vec<Process>,
     has_children: bool,
 }
@@ -93,29 +91,50 @@ impl Family {
     /// Sends `signal` once to each process. Errors are ignored: the process has ended, or is
     /// awaited.
     pub(crate) fn signal(&mut self, signal: Signal, reach: Reach) {
-        if reach == Reach::Command {
-            if let Some(command) = self.command {
+        if matches!(reach, Reach::Command | Reach::CommandOutsideCallersGroup) {
+            let is_reached = |command: &Pid| {
+                reach == Reach::Command || getpgid(Some(*command)) != Ok(self.callers_group)
+            };
+            if let Some(command) = self.command.filter(is_reached) {
                 let _ = kill(command, signal);
             }
             return;
         }
         // First, so that processes which the signal's handlers start do not get it.
-        self.look();
-        if let Some(group) = self.own_group {
+        self.find_members();
+        let nested = nested_jobs(&self.members, signal);
+        let has_nested = |group: &Pid| nested.iter().any(|member| member.group == *group);
+        let whole_group = self.own_group.filter(|group| !has_nested(group));
+        if let Some(group) = whole_group {
             let _ = killpg(group, signal);
         }
-        let is_reached = |member: &&Process| match reach {
-            _ if Some(member.group) == self.own_group => false,
+        for member in &self.members {
+            let gets_it_anyway = Some(member.group) == whole_group || nested.contains(member);
+            if !gets_it_anyway && self.reaches(reach, member) {
+                let _ = kill(member.pid, signal);
+            }
+        }
+    }
+
+    fn reaches(&self, reach: Reach, member: &Process) -> bool {
+        match reach {
+            _ if Some(member.group) == self.own_group => true,
             Reach::All => true,
-            Reach::Command => false,
+            Reach::Command | Reach::CommandOutsideCallersGroup => false,
             Reach::OutsideCallersGroup => member.group != self.callers_group,
             Reach::CommandsGroup => {
                 member.group == self.callers_group || Some(member.group) == self.command
             }
-        };
-        for member in self.members.iter().filter(is_reached) {
-            let _ = kill(member.pid, signal);
         }
+    }
+
+    /// Returns a process that this one may not signal, because it belongs to another user.
+    pub(crate) fn forbidden_process(&mut self) -> Option<Pid> {
+        self.find_members();
+        let alive = self.members.iter().filter(|it| it.state != State::Dead);
+        // `/proc` may hide the processes of other users.
+        let mut pids = alive.map(|member| member.pid).chain(self.command);
+        pids.find(|pid| kill(*pid, None) == Err(Errno::EPERM))
     }
 
     /// Stops every process.
@@ -133,7 +152,7 @@ impl Family {
 
     /// Sends SIGKILL to every process.
     pub(crate) fn kill(&mut self) {
-        // A look takes time. It can wait if it will still find the orphans.
+        // A search takes time. It can wait if it will still find the orphans.
         if let Some(group) = self.own_group.filter(|_| self.adopts) {
             let _ = killpg(group, Signal::SIGKILL);
         }
@@ -150,7 +169,7 @@ impl Family {
             if self.is_gone() || began.elapsed() > KILLED {
                 return;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -180,7 +199,7 @@ impl Family {
         if self.source.is_none() {
             return self.own_group.is_none();
         }
-        self.look()
+        self.find_members()
             && self
                 .members
                 .iter()
@@ -189,7 +208,7 @@ impl Family {
 
     /// Whether no process is known to run.
     pub(crate) fn is_stopped(&mut self) -> bool {
-        self.look()
+        self.find_members()
             && self
                 .members
                 .iter()
@@ -205,7 +224,7 @@ impl Family {
     /// Notes the present processes, if they could not be found as orphans.
     pub(crate) fn remember(&mut self) {
         if !self.adopts {
-            self.look();
+            self.find_members();
         }
     }
 
@@ -216,7 +235,7 @@ impl Family {
         let Some(command) = self.command.filter(is_leader) else {
             return false;
         };
-        if !self.look() {
+        if !self.find_members() {
             return false;
         }
         let stopped = |member: &&Process| member.group == command && member.state == State::Stopped;
@@ -226,7 +245,7 @@ impl Family {
     }
 
     /// Finds the members. False if the processes cannot be listed.
-    fn look(&mut self) -> bool {
+    fn find_members(&mut self) -> bool {
         let Some(mut others) = self.source.and_then(Source::processes) else {
             self.members.retain(|member| kill(member.pid, None).is_ok());
             return false;
@@ -264,6 +283,18 @@ impl Family {
     }
 }
 
+/// Returns the `members` that a nested `redlock run` forwards `signal` to. Many programs take a
+/// second SIGTERM for an order to stop at once.
+fn nested_jobs(members: &[Process], signal: Signal) -> Vec<Process> {
+    let mut nested = Vec::new();
+    if !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP | Signal::SIGCONT) {
+        let mut others = members.to_vec();
+        nested.extend(others.extract_if(.., |member| member.is_watchdog));
+        add_descendants(&mut nested, &mut others);
+    }
+    nested
+}
+
 /// Moves the descendants of `members` from `others` to the end of `members`.
 fn add_descendants(members: &mut Vec<Process>, others: &mut Vec<Process>) {
     let mut next = 0;
@@ -271,40 +302,4 @@ fn add_descendants(members: &mut Vec<Process>, others: &mut Vec<Process>) {
         members.extend(others.extract_if(.., |other| other.parent == parent));
         next += 1;
     }
-}
-
-/// The news about the children of this process.
-pub(crate) struct Children {
-    pub(crate) changes: Vec<(Pid, Change)>,
-    pub(crate) are_left: bool,
-}
-
-/// Reaps the children that have ended, and finds those that have stopped.
-pub(crate) fn changed_children() -> Children {
-    let mut changes = Vec::new();
-    let are_left = loop {
-        let (child, status) = match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
-            Ok(Some(changed)) => changed,
-            Ok(None) => break true,
-            Err(error) => break error != rustix::io::Errno::CHILD,
-        };
-        let change = match (status.stopping_signal(), status.terminating_signal()) {
-            (Some(signal), _) => Change::Stopped(signal),
-            (None, Some(signal)) => Change::Ended(Exit::Signal(signal)),
-            (None, None) => {
-                let code = status.exit_status().and_then(|code| code.try_into().ok());
-                Change::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
-            }
-        };
-        changes.push((Pid::from_raw(child.as_raw_pid()), change));
-    };
-    Children { changes, are_left }
-}
-
-/// Makes orphaned descendants the children of this process. False if the system cannot.
-fn adopt_orphans() -> bool {
-    #[cfg(target_os = "linux")]
-    return nix::sys::prctl::set_child_subreaper(true).is_ok();
-    #[cfg(not(target_os = "linux"))]
-    false
 }

@@ -69,6 +69,8 @@ pub(crate) struct Signals {
     inbox: Inbox,
     /// Taken from the inbox, and not handled yet.
     taken: VecDeque<Arrival>,
+    /// Whether a signal that ends a process was handed out.
+    was_asked_to_end: bool,
 }
 
 impl Signals {
@@ -83,6 +85,7 @@ impl Signals {
         Ok(Self {
             inbox,
             taken: VecDeque::new(),
+            was_asked_to_end: false,
         })
     }
 
@@ -92,9 +95,18 @@ impl Signals {
     ///
     /// Cancel-safe: no signal is lost.
     pub(crate) async fn next(&mut self) -> Arrival {
-        match self.taken.pop_front() {
+        let arrival = match self.taken.pop_front() {
             Some(arrival) => arrival,
             None => self.inbox.next().await,
+        };
+        self.was_asked_to_end |= Meaning::of(arrival.signal).ends_by_default();
+        arrival
+    }
+
+    /// Waits for a signal that ends a process, unless one has arrived before.
+    pub(crate) async fn asked_to_end(&mut self) {
+        if !self.was_asked_to_end {
+            self.next_ending().await;
         }
     }
 
@@ -114,8 +126,9 @@ impl Signals {
     pub(crate) fn take_ending(&mut self) -> Vec<Arrival> {
         self.take_all();
         let is_ending = |arrival: &Arrival| Meaning::of(arrival.signal).ends_by_default();
-        let ending = self.taken.iter().copied().filter(is_ending).collect();
+        let ending: Vec<_> = self.taken.iter().copied().filter(is_ending).collect();
         self.taken.retain(|arrival| !is_ending(arrival));
+        self.was_asked_to_end |= !ending.is_empty();
         ending
     }
 

@@ -20,15 +20,16 @@
 //!
 //! | event | the job |
 //! |---|---|
-//! | `redlock` gets a signal that it handles | gets the signal, and is awaited |
+//! | `redlock` gets a signal that it handles | gets the signal, and is awaited: [`Forwarding`] |
 //! | a signal ends the command | is awaited; the rest of it gets SIGTERM after the grace period |
 //! | the lease is about to end, or is lost; `--max-hold` | gets SIGTERM, then SIGKILL: [`Timing`] |
 //! | `redlock` is stopped | is stopped too, and killed at the end of the validity |
 //! | `redlock` dies, of whatever cause | is killed |
 
+mod forwarding;
 mod timing;
 
-use std::thread::JoinHandle;
+use std::fmt;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
@@ -36,7 +37,9 @@ use nix::sys::signal::Signal;
 use redlock::{Guard, LossReason};
 use tokio::time::{sleep, timeout};
 
+use self::forwarding::Forwarding;
 pub(crate) use self::timing::Timing;
+use crate::options::Run;
 use crate::output::{Failure, Output};
 use crate::run::family::{KILLED, Reach};
 use crate::run::signals::{Arrival, Meaning, Signals};
@@ -44,12 +47,42 @@ use crate::run::terminal::{self, Terminal};
 use crate::run::watchdog::{Moment, Order, Report, SILENCE, Watchdog};
 use crate::status::Exit;
 
+const SUDO: &str = "use `sudo redlock run`, in place of `sudo` in the command";
+
 /// How a job has ended.
-pub(crate) enum Outcome {
+pub(crate) enum Ending {
     /// `redlock` did not end it. The exit is a signal only if `redlock` got that signal too.
-    Ended(Exit),
+    Exited(Exit),
     /// `redlock` ended it, because the lock ends.
-    Lost { reason: LossReason, is_gone: bool },
+    Lost {
+        reason: LossReason,
+        remains: Remains,
+    },
+}
+
+/// What is left of a job that `redlock` has ended.
+#[derive(Clone, Copy)]
+pub(crate) enum Remains {
+    Nothing,
+    /// Processes that got SIGKILL, but hang in the kernel.
+    Killed,
+    /// This process may not be signalled.
+    Forbidden(i32),
+}
+
+impl fmt::Display for Remains {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Nothing => f.write_str("the command was ended"),
+            Self::Killed => f.write_str("the command was killed and is not gone yet"),
+            Self::Forbidden(pid) => {
+                write!(
+                    f,
+                    "process {pid} cannot be signalled, and runs on without the lock; {SUDO}"
+                )
+            }
+        }
+    }
 }
 
 /// Runs a job for as long as a lock is held.
@@ -60,16 +93,13 @@ pub(crate) struct Supervisor<'a> {
     terminal: Terminal,
     timing: Timing,
     output: Output,
-    /// The threads that print warnings.
-    warnings: Vec<JoinHandle<()>>,
     started_at: Moment,
     /// When the watchdog was last told the deadline.
     beat_at: Moment,
     /// When the job must be gone for the lease. `None` after a sudden loss: it is too late for
     /// that.
     lease_end: Option<Moment>,
-    /// The signals that were passed on to the job.
-    passed: Vec<Signal>,
+    forwarding: Forwarding,
     shutdown: Option<Shutdown>,
     /// How the command has ended.
     exit: Option<Exit>,
@@ -77,6 +107,8 @@ pub(crate) struct Supervisor<'a> {
     rest_ends_at: Option<Moment>,
     /// When the watchdog began to kill the job.
     killed_at: Option<Instant>,
+    /// What will be left if the job survives that.
+    survivors: Remains,
     is_gone: bool,
 }
 
@@ -92,7 +124,7 @@ impl<'a> Supervisor<'a> {
         guard: &'a Guard,
         signals: &'a mut Signals,
         watchdog: Watchdog,
-        timing: Timing,
+        options: &Run,
         output: Output,
     ) -> Self {
         let now = Moment::now();
@@ -101,40 +133,37 @@ impl<'a> Supervisor<'a> {
             signals,
             watchdog,
             terminal: Terminal::open(),
-            timing,
+            timing: Timing::of(options),
             output,
-            warnings: Vec::new(),
             started_at: now,
             beat_at: now,
             lease_end: Some(now),
-            passed: Vec::new(),
+            forwarding: Forwarding::new(options.signal),
             shutdown: None,
             exit: None,
             rest_ends_at: None,
             killed_at: None,
+            survivors: Remains::Killed,
             is_gone: false,
         }
     }
 
     /// Starts the job, and returns when the lock may end.
-    pub(crate) async fn run(mut self) -> Result<Outcome, Failure> {
-        let outcome = self.attend().await;
+    pub(crate) async fn run(mut self) -> Result<Ending, Failure> {
+        let ending = self.supervise().await;
         self.watchdog.dismiss().await;
         if let Some(command) = self.watchdog.command() {
             self.terminal.take_back(command);
         }
-        for warning in self.warnings {
-            let _ = warning.join();
-        }
-        outcome
+        ending
     }
 
     // NOTE: nothing in this loop may block, because the watchdog kills the job of a silent redlock.
-    async fn attend(&mut self) -> Result<Outcome, Failure> {
+    async fn supervise(&mut self) -> Result<Ending, Failure> {
         // A slow acquisition may have left little of the lease.
         self.catch_up().await;
         if let Some(arrival) = self.signals.take_ending().first() {
-            return Ok(Outcome::Ended(Exit::Signal(arrival.signal as i32)));
+            return Ok(Ending::Exited(Exit::Signal(arrival.signal as i32)));
         }
         // The first beat starts the job.
         self.beat().await;
@@ -146,13 +175,13 @@ impl<'a> Supervisor<'a> {
             self.beat().await;
             tokio::select! {
                 biased;
-                report = self.watchdog.next() => self.note(report?).await,
+                report = self.watchdog.next() => self.handle(report?).await,
                 arrival = self.signals.next() => self.receive(arrival).await?,
                 () = self.guard.expiring(self.timing.lead()), if self.shutdown.is_none() => {}
                 () = sleep(self.timing.beat()) => {}
             }
-            if let Some(outcome) = self.outcome() {
-                return Ok(outcome);
+            if let Some(ending) = self.ending() {
+                return Ok(ending);
             }
         }
     }
@@ -179,15 +208,16 @@ impl<'a> Supervisor<'a> {
                 grace_end: now.after(self.timing.grace),
             });
             if !self.timing.grace.is_zero() {
-                self.pass(Signal::SIGTERM, Reach::All).await;
+                self.forward(Signal::SIGTERM, Reach::All).await;
             }
-            self.warn(format!("{message}; ending the command"));
+            self.output.warn(&format!("{message}; ending the command"));
         } else if self.rest_ends_at.is_some_and(|at| at <= now)
-            && !self.passed.contains(&Signal::SIGTERM)
+            && !self.forwarding.has_forwarded(Signal::SIGTERM)
         {
             // The background processes of a script ignore Ctrl-C, and would keep the lock for ever.
-            self.pass(Signal::SIGTERM, Reach::All).await;
-            self.warn("processes of the command have outlived it; ending them".to_owned());
+            self.forward(Signal::SIGTERM, Reach::All).await;
+            self.output
+                .warn("processes of the command have outlived it; ending them");
         }
     }
 
@@ -225,9 +255,10 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn receive(&mut self, arrival: Arrival) -> Result<(), Failure> {
-        let (signal, reach) = (arrival.signal, self.reach(arrival));
+        let signal = arrival.signal;
+        let reach = self.reach(arrival);
         match Meaning::of(signal) {
-            Meaning::End | Meaning::Custom => self.pass(signal, reach).await,
+            Meaning::End | Meaning::Custom => self.forward(signal, reach).await,
             Meaning::Continue => self.watchdog.signal(signal, reach).await,
             Meaning::Stop => return self.suspend(signal, reach).await,
         }
@@ -246,10 +277,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    async fn pass(&mut self, signal: Signal, reach: Reach) {
-        if !self.passed.contains(&signal) {
-            self.passed.push(signal);
-        }
+    async fn forward(&mut self, signal: Signal, reach: Reach) {
+        let reach = self.forwarding.forward(signal, reach);
         self.watchdog.signal(signal, reach).await;
         if matches!(signal, Signal::SIGTERM | Signal::SIGHUP) {
             // A stopped process must continue before it can end. Shells do the same.
@@ -267,14 +296,14 @@ impl<'a> Supervisor<'a> {
                 Report::Suspended => break,
                 // This is the effect of the order, and no request for the terminal.
                 Report::Stopped(_) => {}
-                report => self.note(report).await,
+                report => self.handle(report).await,
             }
         }
         self.signals.stop(signal);
         Ok(())
     }
 
-    async fn note(&mut self, report: Report) {
+    async fn handle(&mut self, report: Report) {
         match report {
             Report::Stopped(signal) => {
                 if let Some(command) = self.watchdog.command()
@@ -285,7 +314,11 @@ impl<'a> Supervisor<'a> {
                 }
             }
             Report::Ended(exit) => self.command_ended(exit).await,
-            Report::Killing => {
+            Report::Forbidden(pid) => self.output.warn(&format!(
+                "process {pid} of the command cannot be signalled, so it would outlive a lost lock; {SUDO}"
+            )),
+            Report::Killing { forbidden } => {
+                self.survivors = forbidden.map_or(Remains::Killed, Remains::Forbidden);
                 self.killed_at = Some(Instant::now());
                 self.shutdown.get_or_insert(Shutdown {
                     reason: LossReason::Deadline,
@@ -299,6 +332,9 @@ impl<'a> Supervisor<'a> {
 
     async fn command_ended(&mut self, exit: Exit) {
         self.exit = Some(exit);
+        for (signal, reach) in self.forwarding.command_ended(exit) {
+            self.forward(signal, reach).await;
+        }
         if let Some(command) = self.watchdog.command()
             && self.terminal.take_back(command)
             && exit == Exit::Signal(Signal::SIGINT as i32)
@@ -306,67 +342,41 @@ impl<'a> Supervisor<'a> {
             // Ctrl-C went to the command alone, but must end a calling script too.
             terminal::send_to_own_group(Signal::SIGINT);
         }
-        if let Exit::Signal(signal) = own_exit(exit, &self.passed)
+        if let Exit::Signal(signal) = self.forwarding.own_exit(exit)
             && let Ok(signal) = Signal::try_from(signal)
             && Meaning::of(signal) == Meaning::Custom
             && self.terminal.is_ours()
         {
             // The signal went to the command alone, and has turned out to end the job.
-            self.pass(signal, Reach::CommandsGroup).await;
+            self.forward(signal, Reach::CommandsGroup).await;
         }
         // A signal to the whole group may end the command before this process has read its own.
         for arrival in self.signals.take_ending() {
-            self.pass(arrival.signal, self.reach(arrival)).await;
+            self.forward(arrival.signal, self.reach(arrival)).await;
         }
         self.rest_ends_at = Some(Moment::now().after(self.timing.linger()));
     }
 
-    /// Returns the outcome, once the lock may end.
-    fn outcome(&self) -> Option<Outcome> {
+    /// Returns the ending, once the lock may end.
+    fn ending(&self) -> Option<Ending> {
         if let Some(Shutdown { reason, .. }) = self.shutdown {
             // A process that survives SIGKILL keeps the lock, for as long as there is one.
             let is_hopeless =
                 !self.guard.is_valid() && self.killed_at.is_some_and(|at| at.elapsed() > KILLED);
-            let is_gone = self.is_gone;
-            return (is_gone || is_hopeless).then_some(Outcome::Lost { reason, is_gone });
+            let remains = if self.is_gone {
+                Remains::Nothing
+            } else {
+                self.survivors
+            };
+            return (self.is_gone || is_hopeless).then_some(Ending::Lost { reason, remains });
         }
         let exit = self
             .exit
-            .filter(|exit| self.is_gone || ended_by_itself(*exit, &self.passed));
-        exit.map(|exit| Outcome::Ended(own_exit(exit, &self.passed)))
+            .filter(|exit| self.is_gone || self.forwarding.ended_by_itself(*exit));
+        exit.map(|exit| Ending::Exited(self.forwarding.own_exit(exit)))
     }
 
     fn loss(&self) -> Option<LossReason> {
         self.guard.lost().now_or_never()
-    }
-
-    /// Prints a warning on another thread, because standard error may be a full pipe.
-    fn warn(&mut self, message: String) {
-        let output = self.output;
-        // If no thread can be started, only the warning is missing.
-        let thread = std::thread::Builder::new().spawn(move || output.warn(&message));
-        self.warnings.extend(thread);
-    }
-}
-
-/// Whether no signal had a part in the end of the command. Its background processes then go on.
-fn ended_by_itself(exit: Exit, passed: &[Signal]) -> bool {
-    match exit {
-        Exit::Signal(_) => false,
-        // A command that succeeds after USR1 has taken it for something else than a request to end.
-        Exit::Status(0) => passed
-            .iter()
-            .all(|signal| Meaning::of(*signal) == Meaning::Custom),
-        Exit::Status(_) => passed.is_empty(),
-    }
-}
-
-/// Returns how `redlock` ends. It dies of a signal that it got and that ended the command, because
-/// a calling shell goes on after Ctrl-C otherwise.
-fn own_exit(exit: Exit, passed: &[Signal]) -> Exit {
-    if passed.iter().any(|got| exit == Exit::Signal(*got as i32)) {
-        exit
-    } else {
-        Exit::Status(exit.status())
     }
 }

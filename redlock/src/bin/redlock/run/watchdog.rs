@@ -6,6 +6,7 @@
 
 mod handle;
 mod link;
+mod permission;
 
 use std::ffi::OsString;
 use std::io;
@@ -20,6 +21,7 @@ use tokio::time::sleep;
 pub(crate) use self::handle::Watchdog;
 use self::link::Link;
 pub(crate) use self::link::{Moment, Order, Report};
+use self::permission::PermissionCheck;
 use crate::run::child;
 use crate::run::family::{Change, Family, Reach};
 use crate::run::signals::Signals;
@@ -33,10 +35,10 @@ pub(crate) const BEAT: Duration = Duration::from_millis(50);
 pub(crate) const SILENCE: Duration = Duration::from_millis(100);
 /// How long a job may handle Ctrl-Z before it is stopped. An editor restores the terminal first.
 const SUSPENDING: Duration = Duration::from_millis(250);
-/// How often to look at a job about which the system sends no signal.
+/// How often to check a job about which the system sends no signal.
 const SURVEY: Duration = Duration::from_millis(500);
-/// How often to look at a job that is about to stop.
-const LOOK: Duration = Duration::from_millis(10);
+/// How often to check a job that is about to stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
 pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
@@ -46,7 +48,7 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
     blocked.thread_set_mask()?;
     // `killall redlock` must miss the watchdog.
     #[cfg(target_os = "linux")]
-    nix::sys::prctl::set_name(c"lock-watchdog")?;
+    nix::sys::prctl::set_name(crate::run::family::WATCHDOG_NAME)?;
     let children = unix::signal(SignalKind::child())?;
     let mut link = Link::new(io::stdin().as_fd().try_clone_to_owned()?.into())?;
     let redlock = getppid();
@@ -58,7 +60,7 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
         return Ok(());
     };
     if Moment::now() >= deadline {
-        link.send(&Report::Killing).await;
+        link.send(&Report::Killing { forbidden: None }).await;
         link.send(&Report::Gone).await;
         return Ok(());
     }
@@ -73,8 +75,9 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
             terminal,
             redlock,
             deadline,
-            heard_at: now,
+            last_order_at: now,
             surveyed_at: now,
+            permission: PermissionCheck::new(now),
             state: State::Running,
         };
         watch.run(children).await;
@@ -119,8 +122,9 @@ struct Watch {
     /// When to kill the job.
     deadline: Moment,
     /// When `redlock` last gave an order.
-    heard_at: Moment,
+    last_order_at: Moment,
     surveyed_at: Moment,
+    permission: PermissionCheck,
     state: State,
 }
 
@@ -155,17 +159,29 @@ impl Watch {
             if self.state != State::Gone && !self.link.has_more() {
                 self.enforce().await;
                 self.report().await;
+                self.check_permission().await;
             }
         }
     }
 
+    async fn check_permission(&mut self) {
+        let now = Moment::now();
+        // A check takes time, and must not delay SIGKILL.
+        if self.state == State::Running
+            && self.deadline.since(now) > SILENCE
+            && let Some(pid) = self.permission.run(&mut self.family, now)
+        {
+            self.link.send(&Report::Forbidden(pid.as_raw())).await;
+        }
+    }
+
     async fn obey(&mut self, order: Order) {
-        self.heard_at = Moment::now();
+        self.last_order_at = Moment::now();
         let is_alive = matches!(self.state, State::Running | State::Frozen);
         match order {
             Order::KillAt(deadline) => {
                 self.deadline = deadline;
-                if self.state == State::Frozen && self.heard_at < deadline {
+                if self.state == State::Frozen && self.last_order_at < deadline {
                     self.state = State::Running;
                     self.family.signal(Signal::SIGCONT, Reach::All);
                 }
@@ -173,7 +189,7 @@ impl Watch {
             Order::Signal(signal, reach) => {
                 if let Ok(signal) = Signal::try_from(signal)
                     && is_alive
-                    && (signal != Signal::SIGCONT || self.heard_at < self.deadline)
+                    && (signal != Signal::SIGCONT || self.last_order_at < self.deadline)
                 {
                     self.family.signal(signal, reach);
                 }
@@ -194,7 +210,7 @@ impl Watch {
         self.family.signal(signal, reach);
         let limit = self.deadline.min(Moment::now().after(SUSPENDING));
         while Moment::now() < limit && !self.family.is_stopped() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         self.freeze();
         self.report().await;
@@ -215,8 +231,9 @@ impl Watch {
         } else if now >= self.deadline {
             self.family.kill();
             self.state = State::Killed;
-            self.link.send(&Report::Killing).await;
-        } else if now.since(self.heard_at) > SILENCE
+            let forbidden = self.family.forbidden_process().map(Pid::as_raw);
+            self.link.send(&Report::Killing { forbidden }).await;
+        } else if now.since(self.last_order_at) > SILENCE
             // Another process may have continued a job that is frozen.
             && (self.state == State::Running || now.since(self.surveyed_at) > SURVEY)
             && self.family.has_stopped(self.redlock)

@@ -1,9 +1,13 @@
 //! Lists the processes of the system.
 
+use std::ffi::CStr;
 use std::fs;
 use std::process::{Command, Stdio};
 
 use nix::unistd::{Pid, getpid};
+
+/// The name of a watchdog in the list of processes.
+pub(crate) const WATCHDOG_NAME: &CStr = c"lock-watchdog";
 
 /// A process of the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,6 +16,7 @@ pub(super) struct Process {
     pub(super) parent: Pid,
     pub(super) group: Pid,
     pub(super) state: State,
+    pub(super) is_watchdog: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,15 +76,16 @@ fn read_stat(name: &str) -> Option<Process> {
 
 /// Parses `pid (name) state parent group …`, where the name may have spaces and parentheses.
 fn parse_stat(stat: &str) -> Option<Process> {
-    let (pid, _) = stat.split_once(' ')?;
-    let (_, fields) = stat.rsplit_once(')')?;
-    parse(std::iter::once(pid).chain(fields.split_ascii_whitespace()))
+    let (pid, rest) = stat.split_once(" (")?;
+    let (name, fields) = rest.rsplit_once(')')?;
+    let fields = fields.split_ascii_whitespace().take(3);
+    parse(std::iter::once(pid).chain(fields).chain([name]))
 }
 
 fn run_ps(program: &str) -> Option<Vec<Process>> {
     let ps = Command::new(program)
         .args(["-A", "-o", "pid=", "-o", "stat="])
-        .args(["-o", "ppid=", "-o", "pgid="])
+        .args(["-o", "ppid=", "-o", "pgid=", "-o", "comm="])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -95,7 +101,7 @@ fn run_ps(program: &str) -> Option<Vec<Process>> {
     output.status.success().then(|| processes.collect())
 }
 
-/// Parses the fields `pid state parent group`.
+/// Parses the fields `pid state parent group name`.
 fn parse<'a>(mut fields: impl Iterator<Item = &'a str>) -> Option<Process> {
     let id = |field: Option<&str>| Some(Pid::from_raw(field?.parse().ok()?));
     let pid = id(fields.next())?;
@@ -109,6 +115,7 @@ fn parse<'a>(mut fields: impl Iterator<Item = &'a str>) -> Option<Process> {
         state,
         parent: id(fields.next())?,
         group: id(fields.next())?,
+        is_watchdog: fields.next().map(str::as_bytes) == Some(WATCHDOG_NAME.to_bytes()),
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::options::Run;
+use crate::options::{Run, flags_for_ttl};
 use crate::output::shown;
 use crate::run::watchdog::BEAT;
 
@@ -24,21 +24,21 @@ pub(crate) struct Timing {
 impl Timing {
     pub(crate) fn of(options: &Run) -> Self {
         Self {
-            ttl: options.ttl.max(options.at_least),
+            ttl: options.lease_time(),
             grace: options.grace.unwrap_or(GRACE),
             max_hold: options.max_hold,
         }
     }
 
     /// Returns a warning if the grace period does not fit into a lease that cannot be renewed.
-    pub(crate) fn warning(self) -> Option<String> {
+    pub(crate) fn warning(self, max_ttl: Duration) -> Option<String> {
         (self.grace > self.ttl / 2).then(|| {
             format!(
                 "--grace: {} is more than half of the --ttl, so the command gets only {} if the \
-                 lock cannot be renewed; use a --ttl of {} or more",
+                 lock cannot be renewed; use {}",
                 shown(self.grace),
                 shown(self.ttl / 2),
-                shown(self.grace.saturating_mul(2)),
+                flags_for_ttl(self.grace.saturating_mul(2), max_ttl),
             )
         })
     }
@@ -90,7 +90,7 @@ mod tests {
     fn a_grace_period_that_fits_lies_whole_between_sigterm_and_sigkill() {
         for timing in [timing(10, 3), timing(1, 0)] {
             assert_eq!(timing.usable(timing.lead()), timing.grace);
-            assert_eq!(timing.warning(), None);
+            assert_eq!(timing.warning(timing.ttl), None);
         }
     }
 
@@ -98,7 +98,7 @@ mod tests {
     fn sigterm_comes_at_most_half_a_ttl_before_the_end() {
         for timing in [timing(4, 3), timing(4, u64::MAX)] {
             assert_eq!(timing.lead(), Duration::from_secs(2));
-            assert!(timing.warning().is_some());
+            assert!(timing.warning(timing.ttl).is_some());
         }
     }
 }

@@ -1,8 +1,9 @@
 //! The watchdog, as `redlock` sees it.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -16,7 +17,7 @@ use super::ARGUMENT;
 use super::link::{Link, Order, Report};
 use crate::output::Failure;
 use crate::run::child;
-use crate::run::family::{self, Family, Reach};
+use crate::run::family::{self, Family, Reach, WATCHDOG_NAME};
 
 /// A running watchdog. It kills the job if this is dropped.
 pub(crate) struct Watchdog {
@@ -34,7 +35,7 @@ impl Watchdog {
     /// Starts a watchdog. It starts the command when it gets its first deadline.
     pub(crate) async fn start(
         command: &[OsString],
-        environment: &[(&str, String)],
+        environment: &[(&str, Option<String>)],
     ) -> io::Result<Self> {
         let family = Family::new();
         let children = unix::signal(SignalKind::child())?;
@@ -43,12 +44,20 @@ impl Watchdog {
         // Safe Rust can take over only the standard streams. So the link becomes the watchdog's
         // standard input, and the real one travels as a copy that is inherited.
         let input = rustix::io::dup(io::stdin())?;
-        let process = Command::new(this_program())
-            .arg0("lock-watchdog")
+        let mut watchdog = Command::new(this_program());
+        for (name, value) in environment {
+            match value {
+                Some(value) => watchdog.env(name, value),
+                None => watchdog.env_remove(name),
+            };
+        }
+        let process = watchdog
+            .arg0(OsStr::from_bytes(WATCHDOG_NAME.to_bytes()))
             .args([ARGUMENT, &input.as_raw_fd().to_string()])
-            .envs(environment.iter().map(|(name, value)| (name, value)))
             .stdin(OwnedFd::from(theirs))
             .spawn()?;
+        // It has a copy of the watchdog's end of the link.
+        drop(watchdog);
         link.send(&Order::Prepare(command.to_vec())).await;
         Ok(Self {
             process,
@@ -83,7 +92,7 @@ impl Watchdog {
         let report = loop {
             tokio::select! {
                 report = self.link.receive() => break report,
-                _ = self.children.recv() => self.tend_children(),
+                _ = self.children.recv() => self.reap_children(),
             }
         };
         match report {
@@ -122,7 +131,7 @@ impl Watchdog {
 
     /// Continues a watchdog that was stopped. Reaps the orphans that the first process of a
     /// container inherits.
-    fn tend_children(&mut self) {
+    fn reap_children(&mut self) {
         for (child, change) in family::changed_children().changes {
             if matches!(change, family::Change::Stopped(_))
                 && u32::try_from(child.as_raw()) == Ok(self.process.id())

@@ -43,8 +43,10 @@ pub(crate) enum Report {
     Suspended,
     /// The command has ended.
     Ended(Exit),
-    /// The deadline has come.
-    Killing,
+    /// The watchdog may not signal this process of the job.
+    Forbidden(i32),
+    /// The deadline has come. SIGKILL has missed the process `forbidden`.
+    Killing { forbidden: Option<i32> },
     /// No process of the job is left.
     Gone,
 }

@@ -1,0 +1,59 @@
+//! Standard error. `run` writes it from a thread of its own, because a full pipe or a paused
+//! terminal must not keep a lock, delay a job or block a signal.
+
+use std::io::{self, Write as _};
+use std::sync::OnceLock;
+use std::sync::mpsc::{SyncSender, sync_channel};
+
+use tokio::sync::oneshot;
+
+/// Most lines that wait for a blocked output. Later ones are dropped.
+const BACKLOG: usize = 1024;
+
+static THREAD: OnceLock<SyncSender<Message>> = OnceLock::new();
+
+enum Message {
+    Line(String),
+    /// Is dropped when all earlier lines are written.
+    Flush(oneshot::Sender<()>),
+}
+
+/// Starts the thread. From then on, printing never blocks.
+pub(crate) fn start_thread() -> io::Result<()> {
+    let (sender, messages) = sync_channel(BACKLOG);
+    std::thread::Builder::new().spawn(move || {
+        for message in messages {
+            match message {
+                Message::Line(line) => write(&line),
+                Message::Flush(done) => drop(done),
+            }
+        }
+    })?;
+    let _ = THREAD.set(sender);
+    Ok(())
+}
+
+/// Waits until all lines so far are written.
+pub(crate) async fn flush() {
+    if let Some(thread) = THREAD.get() {
+        let (done, written) = oneshot::channel();
+        let _ = thread.try_send(Message::Flush(done));
+        let _ = written.await;
+    }
+}
+
+/// Prints a line.
+pub(super) fn print(line: &str) {
+    let line = format!("{line}\n");
+    if let Some(thread) = THREAD.get() {
+        let _ = thread.try_send(Message::Line(line));
+    } else {
+        write(&line);
+    }
+}
+
+/// Writes in one call, so that the job's output cannot split the line. An error is ignored,
+/// because there is no place left to report it.
+fn write(line: &str) {
+    let _ = io::stderr().write_all(line.as_bytes());
+}

@@ -1,0 +1,49 @@
+//! Adopts and reaps the children of this process.
+
+use nix::unistd::Pid;
+use rustix::process::{WaitOptions, wait};
+
+use crate::status::Exit;
+
+/// What has happened to a child process.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Change {
+    Ended(Exit),
+    Stopped(i32),
+}
+
+/// The news about the children of this process.
+pub(crate) struct Children {
+    pub(crate) changes: Vec<(Pid, Change)>,
+    pub(crate) are_left: bool,
+}
+
+/// Reaps the children that have ended, and finds those that have stopped.
+pub(crate) fn changed_children() -> Children {
+    let mut changes = Vec::new();
+    let are_left = loop {
+        let (child, status) = match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
+            Ok(Some(changed)) => changed,
+            Ok(None) => break true,
+            Err(error) => break error != rustix::io::Errno::CHILD,
+        };
+        let change = match (status.stopping_signal(), status.terminating_signal()) {
+            (Some(signal), _) => Change::Stopped(signal),
+            (None, Some(signal)) => Change::Ended(Exit::Signal(signal)),
+            (None, None) => {
+                let code = status.exit_status().and_then(|code| code.try_into().ok());
+                Change::Ended(Exit::Status(code.unwrap_or(u8::MAX)))
+            }
+        };
+        changes.push((Pid::from_raw(child.as_raw_pid()), change));
+    };
+    Children { changes, are_left }
+}
+
+/// Makes orphaned descendants the children of this process. False if the system cannot.
+pub(super) fn adopt_orphans() -> bool {
+    #[cfg(target_os = "linux")]
+    return nix::sys::prctl::set_child_subreaper(true).is_ok();
+    #[cfg(not(target_os = "linux"))]
+    false
+}

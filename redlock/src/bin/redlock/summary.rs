@@ -1,0 +1,153 @@
+//! The state of a lock in one line, for `inspect` and `release`.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use futures_util::future::join_all;
+use redlock::{Cause, Inspection, LockState, MAX_ANY_NAMES, Redlock};
+
+use crate::output::{self, Failure};
+
+/// What all nodes show together.
+#[derive(Debug)]
+pub(crate) enum Summary {
+    /// One value is on a quorum of nodes.
+    Held {
+        value: Vec<u8>,
+        /// The owners, if the lock is shared.
+        readers: BTreeSet<String>,
+        on: usize,
+        of: usize,
+    },
+    /// Keys that never expire leave no quorum.
+    Data,
+    /// No value is on a quorum of nodes.
+    Free {
+        /// How many nodes have some value.
+        values: usize,
+        /// The slots of `run --slots` that are held under this name.
+        slots: Vec<usize>,
+    },
+    /// The state depends on nodes that failed.
+    Unknown { responded: usize, of: usize },
+}
+
+/// Whether to show the value of a key that never expires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Data {
+    Hide,
+    Show,
+}
+
+impl Data {
+    pub(crate) fn of(include_data: bool) -> Self {
+        if include_data { Self::Show } else { Self::Hide }
+    }
+}
+
+impl Summary {
+    /// Inspects the lock `name`. An invalid name is an error.
+    pub(crate) async fn read(
+        redlock: &Redlock,
+        name: &str,
+        data: Data,
+    ) -> Result<(Self, Inspection), Failure> {
+        let inspection = redlock.inspect(name).await;
+        let mut failures = inspection.failures().into_iter();
+        if let Some(invalid) = failures.find(|it| it.cause == Cause::InvalidResource) {
+            return Err(Failure::usage(invalid.detail));
+        }
+        let mut summary = Self::of(&inspection, data);
+        if let Self::Free { slots, .. } = &mut summary {
+            *slots = held_slots(redlock, name).await;
+        }
+        Ok((summary, inspection))
+    }
+
+    fn of(inspection: &Inspection, data: Data) -> Self {
+        let of = inspection.nodes.len();
+        let states = || inspection.nodes.iter().map(|node| &node.state);
+        if data == Data::Hide && inspection.has_quorum() && inspection.is_blocked_by_data() {
+            return Self::Data;
+        }
+        if let Some(value) = inspection.value() {
+            return Self::Held {
+                value: value.to_vec(),
+                readers: states().flat_map(|state| state.readers()).collect(),
+                on: states().filter(|it| it.value() == Some(value)).count(),
+                of,
+            };
+        }
+        if inspection.state() == LockState::Free {
+            return Self::Free {
+                values: states().filter_map(|state| state.value()).count(),
+                slots: Vec::new(),
+            };
+        }
+        let responded = of - inspection.failures().len();
+        Self::Unknown { responded, of }
+    }
+}
+
+/// Reads all possible slots, because a scan needs a permission and takes long on large servers.
+async fn held_slots(redlock: &Redlock, name: &str) -> Vec<usize> {
+    let held = async |slot: usize| {
+        let state = redlock.watch(format!("{name}:{slot}")).changed().await;
+        state.owner().map(|_| slot)
+    };
+    let slots = join_all((0..MAX_ANY_NAMES).map(held)).await;
+    slots.into_iter().flatten().collect()
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Held {
+                value,
+                readers,
+                on,
+                of,
+            } => {
+                let readers: Vec<_> = readers.iter().map(String::as_str).collect();
+                let holder = match readers[..] {
+                    [] => output::value(value),
+                    _ => format!("readers ({})", readers.join(", ")),
+                };
+                write!(f, "held by {holder} on {on} of {of} nodes")
+            }
+            Self::Data => f.write_str(
+                "the key never expires, so it is no lease and may be data; --include-data shows \
+                 it, and --key-prefix keeps locks apart",
+            ),
+            Self::Free { slots, .. } if !slots.is_empty() => {
+                let slots: Vec<_> = slots.iter().map(ToString::to_string).collect();
+                write!(
+                    f,
+                    "free, but these slots are held: {}. Each is a lock of its own, NAME:SLOT, \
+                     and `redlock list NAME:` shows their owners",
+                    slots.join(", ")
+                )
+            }
+            Self::Free { values: 0, .. } => f.write_str("free"),
+            Self::Free { values, .. } => write!(
+                f,
+                "free: no client holds a quorum (values on {values} nodes are being set, or left over)"
+            ),
+            Self::Unknown { responded, of } => write!(
+                f,
+                "unknown: {responded} of {of} nodes responded, and they do not show who has a quorum"
+            ),
+        }
+    }
+}
+
+/// Fails if too few nodes have responded, and names each with its cause.
+pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), Failure> {
+    if inspection.has_quorum() {
+        return Ok(());
+    }
+    let failures = inspection.failures();
+    let list: Vec<_> = failures.iter().map(ToString::to_string).collect();
+    let message = format!("no quorum of lock nodes answered: {}", list.join("; "));
+    Err(Failure::unavailable(message).with_nodes(&failures))
+}

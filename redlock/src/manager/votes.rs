@@ -1,0 +1,151 @@
+//! Counts the nodes that vote, and decides whether they are a quorum.
+//!
+//! This is for the `redlock` command and for `stock`, so it is hidden and may change.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::Redlock;
+use super::inspect::{NodeInspection, NodeState};
+use crate::error::{Cause, LockError};
+use crate::protocol::quorum::quorum;
+
+/// Whether each node votes on new locks.
+#[derive(Clone, Debug)]
+pub struct Votes {
+    nodes: Vec<Vote>,
+}
+
+/// Whether one node votes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Vote {
+    Now,
+    /// The node has restarted, and votes after this time.
+    After(Duration),
+    /// The node knows of another reason, such as being a replica.
+    Ineligible,
+    /// The node does not respond.
+    Silent,
+    /// The node responds, but has rejected a lock, for example because its memory is full.
+    Rejects,
+}
+
+impl Vote {
+    fn of(ineligible: Option<&Cause>) -> Self {
+        match ineligible {
+            None => Self::Now,
+            Some(Cause::Quarantined { remaining }) => Self::After(*remaining),
+            Some(_) => Self::Ineligible,
+        }
+    }
+}
+
+impl Votes {
+    /// Takes for each node the reason why it does not vote, if there is one.
+    pub(super) fn of<'a>(ineligible: impl Iterator<Item = Option<&'a Cause>>) -> Self {
+        let nodes = ineligible.map(Vote::of).collect();
+        Self { nodes }
+    }
+
+    /// Returns the number of all nodes.
+    pub fn nodes(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Returns how many nodes a lock needs.
+    pub fn quorum(&self) -> usize {
+        quorum(self.nodes())
+    }
+
+    /// Returns how many nodes vote now.
+    pub fn voting(&self) -> usize {
+        self.count(Vote::Now)
+    }
+
+    /// Returns how many nodes did not respond to [`Redlock::try_votes`].
+    pub fn silent(&self) -> usize {
+        self.count(Vote::Silent)
+    }
+
+    /// Returns how many nodes responded to [`Redlock::try_votes`], but rejected its lock.
+    pub fn rejecting(&self) -> usize {
+        self.count(Vote::Rejects)
+    }
+
+    /// Whether a quorum votes now.
+    pub fn has_quorum(&self) -> bool {
+        self.voting() >= self.quorum()
+    }
+
+    /// Returns the time until a quorum votes. `None` if waiting for restarted nodes is not enough.
+    pub fn quorum_in(&self) -> Option<Duration> {
+        let wait = |vote: &Vote| match vote {
+            Vote::Now => Some(Duration::ZERO),
+            Vote::After(wait) => Some(*wait),
+            Vote::Ineligible | Vote::Silent | Vote::Rejects => None,
+        };
+        let mut waits: Vec<_> = self.nodes.iter().filter_map(wait).collect();
+        waits.sort_unstable();
+        waits.get(self.quorum() - 1).copied()
+    }
+
+    fn count(&self, vote: Vote) -> usize {
+        self.nodes.iter().filter(|other| **other == vote).count()
+    }
+}
+
+#[doc(hidden)]
+impl Redlock {
+    /// Returns the votes as the connections know them. Sends no request.
+    pub fn votes(&self) -> Votes {
+        let status = self.node_status();
+        Votes::of(status.iter().map(|(_, ineligible)| ineligible.as_ref()))
+    }
+
+    /// Returns the votes after inspecting and briefly locking `name`. `None` if the nodes do not
+    /// show them within `limit`.
+    pub async fn try_votes(&self, name: &str, limit: Duration) -> Option<Votes> {
+        let mut votes = self.votes();
+        let (inspection, lock) = tokio::join!(
+            timeout(limit, self.inspect(name)),
+            timeout(limit, self.try_lock(name))
+        );
+        let error = lock.ok()?.err();
+        let Ok(inspection) = inspection else {
+            // The inspection waits for a node that is still connecting.
+            let quorum = votes.quorum();
+            votes.nodes.fill(Vote::Silent);
+            votes.nodes[..quorum].fill(Vote::Now);
+            return error.as_ref().is_none_or(has_holder).then_some(votes);
+        };
+        for (vote, node) in votes.nodes.iter_mut().zip(&inspection.nodes) {
+            if matches!(node.state, NodeState::Error(_)) {
+                *vote = Vote::Silent;
+            } else if *vote == Vote::Now && has_rejected(node, error.as_ref()) {
+                *vote = Vote::Rejects;
+            }
+        }
+        Some(votes)
+    }
+
+    /// Whether a quorum of nodes has confirmed every release so far. Unlike
+    /// [`close`](Self::close), this ignores a minority that hangs.
+    pub fn are_releases_confirmed(&self) -> bool {
+        let nodes = &self.shared.nodes;
+        let confirming = nodes.statuses().filter(|status| status.undelivered == 0);
+        confirming.count() >= nodes.quorum()
+    }
+}
+
+/// Whether another client has the lock on a quorum of nodes, which shows that they vote.
+fn has_holder(error: &LockError) -> bool {
+    matches!(error, LockError::Contended { holder, .. } if holder.is_some())
+}
+
+fn has_rejected(node: &NodeInspection, error: Option<&LockError>) -> bool {
+    let Some(LockError::Unavailable { nodes, .. }) = error else {
+        return false;
+    };
+    nodes.iter().any(|failure| failure.node == node.node)
+}

@@ -41,7 +41,7 @@ pub(crate) fn spawn(
 
 /// Runs `log` where it may block: a full pipe behind the log must not stop the renewal of leases.
 pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
-    match LOGGER.with(|logger| logger.get().cloned()) {
+    match logger() {
         // Lost if `LOG_LINES` wait already.
         Some(logger) => drop(logger.try_send(Box::new(log))),
         None => log(),
@@ -50,7 +50,12 @@ pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
 
 /// Whether the caller runs on the background thread, and so must not wait for it.
 pub(crate) fn is_current() -> bool {
-    LOGGER.with(|logger| logger.get().is_some())
+    logger().is_some()
+}
+
+fn logger() -> Option<mpsc::SyncSender<LogLine>> {
+    // A manager in a `thread_local!` may be dropped after this variable.
+    LOGGER.try_with(|logger| logger.get().cloned()).ok()?
 }
 
 /// Returns the runtime of the background thread. The first call starts it; so does the first call after a fork, which

@@ -8,14 +8,14 @@ use std::time::Duration;
 pub use self::config::ConfigError;
 pub use self::node::{Cause, NodeError, NodeFailure};
 use crate::protocol::limits::TtlProblem;
-use crate::protocol::resource::{InvalidName, MAX_NAME};
+use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS};
 
 /// Why a lock was not acquired.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LockError {
     /// Another client holds the resource.
-    #[error("`{resource}` {}", held(holder.as_deref(), *retry_after, *never_expires))]
+    #[error("`{resource}` {}", held(holder.as_deref(), *retry_after, *never_expires, *too_many_readers))]
     #[non_exhaustive]
     Contended {
         /// The requested resource.
@@ -29,6 +29,8 @@ pub enum LockError {
         /// Whether keys that never expire leave no quorum. Such a key is no lease, and may be data
         /// of an application, so the message does not show it.
         never_expires: bool,
+        /// Whether a reader was refused because 256 processes read already.
+        too_many_readers: bool,
     },
     /// No quorum of nodes granted the lock, because nodes did not answer or do not vote.
     #[error("no quorum of lock nodes granted `{resource}`: {}", list(nodes))]
@@ -254,7 +256,18 @@ impl From<InvalidName> for LockError {
     }
 }
 
-fn held(holder: Option<&str>, retry_after: Duration, never_expires: bool) -> String {
+fn held(
+    holder: Option<&str>,
+    retry_after: Duration,
+    never_expires: bool,
+    too_many_readers: bool,
+) -> String {
+    if too_many_readers {
+        return format!(
+            "is held by {MOST_READERS} reading processes, which is the limit for one name; \
+             a further one waits until one of them is done"
+        );
+    }
     if never_expires {
         return "has a key that never expires, so it is no lease and may be data; \
             `Builder::key_prefix` keeps locks apart"

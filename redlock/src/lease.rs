@@ -4,6 +4,7 @@ mod expiring;
 mod extend;
 mod gaps;
 mod grant;
+mod readers;
 pub(crate) mod renewals;
 
 use std::fmt;
@@ -14,7 +15,6 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use self::extend::renewal_delay;
 pub(crate) use self::gaps::Gaps;
 pub(crate) use self::grant::{Grant, Holders};
 use self::renewals::Renewals;
@@ -25,6 +25,7 @@ use crate::metrics;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::handover::Predecessor;
 use crate::protocol::limits::LockOptions;
+use crate::protocol::renewal::Pace;
 use crate::protocol::resource::{Claim, Resource};
 use crate::round::nodes::Nodes;
 
@@ -60,6 +61,7 @@ struct State {
     hold_until: Option<Moment>,
     /// The lease time that renewals ask for.
     ttl: Duration,
+    pace: Pace,
     /// When to renew next. `None` without renewal.
     renew_at: Option<Moment>,
     /// Whether the lease waits for the task that it was handed to. That task may never be polled again, so the lease is
@@ -91,9 +93,12 @@ impl Lease {
             deadline: grant.deadline,
             hold_until: options.max_hold.map(|hold| grant.start.after(hold)),
             ttl: options.ttl,
-            renew_at: options
-                .renew
-                .then(|| grant.start.after(renewal_delay(options.ttl, &nodes.rng))),
+            pace: Pace::Usual,
+            renew_at: options.renew.then(|| {
+                grant
+                    .start
+                    .after(Pace::Usual.interval(options.ttl, &nodes.rng))
+            }),
             is_untaken: false,
             loss: None,
             scheduled_at: None,
@@ -113,6 +118,7 @@ impl Lease {
         let lease = Self {
             inner: Arc::new(inner),
         };
+        lease.inner.grant.holders.register(&lease);
         renewals.schedule(&lease);
         lease
     }
@@ -198,13 +204,26 @@ impl Lease {
             .limits
             .check(ttl)
             .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
-        let round = self.extend_by(ttl, nodes.limits.round(ttl)).await?;
+        let limit = nodes.limits.round(ttl);
+        let extension = self.extend_by(ttl, limit, self.validity()).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);
-        let lease = self.clone();
-        // The caller need not wait for the slowest node.
-        background::spawn(nodes.clock, async move { lease.heal(&round).await });
+        self.heal_in_background(extension.round);
         Ok(())
+    }
+
+    /// Renews the lease after at most a sixteenth of its ttl from now on. For the `redlock` command.
+    #[doc(hidden)]
+    pub fn renew_fast(&self) {
+        let Inner { grant, nodes, .. } = &*self.inner;
+        let mut state = self.inner.state.lock();
+        state.pace = Pace::Fast;
+        let due = grant
+            .start
+            .after(state.pace.interval(state.ttl, &nodes.rng));
+        state.renew_at = state.renew_at.map(|at| at.min(due));
+        drop(state);
+        self.inner.renewals.schedule(self);
     }
 
     /// Whether both leases were won in the same round.
@@ -270,7 +289,7 @@ impl Lease {
 
     /// Notes that the guard is gone. False if other readers of this process still need the claim.
     pub(crate) fn was_last(&self) -> bool {
-        self.inner.grant.holders.leave()
+        self.inner.grant.holders.leave(self)
     }
 
     /// When the client began to ask for the claim, which may have been handed over since.
@@ -283,36 +302,41 @@ impl Lease {
     pub(crate) fn successor(&self, options: LockOptions) -> Option<Self> {
         let Inner {
             nodes,
-            renewals,
             grant,
             at_least,
             ..
         } = &*self.inner;
         let now = nodes.clock.now();
+        let range = grant.holders.range().unwrap_or(grant.range);
         let state = self.inner.state.lock();
         let was_extended = state.deadline != grant.deadline;
         let predecessor = Predecessor {
             access: grant.holders.access(),
             token: grant.token,
-            range: grant.range,
+            range,
             ttl: state.ttl,
             at_least: *at_least,
             has_own_owner: self.inner.has_own_owner,
             deadline: state.deadline,
             first_validity: (!was_extended).then(|| grant.deadline.since(grant.start)),
         };
-        let token = predecessor.token_for(&options, now)?;
+        drop(state);
+        let next = Grant {
+            start: now,
+            deadline: predecessor.deadline,
+            token: predecessor.token_for(&options, now)?,
+            ..grant.clone()
+        };
+        self.under_same_claim(next, options)
+    }
+
+    /// Returns a further lease under this claim, which no task has taken yet. `None` if the last
+    /// reader has left.
+    fn under_same_claim(&self, grant: Grant, options: LockOptions) -> Option<Self> {
         if !grant.holders.join() {
             return None;
         }
-        let next = Grant {
-            start: now,
-            deadline: state.deadline,
-            token,
-            ..grant.clone()
-        };
-        drop(state);
-        let next = Self::new(nodes, renewals, next, options);
+        let next = Self::new(&self.inner.nodes, &self.inner.renewals, grant, options);
         next.inner.state.lock().is_untaken = true;
         Some(next)
     }
@@ -328,7 +352,8 @@ impl Lease {
             return reason;
         }
         state.loss = Some(reason);
-        let (now, end) = (self.inner.nodes.clock.now(), state.end());
+        let now = self.inner.nodes.clock.now();
+        let end = state.end();
         drop(state);
         metrics::time(
             "redlock_held_seconds",

@@ -3,9 +3,11 @@
 mod acquire;
 mod any;
 mod attempt;
+mod errors;
 pub(crate) mod guard;
 mod mark;
 mod terms;
+mod waiting;
 
 use std::fmt;
 use std::pin::Pin;

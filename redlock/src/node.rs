@@ -21,6 +21,9 @@ use futures_util::future::BoxFuture;
 pub use self::eligibility::Peers;
 pub(crate) use self::info::UNVERIFIED;
 pub use self::info::{NodeInfo, Role};
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub use self::redis::TlsFiles;
 #[cfg(feature = "redis")]
 #[doc(hidden)]
 pub use self::redis::{mask_urls, script, split_urls};

@@ -7,6 +7,7 @@ pub(crate) mod fencing;
 pub(crate) mod handover;
 pub(crate) mod limits;
 pub(crate) mod quorum;
+pub(crate) mod renewal;
 pub(crate) mod resource;
 pub(crate) mod restart;
 

@@ -5,21 +5,24 @@
 
 mod backoff;
 mod fairness;
+mod first_readers;
 mod pauses;
 mod retry;
 mod ticket;
+mod tickets;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-pub(crate) use self::backoff::{Backoff, Refusal};
+pub(crate) use self::backoff::Refusal;
 use self::fairness::{Fairness, MEMORY};
+pub(crate) use self::first_readers::FirstReaders;
 use self::pauses::Pauses;
-use self::retry::Retry;
+use self::retry::{Prospect, Retry};
 use self::ticket::Waiter;
-pub(crate) use self::ticket::{Ticket, Tickets, Turn};
+pub(crate) use self::tickets::{Tickets, Turn};
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
@@ -62,7 +65,7 @@ struct Waiting {
     notices: BTreeMap<usize, Option<Vec<u8>>>,
     /// Why the last attempt failed.
     last_error: Option<LockError>,
-    /// When a task that waits for any of several names asks for this one.
+    /// When the first task asks the nodes.
     retry: Retry,
 }
 
@@ -83,6 +86,11 @@ impl WaitQueue {
         });
     }
 
+    /// Returns the newest lease of this process on `keys`, while its claim has a guard.
+    pub(crate) fn holder(&self, keys: &Keys) -> Option<Lease> {
+        self.queues.lock().get(keys)?.holder.clone()
+    }
+
     /// Hands the released `lease` over to the first waiting task, with the next token, if it `was_valid`. False if that
     /// is not possible: the caller must release it on the nodes.
     pub(crate) fn hand_over(&self, lease: &Lease, was_valid: bool) -> bool {
@@ -97,8 +105,8 @@ impl WaitQueue {
             if next.is_none() {
                 // Also without waiters: a task may join before the nodes report how many other processes wait.
                 let waiting = queue.waiting.get_or_insert_default();
-                (waiting.released, waiting.releasing_since) =
-                    (Some(Arc::clone(lease.claim())), Some(now));
+                waiting.released = Some(Arc::clone(lease.claim()));
+                waiting.releasing_since = Some(now);
                 waiting.was_held_long = now.since(lease.claimed_at()) >= MEMORY;
                 waiting.retry = Retry::default();
             }
@@ -121,7 +129,10 @@ impl WaitQueue {
         let now = self.nodes.clock.now();
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
-            waiting.releasing_since = None;
+            if waiting.releasing_since.take().is_none() {
+                // An older claim of readers has ended, which `hand_over` does not note.
+                waiting.retry.prospect = Prospect::Free;
+            }
             self.fairness.released(keys, listeners, now);
             waiting.first(now).cloned()
         });
@@ -153,10 +164,13 @@ impl WaitQueue {
                     .for_each(|notice| *notice = Some(Vec::new()));
             }
             let is_next = is_free && self.fairness.notified(keys, value.is_some(), now);
-            if is_free {
-                waiting.retry.notified(value.is_some(), is_next, now);
+            let first = waiting.first(now).cloned()?;
+            if is_next {
+                waiting.retry.next_in_turn(value.is_some(), now);
+            } else if is_free && value.is_some() && first.has_alternatives {
+                waiting.retry.other_in_turn(now);
             }
-            waiting.first(now).filter(|_| is_next).cloned()
+            is_next.then_some(first)
         });
         wake(first);
     }

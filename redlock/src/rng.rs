@@ -1,8 +1,17 @@
+//! Randomness, which a simulation can replay.
+
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::rngs::{StdRng, SysRng};
 use rand::{RngExt, SeedableRng, TryRng};
+
+thread_local! {
+    /// Not `rand::rng()`, which panics if a guard in a `thread_local!` is dropped after it.
+    static OF_THREAD: Rc<RefCell<StdRng>> = seeded_by_system();
+}
 
 /// A source of randomness for owner values and pauses.
 pub(crate) enum Rng {
@@ -36,8 +45,17 @@ impl Rng {
 
     pub(crate) fn draw<T>(&self, draw: impl FnOnce(&mut dyn rand::Rng) -> T) -> T {
         match self {
-            Self::System => draw(&mut rand::rng()),
+            Self::System => {
+                let of_thread = OF_THREAD.try_with(Rc::clone);
+                let rng = of_thread.unwrap_or_else(|_| seeded_by_system());
+                draw(&mut *rng.borrow_mut())
+            }
             Self::Seeded(rng) => draw(&mut *rng.lock()),
         }
     }
+}
+
+fn seeded_by_system() -> Rc<RefCell<StdRng>> {
+    let rng = StdRng::try_from_rng(&mut SysRng).unwrap_or_else(|_| rand::make_rng());
+    Rc::new(RefCell::new(rng))
 }

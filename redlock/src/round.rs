@@ -23,6 +23,9 @@ use crate::protocol::resource::holder;
 pub(crate) enum Until {
     /// A quorum has agreed, or can no longer be reached.
     Decided,
+    /// The round is decided, and it is known whether refusals alone prevent a quorum. Only then is
+    /// the lease lost, so a round that asks for a held lease waits for this.
+    Explained,
     /// Every node has answered.
     Complete,
 }
@@ -48,6 +51,9 @@ impl State {
     fn has_reached(&self, until: Until) -> bool {
         match until {
             Until::Decided => self.tally.outcome() != Outcome::Pending,
+            Until::Explained => {
+                self.has_reached(Until::Decided) && !self.tally.may_become_refuted()
+            }
             Until::Complete => self.tally.answered() == self.answers.len(),
         }
     }
@@ -121,7 +127,8 @@ impl Round {
         if !state.has_reached(Until::Decided) {
             return;
         }
-        let (on_decided, listeners) = (state.on_decided.take(), state.listeners());
+        let on_decided = state.on_decided.take();
+        let listeners = state.listeners();
         // Both run other code, which may lock this round.
         drop(state);
         if let Some(on_decided) = on_decided {

@@ -1,3 +1,5 @@
+//! What all handles of a manager share.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use crate::node::Request;
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, owner_value};
-use crate::queue::{Keys, WaitQueue};
+use crate::queue::{FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
 
@@ -24,6 +26,7 @@ const PERMIT: Duration = Duration::from_secs(1);
 pub(crate) struct Shared {
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) queue: Arc<WaitQueue>,
+    pub(crate) first_readers: FirstReaders,
     pub(crate) renewals: Arc<Renewals>,
     pub(crate) prefix: String,
     pub(crate) owner: String,
@@ -39,6 +42,7 @@ impl Shared {
         let nodes = Arc::new(nodes);
         Self {
             queue: WaitQueue::new(&nodes),
+            first_readers: FirstReaders::default(),
             renewals: Renewals::new(nodes.clock),
             nodes,
             prefix,

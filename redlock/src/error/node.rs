@@ -104,6 +104,7 @@ pub struct NodeError {
     detail: String,
     sent: bool,
     is_lasting: bool,
+    is_about_keys: bool,
 }
 
 impl NodeError {
@@ -115,6 +116,7 @@ impl NodeError {
             detail: detail.into(),
             sent: true,
             is_lasting,
+            is_about_keys: false,
         }
     }
 
@@ -147,6 +149,18 @@ impl NodeError {
     pub(crate) fn with_advice(self, advice: &str) -> Self {
         let detail = format!("{}; {advice}", self.detail);
         Self { detail, ..self }
+    }
+
+    /// The same failure, which says that the user may not use a key of the request.
+    pub(crate) fn about_keys(self) -> Self {
+        Self {
+            is_about_keys: true,
+            ..self
+        }
+    }
+
+    pub(crate) fn is_about_keys(&self) -> bool {
+        self.is_about_keys
     }
 
     pub(crate) fn detail(&self) -> &str {

@@ -18,7 +18,8 @@ impl Lease {
     /// lease may still recover.
     ///
     /// Choose a `margin` of at most half the ttl. A healthy lease is renewed when about two thirds
-    /// of its ttl are left, so a larger margin may be reached although nothing is wrong.
+    /// of its ttl are left, so a larger margin may be reached although nothing is wrong. If the
+    /// ttl is a second or more, a renewal is tried at least twice before half of it is left.
     ///
     /// Any number of tasks may wait. The future does not keep the lease alive, and needs a runtime
     /// with time enabled.

@@ -5,44 +5,36 @@ use std::time::Duration;
 
 use super::Lease;
 use crate::background;
+use crate::clock::Moment;
 use crate::error::{ExtendError, LossReason};
 use crate::failpoint::planted;
 use crate::metrics;
 use crate::node::{Reply, Request};
 use crate::protocol::quorum::{Outcome, quorum};
-use crate::rng::Rng;
+use crate::protocol::renewal::retry_pause;
 use crate::round::{Round, Until, Verdict};
+
+/// An extension by a quorum.
+pub(super) struct Extension {
+    pub(super) round: Arc<Round>,
+    ttl: Duration,
+    start: Moment,
+    deadline: Moment,
+}
 
 impl Lease {
     /// Extends the lease in one round. Succeeds if a quorum of all nodes still held the value, within the old validity.
+    /// The round takes at most `limit`, and `extra` while connections come up.
     pub(super) async fn extend_by(
         &self,
         ttl: Duration,
         limit: Duration,
-    ) -> Result<Arc<Round>, ExtendError> {
+        extra: Duration,
+    ) -> Result<Extension, ExtendError> {
         let nodes = &self.inner.nodes;
         let start = nodes.clock.now();
-        let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
-        let round = {
-            // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
-            let _sending = self.inner.sending.lock();
-            self.is_valid().then(|| {
-                nodes.ask(|_| {
-                    Some(Request::Extend {
-                        claim: Arc::clone(claim),
-                        ttl: ttl.max(self.left_to_keep()),
-                        token,
-                    })
-                })
-            })
-        };
-        // Not under the lock, because a loss is logged.
-        let round =
-            round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
-        self.inner.grant.gaps.asked(&round, |_| true);
-        let verdict = nodes
-            .wait(&round, Until::Decided, limit, self.validity())
-            .await;
+        let round = self.send_extension(ttl)?;
+        let verdict = nodes.wait(&round, Until::Explained, limit, extra).await;
         if planted("heal-before-quorum") {
             self.heal(&round).await;
         }
@@ -54,20 +46,19 @@ impl Lease {
             |outcome| metrics::count("redlock_renewals_total", Some(("outcome", outcome)), 1);
         match (outcome(&verdict), nodes.limits.validity(ttl, elapsed)) {
             (Outcome::Won, Some(validity)) => {
-                let mut state = self.inner.state.lock();
-                state.deadline = state.deadline.max(start.after(elapsed + validity));
-                if state.renew_at.is_some() {
-                    state.renew_at = Some(start.after(renewal_delay(ttl, &nodes.rng)));
-                }
-                drop(state);
+                let extension = Extension {
+                    round,
+                    ttl,
+                    start,
+                    deadline: start.after(elapsed + validity),
+                };
+                self.apply(&extension);
                 count("extended");
-                Ok(round)
+                Ok(extension)
             }
             _ if verdict.tally.refuted() => {
                 count("lost");
-                Err(ExtendError::Lost(
-                    self.end(self.inner.state.lock(), LossReason::Quorum),
-                ))
+                Err(ExtendError::Lost(self.lose_claim()))
             }
             _ => {
                 count("failed");
@@ -76,6 +67,52 @@ impl Lease {
                 })
             }
         }
+    }
+
+    /// Starts the round of an extension, unless the lease is over.
+    fn send_extension(&self, ttl: Duration) -> Result<Arc<Round>, ExtendError> {
+        let grant = &self.inner.grant;
+        let request = Request::Extend {
+            claim: Arc::clone(&grant.claim),
+            ttl: ttl.max(self.left_to_keep()),
+            token: grant.range.top,
+        };
+        let round = {
+            // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
+            let _sending = self.inner.sending.lock();
+            let ask = || self.inner.nodes.ask(|_| Some(request.clone()));
+            self.is_valid().then(ask)
+        };
+        // Not under the lock, because a loss is logged.
+        let round =
+            round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
+        grant.gaps.asked(&round, |_| true);
+        Ok(round)
+    }
+
+    /// Moves the deadline, and plans the next renewal.
+    fn apply(&self, extension: &Extension) {
+        let mut state = self.inner.state.lock();
+        state.deadline = state.deadline.max(extension.deadline);
+        if state.renew_at.is_some() {
+            let interval = state.pace.interval(extension.ttl, &self.inner.nodes.rng);
+            state.renew_at = Some(extension.start.after(interval));
+        }
+    }
+
+    /// Ends every lease under the claim, because no quorum holds it. Returns why this one ended.
+    fn lose_claim(&self) -> LossReason {
+        for other in self.other_readers() {
+            other.end(other.inner.state.lock(), LossReason::Quorum);
+        }
+        self.end(self.inner.state.lock(), LossReason::Quorum)
+    }
+
+    /// Starts a [`heal`](Self::heal), because the caller need not wait for the slowest node.
+    pub(super) fn heal_in_background(&self, extended: Arc<Round>) {
+        let lease = self.clone();
+        let healing = async move { lease.heal(&extended).await };
+        background::spawn(self.inner.nodes.clock, healing);
     }
 
     /// Gives the lease to the nodes that lack it, once every node has answered the extension or the
@@ -91,7 +128,8 @@ impl Lease {
         if !(0..nodes.len()).any(is_lost) {
             return;
         }
-        let (claim, token) = (&self.inner.grant.claim, self.inner.grant.range.top);
+        let claim = &self.inner.grant.claim;
+        let token = self.inner.grant.range.top;
         let round = {
             // `Lease::release` takes this lock too, so the heal is sent before the release or not at all.
             let _sending = self.inner.sending.lock();
@@ -121,42 +159,58 @@ impl Lease {
     }
 
     /// Returns how long a renewal that begins now may take. `None` if none is due, or no task has taken the lease.
-    /// Plans the next try.
+    /// Plans the retry.
     pub(super) fn begin_renewal(&self) -> Option<Duration> {
         let now = self.inner.nodes.clock.now();
         let mut state = self.inner.state.lock();
+        state.renew_at.filter(|at| *at <= now)?;
+        let ttl = state.ttl;
+        // The retry does not wait for the end of this round, because it may reach nodes that have come back.
+        let retry_at = now.after(retry_pause(ttl));
+        state.renew_at = Some(retry_at);
+        if state.is_untaken {
+            return None;
+        }
         let left = state.end().since(now);
-        // Longer than the node timeout: a late quorum counts, and a retry would only add load to a slow node. Shorter
-        // than the validity: a retry may reach nodes that have come back.
-        let limit = left.min((left / 3).max(self.inner.nodes.limits.node_timeout));
-        // An untaken lease is checked often. A task takes it with half of its ttl or more, so the next check is in time.
-        let pause = if state.is_untaken {
-            state.ttl / 8
-        } else {
-            limit
-        };
-        let due = state.renew_at.as_mut().filter(|at| **at <= now)?;
-        *due = now.after(pause);
-        (!state.is_untaken).then_some(limit)
+        drop(state);
+        for other in self.renewed_along(ttl, now) {
+            let renew_at = &mut other.inner.state.lock().renew_at;
+            *renew_at = renew_at.map(|at| at.max(retry_at));
+        }
+        // Longer than the node timeout, because a late quorum counts.
+        Some(left.min((left / 3).max(self.inner.nodes.limits.node_timeout)))
     }
 
     /// Renews the lease once, in at most `limit`. Returns the round, for [`heal`](Self::heal).
     pub(super) async fn renew(&self, limit: Duration) -> Option<Arc<Round>> {
         let ttl = self.inner.state.lock().ttl;
-        let failed = |error: &ExtendError| {
-            let (claim, error) = (Arc::clone(self.claim()), error.clone());
-            background::log(
-                move || tracing::debug!(keys = ?claim.keys(), %error, "renewal failed"),
-            );
-        };
-        self.extend_by(ttl, limit).await.inspect_err(failed).ok()
+        match self.extend_by(ttl, limit, self.validity()).await {
+            Ok(extension) => {
+                for other in self.renewed_along(ttl, self.inner.nodes.clock.now()) {
+                    other.apply(&extension);
+                }
+                Some(extension.round)
+            }
+            Err(error) => {
+                let claim = Arc::clone(self.claim());
+                background::log(
+                    move || tracing::debug!(keys = ?claim.keys(), %error, "renewal failed"),
+                );
+                None
+            }
+        }
     }
-}
 
-/// Returns the pause before the next renewal: a quarter to a third of `ttl`. It is random, so that leases which were
-/// acquired together are not renewed together.
-pub(super) fn renewal_delay(ttl: Duration, rng: &Rng) -> Duration {
-    rng.between(ttl / 4, ttl / 3)
+    /// Returns the leases of other readers that a renewal for `ttl` serves too.
+    fn renewed_along(&self, ttl: Duration, now: Moment) -> Vec<Self> {
+        let mut others = self.other_readers();
+        others.retain(|other| {
+            let state = other.inner.state.lock();
+            let is_renewed = state.renew_at.is_some() && !state.is_untaken;
+            is_renewed && state.ttl == ttl && now < state.end()
+        });
+        others
+    }
 }
 
 /// Returns the outcome of an extension. The planted bug `quorum-over-granted` counts only nodes that answered.

@@ -20,7 +20,7 @@ use crate::round::{Round, Verdict};
 /// The first and shortest pause. Most answers have arrived by then, and short leases have ended.
 const SOON: Duration = Duration::from_millis(50);
 /// After this time, renewals are no longer brought forward.
-const PATIENCE: Duration = Duration::from_secs(5);
+const EARLY_RENEWALS_END: Duration = Duration::from_secs(5);
 
 /// The nodes that may lack a claim. All leases of the claim share them, so that one early renewal
 /// serves all readers.
@@ -78,7 +78,9 @@ impl Gaps {
             return Vec::new();
         }
         state.due = now.after(SOON.max(age / 2));
-        state.gaps.retain(|gap| !gap.is_closed() && age < PATIENCE);
+        state
+            .gaps
+            .retain(|gap| !gap.is_closed() && age < EARLY_RENEWALS_END);
         // A process may hold very many leases.
         state.gaps.shrink_to_fit();
         state.gaps.clone()

@@ -1,9 +1,9 @@
 //! What a lease begins with.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::Gaps;
+use super::readers::Readers;
+use super::{Gaps, Lease};
 use crate::clock::Moment;
 use crate::protocol::fencing::{FencingToken, TokenRange};
 use crate::protocol::limits::Access;
@@ -35,16 +35,16 @@ pub(crate) struct Grant {
 pub(crate) enum Holders {
     /// One guard at a time.
     Writer,
-    /// This many guards together.
-    Readers(Arc<AtomicUsize>),
+    /// Any number of guards together.
+    Readers(Arc<Readers>),
 }
 
 impl Holders {
     /// Returns the one holder of a claim that was just won.
-    pub(crate) fn first(access: Access) -> Self {
+    pub(crate) fn first(access: Access, range: TokenRange) -> Self {
         match access {
             Access::Exclusive => Self::Writer,
-            Access::Shared => Self::Readers(Arc::new(AtomicUsize::new(1))),
+            Access::Shared => Self::Readers(Arc::new(Readers::new(range))),
         }
     }
 
@@ -55,22 +55,32 @@ impl Holders {
         }
     }
 
-    /// Counts a further guard. False if the last reader has left, because the claim is then released.
-    pub(super) fn join(&self) -> bool {
-        let Self::Readers(readers) = self else {
-            return true;
-        };
-        let one_more = |readers| (readers > 0).then_some(readers + 1);
-        readers
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more)
-            .is_ok()
+    pub(super) fn readers(&self) -> Option<&Readers> {
+        match self {
+            Self::Writer => None,
+            Self::Readers(readers) => Some(readers),
+        }
     }
 
-    /// Counts a guard that is gone. True if it was the last one.
-    pub(super) fn leave(&self) -> bool {
-        match self {
-            Self::Writer => true,
-            Self::Readers(readers) => readers.fetch_sub(1, Ordering::AcqRel) == 1,
+    /// Returns the range that says how long further readers may join without asking the nodes.
+    pub(super) fn range(&self) -> Option<TokenRange> {
+        self.readers().map(Readers::range)
+    }
+
+    /// Counts a further guard. False if the last reader has left, because the claim is then released.
+    pub(super) fn join(&self) -> bool {
+        self.readers().is_none_or(Readers::join)
+    }
+
+    /// Notes the lease of a guard that is counted already.
+    pub(super) fn register(&self, lease: &Lease) {
+        if let Some(readers) = self.readers() {
+            readers.register(lease);
         }
+    }
+
+    /// Counts the guard of `lease` as gone. True if it was the last one.
+    pub(super) fn leave(&self, lease: &Lease) -> bool {
+        self.readers().is_none_or(|readers| readers.leave(lease))
     }
 }

@@ -35,7 +35,7 @@ struct Schedule {
     due: BTreeMap<(Moment, u64), Lease>,
     task: Option<AbortHandle>,
     /// When the task wakes by itself. Leases that are due later need not wake it.
-    looks_at: Option<Moment>,
+    wakes_at: Option<Moment>,
 }
 
 impl Renewals {
@@ -59,7 +59,7 @@ impl Renewals {
         schedule.due.insert((at, id), lease.clone());
         if schedule.task.as_ref().is_none_or(AbortHandle::is_finished) {
             schedule.task = background::spawn(self.clock, run(Arc::clone(self)));
-        } else if schedule.looks_at.is_none_or(|looks| at < looks) {
+        } else if schedule.wakes_at.is_none_or(|wakes_at| at < wakes_at) {
             self.changed.notify_one();
         }
     }
@@ -111,7 +111,7 @@ impl Renewals {
             .first_key_value()
             .map(|((at, _), _)| at.since(now));
         let pause = next.map(|next| next.clamp(TOGETHER, RECHECK));
-        schedule.looks_at = pause.map(|pause| now.after(pause));
+        schedule.wakes_at = pause.map(|pause| now.after(pause));
         pause
     }
 }
@@ -135,7 +135,7 @@ async fn run(renewals: Arc<Renewals>) {
         while rounds.len() < RENEWALS
             && let Some(lease) = renewals.take_due()
         {
-            // The first look after the deadline ends the lease.
+            // The first check after the deadline ends the lease.
             if lease.loss().is_some() {
                 continue;
             }

@@ -1,5 +1,7 @@
 //! One attempt to acquire a lock, in one round. A failed or dropped attempt is undone.
 
+mod readers;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +16,7 @@ use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
 use crate::protocol::limits::{Access, LockOptions, TtlProblem};
 use crate::protocol::quorum::{Outcome, on_quorum};
-use crate::protocol::resource::{Claim, SHARED, owner_of};
+use crate::protocol::resource::{Claim, FULL, SHARED, owner_of};
 use crate::queue::{Keys, Refusal};
 use crate::round::nodes::CONNECTING;
 use crate::round::{Round, Until, Verdict};
@@ -67,6 +69,11 @@ impl Plan {
             is_contended,
             is_only: false,
         }
+    }
+
+    /// Returns how much longer a round for a lease of `ttl` may take while connections come up.
+    fn extra(self, ttl: Duration) -> Duration {
+        self.left.unwrap_or(CONNECTING).min(ttl)
     }
 }
 
@@ -126,20 +133,36 @@ impl<'a> Acquisition<'a> {
     /// Makes the only attempt of a request that does not wait.
     pub(super) async fn once(&self) -> Result<Guard, LockError> {
         let attempt = self.attempt(Plan::ONCE).await;
-        let lease = attempt.map_err(|failure| failure.error)?;
-        self.shared.queue.hold(&lease);
-        Ok(Guard::new(self.shared, lease))
+        let guard = attempt.map_err(|failure| failure.error)?;
+        self.shared.queue.hold(&guard);
+        Ok(guard)
     }
 
     /// Tries once.
-    pub(super) async fn attempt(&self, plan: Plan) -> Result<Lease, Failure> {
+    pub(super) async fn attempt(&self, plan: Plan) -> Result<Guard, Failure> {
+        let _permit = self.shared.permit(plan.left).await;
+        let outcome = if readers::can_share_claim(self.options) {
+            self.attempt_as_reader(plan).await
+        } else {
+            self.attempt_new_claim(plan).await
+        };
+        let label = match outcome.as_ref().map_err(|failure| &failure.error) {
+            Ok(_) => "won",
+            Err(LockError::Contended { .. }) => "contended",
+            Err(LockError::Unavailable { .. }) => "unavailable",
+            Err(_) => "invalid",
+        };
+        metrics::count("redlock_attempts_total", Some(("outcome", label)), 1);
+        outcome
+    }
+
+    async fn attempt_new_claim(&self, plan: Plan) -> Result<Guard, Failure> {
         let Self {
             shared,
             keys,
             options,
             ..
         } = *self;
-        let _permit = shared.permit(plan.left).await;
         // Taken before the first byte is sent, so that the keys on the nodes cannot expire before the lease.
         let start = shared.nodes.clock.now();
         let claim = shared.claim(keys, options.access, self.owner);
@@ -159,15 +182,8 @@ impl<'a> Acquisition<'a> {
             round,
             has_won: false,
         };
-        let outcome = attempt.finish(plan).await;
-        let label = match outcome.as_ref().map_err(|failure| &failure.error) {
-            Ok(_) => "won",
-            Err(LockError::Contended { .. }) => "contended",
-            Err(LockError::Unavailable { .. }) => "unavailable",
-            Err(_) => "invalid",
-        };
-        metrics::count("redlock_attempts_total", Some(("outcome", label)), 1);
-        outcome
+        let lease = attempt.finish(plan).await?;
+        Ok(Guard::new(shared, lease))
     }
 }
 
@@ -176,10 +192,10 @@ impl Attempt<'_> {
         let Acquisition {
             shared, options, ..
         } = self.acquisition;
-        let (nodes, ttl) = (&shared.nodes, options.ttl);
+        let nodes = &shared.nodes;
+        let ttl = options.ttl;
         let limit = nodes.limits.round(ttl);
-        // The round may take longer while connections come up.
-        let extra = plan.left.unwrap_or(CONNECTING).min(ttl);
+        let extra = plan.extra(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
         let may_last = verdict.lasting() > 0 || verdict.has_some_data();
         // Lost by refusals and failures together: the error must not depend on which node is faster.
@@ -219,6 +235,7 @@ impl Attempt<'_> {
         let token = top.below(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
         let now = nodes.clock.now();
+        let range = TokenRange::new(top, now, plan.is_contended);
         let grant = Grant {
             claim: Arc::clone(&self.claim),
             prefix_len: shared.prefix.len(),
@@ -226,9 +243,9 @@ impl Attempt<'_> {
             start: self.start,
             deadline: self.start.after(elapsed + validity),
             token,
-            range: TokenRange::new(top, now, plan.is_contended),
+            range,
             was_contended: plan.is_contended,
-            holders: Holders::first(options.access),
+            holders: Holders::first(options.access, range),
             gaps: Gaps::of(&self.round, &verdict, now),
         };
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
@@ -299,14 +316,23 @@ impl Attempt<'_> {
             return self.unavailable(verdict);
         }
         let limits = &self.acquisition.shared.nodes.limits;
+        let is_full = |value: &[u8]| value == FULL.as_bytes();
+        let holders = held().map(|(value, _)| {
+            if is_full(value) {
+                SHARED.as_bytes()
+            } else {
+                value
+            }
+        });
         LockError::Contended {
             resource: self.acquisition.name.to_owned(),
             retry_after: held()
                 .filter_map(|(_, remaining)| remaining)
                 .min()
                 .unwrap_or(limits.max_ttl),
-            holder: on_quorum(held().map(|(value, _)| value), verdict.answers.len()).map(owner_of),
+            holder: on_quorum(holders, verdict.answers.len()).map(owner_of),
             never_expires: verdict.is_blocked_by_data(),
+            too_many_readers: held().any(|(value, _)| is_full(value)),
         }
     }
 

@@ -85,7 +85,7 @@ impl Guard {
         let verdict = nodes
             .wait(
                 &round,
-                Until::Decided,
+                Until::Explained,
                 nodes.limits.node_timeout,
                 Duration::ZERO,
             )

@@ -38,11 +38,10 @@ impl<'a> Mark<'a> {
     }
 
     fn remove(&self) {
-        let (claim, keep) = (&self.claim, Duration::ZERO);
         let release = || Request::Release {
-            claim: Arc::clone(claim),
+            claim: Arc::clone(&self.claim),
             notify: false,
-            keep,
+            keep: Duration::ZERO,
             ttl: LENGTH,
         };
         self.shared.nodes.ask(|_| Some(release()));

@@ -20,6 +20,9 @@ use crate::shared::Shared;
 const LEAST_WAIT: Duration = Duration::from_secs(15);
 const AFTER_QUARANTINE: Duration = Duration::from_secs(5);
 
+/// Longer times are cut to this one, because neither Redis nor this process can add them to a clock.
+const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
+
 /// Configures a [`Redlock`]. Connections open with the first lock. No runtime is needed.
 ///
 /// ```
@@ -53,13 +56,13 @@ pub struct Builder {
 impl Redlock {
     /// Returns a builder with the default settings.
     pub fn builder() -> Builder {
-        let (ttl, node_timeout) = (Duration::from_secs(10), Duration::from_millis(50));
+        let ttl = Duration::from_secs(10);
         Builder {
             nodes: Vec::new(),
             limits: Limits {
                 ttl,
                 max_ttl: ttl,
-                node_timeout,
+                node_timeout: Duration::from_millis(50),
                 drift_factor: 0.01,
                 remember: REMEMBER_TOKENS,
             },
@@ -121,7 +124,7 @@ impl Builder {
     /// Sets how long a round waits for slow nodes. It ends earlier once a quorum has decided. While connections come
     /// up, at first use and after a break, it may wait two seconds longer. Default: 50 ms.
     pub fn node_timeout(mut self, timeout: Duration) -> Self {
-        self.limits.node_timeout = timeout;
+        self.limits.node_timeout = timeout.min(CENTURY);
         self
     }
 
@@ -135,8 +138,7 @@ impl Builder {
     /// on each node for this time. Without its counter, tokens still grow if the clocks of the clients differ by less
     /// than the time since the last lease. No `max_ttl` may be longer. Default: 24 hours.
     pub fn remember_tokens(mut self, time: Duration) -> Self {
-        // Redis refuses times that it cannot add to its clock.
-        self.limits.remember = time.min(Duration::from_secs(100 * 365 * 24 * 60 * 60));
+        self.limits.remember = time.min(CENTURY);
         self
     }
 
@@ -184,7 +186,8 @@ impl Builder {
     ///
     /// Returns the first mistake found, as the [`ConfigError`] that carries its value.
     pub fn build(self) -> Result<Redlock, ConfigError> {
-        let (limits, guard) = (self.limits, self.restart_guard);
+        let limits = self.limits;
+        let guard = self.restart_guard;
         let nodes: Box<[Arc<dyn Node>]> = self.nodes.into_iter().collect::<Result<_, _>>()?;
         check_nodes(&nodes, guard)?;
         limits.validate()?;

@@ -10,6 +10,8 @@ mod pending;
 mod postponed;
 mod progress;
 mod replay;
+mod spares;
+mod stall;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
@@ -30,6 +32,7 @@ pub(crate) use self::pending::Pending;
 pub(crate) use self::progress::Progress;
 #[cfg(feature = "redis")]
 pub(crate) use self::progress::Step;
+use self::stall::Stall;
 use self::subscriptions::{Subscriptions, Unsubscribe};
 #[cfg(any(feature = "redis", feature = "sim"))]
 pub(crate) use self::transport::CallLimits;
@@ -56,6 +59,7 @@ pub(crate) struct State {
     /// Wakes the worker when subscriptions have changed.
     resubscribe: Notify,
     backlog: Backlog,
+    stall: Stall,
 }
 
 struct Known {
@@ -90,6 +94,7 @@ impl<S: Session + 'static> Connection<S> {
             subscriptions: Mutex::default(),
             resubscribe: Notify::new(),
             backlog: Backlog::new(),
+            stall: Stall::default(),
         };
         Self {
             transport: Arc::new(transport),
@@ -117,6 +122,9 @@ impl<S: Session + 'static> Connection<S> {
 
     /// Queues `request`, or refuses it at once if too many wait.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
+        if let Request::Extend { ttl, .. } = request {
+            self.state.stall.note_renewal(ttl);
+        }
         let slots = self.state.backlog.slots(&request);
         let Some(slot) = slots.take() else {
             let detail = format!("{} requests are already waiting", slots.most);
@@ -216,7 +224,8 @@ impl State {
     fn informed(&self, info: Option<&NodeInfo>) {
         let mut known = self.known.lock();
         known.eligibility.update(&self.name, info);
-        (known.connection, known.outage) = (ConnectionState::Up, None);
+        known.connection = ConnectionState::Up;
+        known.outage = None;
         let votes_again = known.eligibility.ineligible(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
         let mut problems = known.eligibility.problems(&self.name, info);
@@ -233,7 +242,8 @@ impl State {
     /// Notes a failed attempt to connect. The log gets one warning for each outage.
     fn disconnected(&self, error: &NodeError) {
         let mut known = self.known.lock();
-        (known.connection, known.outage) = (ConnectionState::Down, Some(error.clone()));
+        known.connection = ConnectionState::Down;
+        known.outage = Some(error.clone());
         let is_first = !std::mem::replace(&mut known.has_warned, true);
         drop(known);
         if is_first {

@@ -1,15 +1,20 @@
-mod advice;
+//! The node that is a Redis server.
+
 mod call;
 mod dial;
 mod dialect;
+mod errors;
 mod permissions;
 mod reply;
 mod scan;
 mod script;
 mod session;
+mod socket;
 mod threads;
 #[cfg(feature = "tls")]
 mod tls;
+#[cfg(feature = "tls")]
+mod tls_files;
 mod url;
 
 use std::fmt;
@@ -25,6 +30,8 @@ use self::dial::Dialer;
 pub use self::script::script;
 use self::session::RedisSession;
 use self::threads::Threads;
+#[cfg(feature = "tls")]
+pub use self::tls_files::TlsFiles;
 pub use self::url::{mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
@@ -89,6 +96,18 @@ impl RedisNode {
         url: &str,
         certificates: &redis::TlsCertificates,
     ) -> Result<Self, ConfigError> {
+        Self::open_with_tls_files(url, certificates, TlsFiles::default())
+    }
+
+    /// Like [`open_with_tls`](Self::open_with_tls), and reads `certificates` from `files` again for
+    /// each connection. For the `redlock` command.
+    #[cfg(feature = "tls")]
+    #[doc(hidden)]
+    pub fn open_with_tls_files(
+        url: &str,
+        certificates: &redis::TlsCertificates,
+        files: TlsFiles,
+    ) -> Result<Self, ConfigError> {
         let info = url::parse(url)?;
         if !matches!(info.addr(), redis::ConnectionAddr::TcpTls { .. }) {
             return Err(ConfigError::InvalidUrl {
@@ -97,7 +116,7 @@ impl RedisNode {
             });
         }
         let mut dialer = Dialer::new();
-        dialer.tls = tls::Tls::with(certificates)?;
+        dialer.tls = tls::Tls::with(certificates, files)?;
         Ok(Self::at(info, dialer))
     }
 
@@ -126,7 +145,8 @@ impl RedisNode {
         F: Fn() -> R + Send + Sync + 'static,
         R: Future<Output = RedisResult<Client>> + Send + 'static,
     {
-        let (find, threads) = (Arc::new(find), Threads::new());
+        let find = Arc::new(find);
+        let threads = Threads::new();
         Self::new(
             name.into(),
             false,
@@ -153,7 +173,8 @@ impl RedisNode {
         R: Future<Output = RedisResult<C>> + Send + 'static,
         C: ConnectionLike + Clone + Send + Sync + 'static,
     {
-        let (factory, threads) = (Arc::new(connect), Threads::new());
+        let factory = Arc::new(connect);
+        let threads = Threads::new();
         Self::new(name.into(), true, Dialer::new(), move |_, progress| {
             let connecting = callers_own(&factory, &threads, &progress);
             connecting.map_ok(RedisSession::routed).boxed()
@@ -203,10 +224,11 @@ where
     T: Send + 'static,
 {
     progress.begin(Step::Factory);
-    let (function, threads) = (Arc::clone(function), threads.clone());
+    let function = Arc::clone(function);
+    let threads = threads.clone();
     async move {
         match threads.run(move || function()).await {
-            Ok(made) => made.map_err(|error| script::node_error(&error, None, true).into_unsent()),
+            Ok(made) => made.map_err(|error| errors::node_error(&error, None, true).into_unsent()),
             Err(panicked) => Err(NodeError::unsent(Cause::Refused, panicked.to_string())),
         }
     }

@@ -190,7 +190,7 @@ impl Route {
 
 impl Direct {
     /// Notes what the node reports, if it was restarted or its quarantine is over.
-    fn look(&mut self, name: &str, server: &mut Server) {
+    fn refresh(&mut self, name: &str, server: &mut Server) {
         let max_ttl = self.eligibility.max_ttl();
         if self.start != Some(server.starts)
             || self.eligibility.quarantined() == Some(Duration::ZERO)
@@ -212,7 +212,7 @@ impl Direct {
         if !server.up {
             return Err(NodeError::unsent(Cause::Refused, "the node is stopped"));
         }
-        self.look(name, server);
+        self.refresh(name, server);
         match self.eligibility.refusal(name, request) {
             Some(refusal) => Err(refusal),
             None => server.answer(Some(own), request),
@@ -326,7 +326,7 @@ impl Node for SimNode {
                 let mut direct = direct.lock();
                 let mut server = self.server.lock();
                 if direct.start.is_some() && server.up {
-                    direct.look(&self.name, &mut server);
+                    direct.refresh(&self.name, &mut server);
                 }
                 let ineligible = direct.eligibility.ineligible(&self.name);
                 NodeStatus {

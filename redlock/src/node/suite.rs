@@ -16,7 +16,7 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::{Claim, owner_value};
 
 const TTL: Duration = Duration::from_secs(30);
-const PATIENCE: Duration = Duration::from_secs(5);
+const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
 /// Checks every rule of the [`Node`] contract that can be seen from one process.
 ///
@@ -138,9 +138,9 @@ impl Bench {
     async fn answer(
         answer: impl Future<Output = Result<Reply, NodeError>>,
     ) -> Result<Reply, NodeError> {
-        match tokio::time::timeout(PATIENCE, answer).await {
+        match tokio::time::timeout(ANSWER_LIMIT, answer).await {
             Ok(answer) => answer,
-            Err(_) => panic!("no answer within {PATIENCE:?}"),
+            Err(_) => panic!("no answer within {ANSWER_LIMIT:?}"),
         }
     }
 
@@ -617,7 +617,7 @@ impl Bench {
         let start = Instant::now();
         self.granted(&first, ttl, "a free key is granted").await;
         while self.remaining(&keys).await.is_some() {
-            assert!(start.elapsed() < PATIENCE, "a key ends with its ttl");
+            assert!(start.elapsed() < ANSWER_LIMIT, "a key ends with its ttl");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         self.expect(

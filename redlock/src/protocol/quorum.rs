@@ -98,6 +98,12 @@ impl Tally {
         self.no > self.nodes - quorum(self.nodes)
     }
 
+    /// Whether the missing votes can still make the round [`refuted`](Self::refuted).
+    pub(crate) const fn may_become_refuted(&self) -> bool {
+        let missing = self.nodes - self.answered();
+        !self.refuted() && self.no + missing > self.nodes - quorum(self.nodes)
+    }
+
     /// Whether so many nodes failed that the others cannot be a quorum.
     pub const fn crippled(&self) -> bool {
         self.failed > self.nodes - quorum(self.nodes)

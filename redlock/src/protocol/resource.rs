@@ -21,6 +21,10 @@ pub(crate) const MAX_TTL_KEY: &str = "redlock:max_ttl";
 const OWN_KEYS: [&str; 2] = [COUNTERS, "redlock:wanted:"];
 /// The value of a shared lock begins with this. Then come its readers.
 pub(crate) const SHARED: &str = "redlock:shared";
+/// Most claims of readers on one lock key. NOTE: `lock.lua` has this value and the next one too.
+pub(crate) const MOST_READERS: usize = 256;
+/// What a node names as the holder if it refuses a reader, because the key lists [`MOST_READERS`].
+pub(crate) const FULL: &str = "redlock:shared:full";
 /// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
 const ESCAPE: &str = "\t";
 

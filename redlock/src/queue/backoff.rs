@@ -16,7 +16,7 @@ const SHORTEST: Duration = Duration::from_millis(2);
 
 /// Whether the nodes tell a waiting task of releases.
 #[derive(Clone, Copy)]
-pub(crate) enum Notices {
+pub(super) enum Notices {
     /// A quorum of nodes has confirmed the subscription.
     Subscribed,
     /// The nodes send notices, but the task has no subscription yet.
@@ -26,6 +26,7 @@ pub(crate) enum Notices {
 }
 
 /// What a failed attempt has found on the nodes.
+#[derive(Default)]
 pub(crate) struct Refusal {
     /// The rest of the holder's lease, if the lock is held.
     pub(crate) free_in: Option<Duration>,
@@ -37,7 +38,7 @@ pub(crate) struct Refusal {
 
 /// Exponential backoff with jitter, so that clients which collided once do not collide again
 /// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
-pub(crate) struct Backoff {
+pub(super) struct Backoff {
     most: Duration,
     /// The value that held the lock at the last attempt, and when it was first seen.
     holder: Option<(Vec<u8>, Moment)>,
@@ -54,7 +55,7 @@ impl Default for Backoff {
 
 impl Backoff {
     /// Returns the pause after an attempt that has met `refusal`.
-    pub(crate) fn after(
+    pub(super) fn after(
         &mut self,
         refusal: Refusal,
         notices: Notices,
@@ -65,12 +66,12 @@ impl Backoff {
             // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
             *self = Self::default();
         }
-        self.saw(refusal.holder, now);
+        self.note_holder(refusal.holder, now);
         self.next(refusal.free_in, notices, now, rng)
     }
 
     /// Notes the value that an attempt has found on the nodes, if any.
-    fn saw(&mut self, holder: Option<Vec<u8>>, now: Moment) {
+    fn note_holder(&mut self, holder: Option<Vec<u8>>, now: Moment) {
         if self.holder.as_ref().map(|(value, _)| value) != holder.as_ref() {
             self.holder = holder.map(|value| (value, now));
         }

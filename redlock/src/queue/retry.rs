@@ -1,4 +1,4 @@
-//! When this process asks for a name again, on behalf of tasks that wait for any of several names.
+//! When this process asks for a resource again.
 //!
 //! The schedule belongs to the queue and not to a task. While other names change hands, the first
 //! task changes all the time, and each new one would begin with the shortest pause.
@@ -42,14 +42,18 @@ impl Retry {
         }
     }
 
-    /// Notes a release by another process, or one that may have been missed.
-    pub(super) fn notified(&mut self, is_release: bool, is_next: bool, now: Moment) {
-        self.prospect = match (is_release, is_next) {
-            (true, true) => Prospect::Free,
-            // The process whose turn it is may have taken another name meanwhile.
-            (true, false) => Prospect::Taken(now.after(YIELD)),
-            (false, true) if self.prospect != Prospect::Free => Prospect::Taken(now),
-            (false, _) => self.prospect,
-        };
+    /// Notes a release by another process, or one that may have been missed. This process is next.
+    pub(super) fn next_in_turn(&mut self, is_release: bool, now: Moment) {
+        if is_release {
+            self.prospect = Prospect::Free;
+        } else if self.prospect != Prospect::Free {
+            self.prospect = Prospect::Taken(now);
+        }
+    }
+
+    /// Notes a release after which another process is next. That process may have taken another of
+    /// its names meanwhile, so this one asks soon.
+    pub(super) fn other_in_turn(&mut self, now: Moment) {
+        self.prospect = Prospect::Taken(now.after(YIELD));
     }
 }

@@ -1,6 +1,4 @@
-//! A place in a queue, and its turn.
-
-mod any;
+//! The place of a task in the queue of one resource.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-pub(crate) use self::any::Tickets;
-use super::backoff::Notices;
+use super::backoff::{Notices, Refusal};
+use super::retry::{Prospect, Retry};
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -19,35 +17,25 @@ use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::resource::owner_of;
 
 /// How often a waiting task checks its turn. This shows the tasks behind it that its future is polled.
-const RECHECK: Duration = Duration::from_millis(250);
+pub(super) const RECHECK: Duration = Duration::from_millis(250);
 /// How late a task may check its turn and still count as polled.
 const LATE: Duration = Duration::from_millis(250);
-/// How long an attempt may take besides its two rounds: the wait for its permit.
-const ATTEMPT: Duration = Duration::from_secs(1);
 
-/// What a waiting task does next.
-pub(crate) enum Turn {
-    /// Take this lease, which was handed over.
-    Take(Lease),
-    /// Ask the nodes.
+/// Whether a task may ask the nodes for a resource.
+pub(super) enum Clearance {
     Ask {
+        /// Since when the attempt is due. `None` if the resource seems free.
+        due_at: Option<Moment>,
         /// Whether more tasks of this process wait.
         has_followers: bool,
-        /// Whether other processes want the lock.
-        is_contended: bool,
     },
-}
-
-/// What a task finds when it checks the queue.
-enum Look {
-    Turn(Turn),
     /// Check again after this time.
     Wait(Duration),
 }
 
 /// Whether a task will check the queue again.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Chance {
+pub(super) enum Chance {
     /// Its wait is over, and it has not asked the nodes yet.
     Only,
     OneOfMany,
@@ -62,21 +50,21 @@ pub(super) struct Waiter {
     pub(super) lease: Mutex<Option<Lease>>,
     /// When the task checks its turn again, if its future is polled. A future that is kept but not polled must not
     /// block other waiters.
-    back_by: Mutex<Moment>,
+    pub(super) back_by: Mutex<Moment>,
     /// Whether the task waits in several queues, for any one of their names.
-    has_alternatives: bool,
+    pub(super) has_alternatives: bool,
     /// Whether it asks the nodes for one of these names, and leaves the others to the tasks behind it.
-    is_passable: AtomicBool,
+    pub(super) is_passable: AtomicBool,
 }
 
 impl Waiter {
-    fn new(options: LockOptions, now: Moment) -> Self {
+    pub(super) fn new(options: LockOptions, names: usize, now: Moment) -> Self {
         Self {
             options,
             wake: Notify::new(),
             lease: Mutex::default(),
             back_by: Mutex::new(now),
-            has_alternatives: false,
+            has_alternatives: names > 1,
             is_passable: AtomicBool::new(false),
         }
     }
@@ -98,32 +86,15 @@ impl Waiter {
 }
 
 /// A place in a queue. Its owner must call [`leave`](Self::leave) at the end.
-pub(crate) struct Ticket<'a> {
+pub(super) struct Ticket<'a> {
     queue: &'a Arc<WaitQueue>,
-    keys: &'a Keys,
+    pub(super) keys: &'a Keys,
     waiter: Arc<Waiter>,
-    /// When the wait ends, if it does.
-    until: Option<Moment>,
 }
 
 impl<'a> Ticket<'a> {
     /// Joins the end of the queue for `keys`.
-    pub(crate) fn new(
-        queue: &'a Arc<WaitQueue>,
-        keys: &'a Keys,
-        options: LockOptions,
-        until: Option<Moment>,
-    ) -> Self {
-        let waiter = Waiter::new(options, queue.nodes.clock.now());
-        Self::join(queue, keys, Arc::new(waiter), until)
-    }
-
-    fn join(
-        queue: &'a Arc<WaitQueue>,
-        keys: &'a Keys,
-        waiter: Arc<Waiter>,
-        until: Option<Moment>,
-    ) -> Self {
+    pub(super) fn new(queue: &'a Arc<WaitQueue>, keys: &'a Keys, waiter: Arc<Waiter>) -> Self {
         queue.with(keys, |queue| {
             queue
                 .waiting
@@ -135,72 +106,41 @@ impl<'a> Ticket<'a> {
             queue,
             keys,
             waiter,
-            until,
         }
     }
 
-    /// Waits for this task's turn. `None` if the wait ends before. The first turn comes even if no time is left.
-    ///
-    /// Cancel-safe: a lease that was handed over stays with the ticket.
-    pub(crate) async fn turn(&self, is_first: bool) -> Option<Turn> {
-        loop {
-            let is_over = self.left().is_some_and(|left| left.is_zero());
-            let chance = if is_first && is_over {
-                Chance::Only
-            } else {
-                Chance::OneOfMany
-            };
-            match self.look(chance) {
-                Look::Turn(Turn::Ask { .. }) if is_over && !is_first => return None,
-                Look::Turn(turn) => return Some(turn),
-                Look::Wait(_) if is_over => return None,
-                Look::Wait(pause) => self.pause(pause).await,
+    /// Shares the lease of a reader of this process with the first task, if that is possible.
+    pub(super) fn share(&self, now: Moment) {
+        wake(self.queue.with(self.keys, |queue| queue.share(now)));
+    }
+
+    /// Whether another process has recently wanted the resource.
+    pub(super) fn is_contended(&self, now: Moment) -> bool {
+        self.queue.fairness.is_contended(self.keys, now)
+    }
+
+    /// Returns whether the other tasks of this process and the pause after the last attempt let
+    /// this task ask the nodes.
+    pub(super) fn clearance(&self, chance: Chance, now: Moment) -> Clearance {
+        self.queue.with(self.keys, |queue| {
+            if let Some(pause) = self.wait_for_others(queue, chance, now) {
+                return Clearance::Wait(pause);
             }
-        }
+            let waiting = queue.waiting.get_or_insert_default();
+            match waiting.retry.due_at() {
+                Some(at) if at > now && chance == Chance::OneOfMany => {
+                    Clearance::Wait(at.since(now))
+                }
+                due_at => Clearance::Ask {
+                    due_at,
+                    has_followers: waiting.waiters.len() > 1,
+                },
+            }
+        })
     }
 
-    /// Waits until this task is woken, at most `pause`.
-    pub(crate) async fn pause(&self, pause: Duration) {
-        let pause = self.left().map_or(pause, |left| left.min(pause));
-        *self.waiter.back_by.lock() = self.now().after(pause);
-        let _ = tokio::time::timeout(pause, self.waiter.wake.notified()).await;
-    }
-
-    /// The time left of the wait, if it has an end.
-    pub(crate) fn left(&self) -> Option<Duration> {
-        self.until.map(|until| until.since(self.now()))
-    }
-
-    fn look(&self, chance: Chance) -> Look {
-        let now = self.now();
-        if self.waiter.is_reader() {
-            wake(self.queue.with(self.keys, |queue| queue.share(now)));
-        }
-        if let Some(lease) = self.waiter.lease.lock().take() {
-            return Look::Turn(Turn::Take(lease));
-        }
-        self.allow_for_attempt(now);
-        let is_contended = self.queue.fairness.is_contended(self.keys, now);
-        let look = self.queue.with(self.keys, |queue| {
-            self.look_in(queue, chance, is_contended, now)
-        });
-        if matches!(look, Look::Turn(_))
-            && chance == Chance::OneOfMany
-            && let Some(pause) = self.give_way(now)
-        {
-            return Look::Wait(pause);
-        }
-        look
-    }
-
-    /// Lets the task count as polled for as long as an attempt can take.
-    fn allow_for_attempt(&self, now: Moment) {
-        let rounds = self.queue.nodes.limits.node_timeout.saturating_mul(2);
-        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(ATTEMPT));
-    }
-
-    /// Returns whether the other tasks of this process let this one ask the nodes.
-    fn look_in(&self, queue: &mut Queue, chance: Chance, is_contended: bool, now: Moment) -> Look {
+    /// Returns when to check again, if other tasks of this process keep this one from asking.
+    fn wait_for_others(&self, queue: &mut Queue, chance: Chance, now: Moment) -> Option<Duration> {
         let waiting = queue.waiting.get_or_insert_default();
         let is_behind = waiting
             .first(now)
@@ -208,7 +148,7 @@ impl<'a> Ticket<'a> {
         // Readers do not exclude each other. One that cannot wait for the first one asks by itself.
         let may_pass = chance == Chance::Only && waiting.is_among_readers(&self.waiter, now);
         if is_behind && !may_pass {
-            return Look::Wait(RECHECK);
+            return Some(RECHECK);
         }
         // A writer asks while this process has readers, so that those of other processes wait for it too.
         let writer = queue
@@ -216,43 +156,67 @@ impl<'a> Ticket<'a> {
             .as_ref()
             .filter(|lease| !lease.claim().is_shared());
         if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
-            return Look::Wait(left.min(RECHECK));
+            return Some(left.min(RECHECK));
         }
-        // Wait for the nodes to report other waiters. After a short lease without contention this is not worth a round trip.
-        let may_be_wanted = is_contended || waiting.was_held_long;
-        let since = waiting
-            .releasing_since
-            .filter(|_| may_be_wanted && chance == Chance::OneOfMany);
+        // Wait for the nodes to report other waiters. After a short lease without contention this is not worth a round
+        // trip, unless the task can take another name meanwhile.
+        let since = waiting.releasing_since?;
+        let may_be_wanted =
+            self.waiter.has_alternatives || waiting.was_held_long || self.is_contended(now);
+        if !may_be_wanted || chance == Chance::Only {
+            return None;
+        }
         let node_timeout = self.queue.nodes.limits.node_timeout;
-        match since.and_then(|since| node_timeout.checked_sub(now.since(since))) {
-            Some(left) => Look::Wait(left.max(Duration::from_millis(1))),
-            None => Look::Turn(Turn::Ask {
-                has_followers: waiting.waiters.len() > 1,
-                is_contended,
-            }),
-        }
+        let left = node_timeout.checked_sub(now.since(since))?;
+        Some(left.max(Duration::from_millis(1)))
     }
 
-    /// Returns how long other processes go first, if they do.
-    fn give_way(&self, now: Moment) -> Option<Duration> {
-        let Some(most) = self.queue.fairness.take_yield(self.keys, now) else {
-            return self.queue.pauses.remaining(self.keys, now);
+    /// Returns how long other processes go first, if they do. No attempt is due until then.
+    pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
+        let pause = match self.queue.fairness.take_yield(self.keys, now) {
+            Some(most) => {
+                // This process counts their releases.
+                self.subscribe();
+                self.queue.nodes.rng.between(most / 2, most)
+            }
+            None => self.queue.pauses.remaining(self.keys, now)?,
         };
-        // This process counts their releases.
-        self.subscribe();
-        Some(self.queue.nodes.rng.between(most / 2, most))
+        self.expect(Prospect::Taken(now.after(pause)));
+        Some(pause)
     }
 
-    pub(crate) fn failed(&self, error: &LockError) {
-        if matches!(error, LockError::Contended { .. }) {
-            self.queue.fairness.met(self.keys, self.now());
-        }
+    pub(super) fn expect(&self, prospect: Prospect) {
         self.queue.with(self.keys, |queue| {
-            queue.waiting.get_or_insert_default().last_error = Some(error.clone());
+            queue.waiting.get_or_insert_default().retry.prospect = prospect;
         });
     }
 
-    pub(crate) fn won(&self, lease: &Lease) {
+    /// Notes a failed attempt, and schedules the next one.
+    pub(super) fn failed(&self, error: &LockError, refusal: Refusal) {
+        let now = self.now();
+        if matches!(error, LockError::Contended { .. }) {
+            self.queue.fairness.met(self.keys, now);
+        }
+        let notices = self.notices();
+        self.queue.with(self.keys, |queue| {
+            let waiting = queue.waiting.get_or_insert_default();
+            waiting.last_error = Some(error.clone());
+            let rng = &self.queue.nodes.rng;
+            let pause = waiting.retry.backoff.after(refusal, notices, now, rng);
+            waiting.retry.failed(now.after(pause));
+        });
+    }
+
+    /// Wakes the task whose turn it is, unless this process holds the resource.
+    pub(super) fn wake_first(&self) {
+        let now = self.now();
+        wake(self.queue.with(self.keys, |queue| {
+            let waiting = queue.waiting.as_ref().filter(|_| queue.holder.is_none())?;
+            waiting.first(now).cloned()
+        }));
+    }
+
+    pub(super) fn won(&self, lease: &Lease) {
         self.queue.fairness.won(self.keys);
         let now = self.now();
         let next = self.queue.with(self.keys, |queue| {
@@ -260,6 +224,7 @@ impl<'a> Ticket<'a> {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.remove(&self.waiter);
             waiting.last_error = None;
+            waiting.retry = Retry::default();
             // A task that cannot share the lease of a reader asks the nodes now.
             let next = waiting
                 .first(now)
@@ -271,7 +236,7 @@ impl<'a> Ticket<'a> {
     }
 
     /// Subscribes to releases by other processes, for as long as a task waits in this queue.
-    pub(crate) fn subscribe(&self) {
+    pub(super) fn subscribe(&self) {
         let is_new = self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();
             let is_new = waiting.subscriptions.is_empty();
@@ -297,7 +262,7 @@ impl<'a> Ticket<'a> {
     }
 
     /// Returns whether the nodes tell this queue of releases.
-    pub(crate) fn notices(&self) -> Notices {
+    fn notices(&self) -> Notices {
         if !self.queue.nodes.publish() {
             Notices::Missing
         } else if self.is_subscribed() {
@@ -320,7 +285,7 @@ impl<'a> Ticket<'a> {
 
     /// Returns the error of a task that never had a turn. This process holds the lock called `name`, or the last attempt
     /// of another task failed, or other tasks came first.
-    pub(crate) fn blocked(&self, name: &str) -> LockError {
+    pub(super) fn obstacle(&self, name: &str) -> LockError {
         let now = self.now();
         self.queue.with(self.keys, |queue| {
             let held = queue
@@ -343,13 +308,14 @@ impl<'a> Ticket<'a> {
                 retry_after,
                 holder,
                 never_expires: false,
+                too_many_readers: false,
             }
         })
     }
 
     /// Leaves the queue. Returns a lease that was handed over in the same moment, which must be ended.
     #[must_use = "a lease that was handed over must be ended"]
-    pub(crate) fn leave(&self) -> Option<Lease> {
+    pub(super) fn leave(&self) -> Option<Lease> {
         let now = self.now();
         let next = self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
@@ -358,6 +324,10 @@ impl<'a> Ticket<'a> {
             let first = waiters.find(|waiter| is_own(waiter) || waiter.is_ready(now));
             let was_first = first.is_some_and(is_own);
             waiting.remove(&self.waiter);
+            if was_first && !self.waiter.has_alternatives {
+                // The next task asks at once. It may be a reader behind a writer that gives up.
+                waiting.retry = Retry::default();
+            }
             waiting.first(now).filter(|_| was_first).cloned()
         });
         wake(next);

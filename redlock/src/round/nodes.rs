@@ -17,7 +17,7 @@ use crate::rng::Rng;
 /// How much longer a round may take while connections come up.
 pub(crate) const CONNECTING: Duration = Duration::from_secs(2);
 /// How often [`Nodes::flush`] checks whether all releases are answered.
-const LOOK: Duration = Duration::from_micros(100);
+const FLUSH_POLL: Duration = Duration::from_micros(100);
 
 /// All nodes of a manager, in a fixed order.
 pub(crate) struct Nodes {
@@ -172,8 +172,8 @@ impl Nodes {
 
     /// Returns for each node its lock keys that begin with `prefix`.
     pub(crate) async fn held_keys(&self, prefix: &str) -> Vec<Result<Vec<String>, NodeError>> {
-        let patience = self.limits.node_timeout.saturating_add(CONNECTING);
-        let scans = self.nodes.iter().map(|it| it.held_keys(prefix, patience));
+        let step_limit = self.limits.node_timeout.saturating_add(CONNECTING);
+        let scans = self.nodes.iter().map(|it| it.held_keys(prefix, step_limit));
         join_all(scans).await
     }
 
@@ -202,7 +202,7 @@ impl Nodes {
             status.connection == ConnectionState::Up && status.undelivered > status.postponed
         };
         while start.elapsed() < self.limits.node_timeout && self.statuses().any(is_open) {
-            std::thread::sleep(LOOK);
+            std::thread::sleep(FLUSH_POLL);
         }
     }
 }

@@ -5,6 +5,7 @@ mod data;
 mod documents;
 mod inspect;
 mod list_and_watch;
+mod losses;
 mod max_ttl;
 mod preflight;
 mod process_tree;

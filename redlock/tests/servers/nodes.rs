@@ -18,6 +18,7 @@ mod recipes;
 mod refusals;
 mod replicas;
 mod scripts;
+mod silent_connections;
 mod slow_connections;
 mod slow_nodes;
 mod tls;

@@ -4,3 +4,4 @@ mod closing;
 mod dropping;
 mod orphans;
 mod process_exit;
+mod thread_exit;

@@ -3,5 +3,8 @@
 mod bare_quorum;
 mod expiring;
 mod healing;
+mod losses;
+mod outages;
 mod renewal;
+mod scripted;
 mod wakeups;

@@ -3,6 +3,7 @@
 mod any;
 mod futures;
 mod handover;
+mod many_readers;
 mod options;
 mod shared;
 mod turns;

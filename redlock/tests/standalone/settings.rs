@@ -170,3 +170,24 @@ fn a_whole_cluster_needs_the_restart_guard_to_be_off() {
         }
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_longest_times_end_no_task_of_the_manager() {
+    let never = Duration::MAX;
+    let node = SimNode::new("a").over(redlock::SimNetwork::new(), 1);
+    let builder = Redlock::builder().node(node).node_timeout(never);
+    let builder = builder.wait(never).remember_tokens(never);
+    let redlock = builder.build().unwrap();
+    assert!(redlock.ready(never).await);
+    let request = redlock.lock("job").max_hold(never).renew(false);
+    let guard = request.await.unwrap();
+    let metrics = tokio::runtime::Handle::current().metrics();
+    let tasks = metrics.num_alive_tasks();
+    // The connection checks itself meanwhile.
+    tokio::time::sleep(guard.validity() * 3 / 4).await;
+    assert_eq!(metrics.num_alive_tasks(), tasks);
+    guard.release().await.unwrap();
+    assert!(redlock.preflight().await.has_quorum());
+    assert!(redlock.list("").await.is_ok());
+    assert!(redlock.close(never).await);
+}

@@ -1,3 +1,4 @@
 //! The command `redlock` as a process: its exit status and its output.
 
 mod cron;
+mod outages;

@@ -4,7 +4,7 @@ use std::env::{self, VarError};
 use std::path::Path;
 
 use redis::{ClientTlsConfig, TlsCertificates};
-use redlock::node::{mask_urls, split_urls};
+use redlock::node::{TlsFiles, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{NodeOptions, flag_value, flags_for_ttl, restart_guard, time};
@@ -70,8 +70,15 @@ impl Urls {
                 self.source
             )));
         }
+        let files = TlsFiles {
+            cacert: options.cacert.clone(),
+            cert: options.cert.clone(),
+            key: options.key.clone(),
+        };
         let open = |url: &String| match &certificates {
-            Some(certificates) if has_tls(url) => RedisNode::open_with_tls(url, certificates),
+            Some(certificates) if has_tls(url) => {
+                RedisNode::open_with_tls_files(url, certificates, files.clone())
+            }
             _ => RedisNode::open(url),
         };
         let nodes: Result<_, _> = self.list.iter().map(open).collect();

@@ -9,22 +9,15 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::progress::{Progress, Step};
-use super::{Session, Transport};
+use super::spares::Spares;
+use super::transport::Connected;
+use super::{Progress, Session, Transport};
 use crate::error::{Cause, NodeError};
-use crate::node::NodeInfo;
 
 /// After this time, or the node timeout if that is longer, an attempt to connect counts as failed.
 pub(super) const CONNECT: Duration = Duration::from_secs(2);
 /// How long the attempt continues that has exceeded its limit.
 const SLOWEST: Duration = Duration::from_secs(60);
-
-/// A connection that is ready for requests.
-pub(super) struct Connected<S> {
-    pub(super) session: S,
-    /// `None` if the user may not run `INFO`.
-    pub(super) info: Option<NodeInfo>,
-}
 
 /// The attempts to connect to one node.
 pub(super) struct Attempts<S> {
@@ -42,17 +35,19 @@ impl<S: Session + 'static> Attempts<S> {
     }
 
     /// Makes one attempt, which tells the server `max_ttl`. Returns its connection, or that of the
-    /// slow attempt if that comes up first. After `limit`, the error names the slowest step.
+    /// slow attempt or of `spares` if that comes up first. After `limit`, the error names the slowest step.
     pub(super) async fn connect(
         &mut self,
+        spares: &mut Spares<S>,
         limit: Duration,
         max_ttl: Option<Duration>,
     ) -> Result<Connected<S>, NodeError> {
         let progress = Progress::new();
         let transport = Arc::clone(&self.transport);
-        let mut attempt = Box::pin(attempt(transport, progress.clone(), max_ttl));
+        let mut attempt = Box::pin(transport.open(progress.clone(), max_ttl));
         let in_time = tokio::select! {
             biased;
+            connected = spares.take() => Ok(Ok(connected)),
             Some(Ok(Some(connected))) = self.slow.join_next() => return Ok(connected),
             in_time = timeout(limit, &mut attempt) => in_time,
         };
@@ -70,15 +65,4 @@ impl<S: Session + 'static> Attempts<S> {
         }
         outcome
     }
-}
-
-async fn attempt<S: Session>(
-    transport: Arc<Transport<S>>,
-    progress: Progress,
-    max_ttl: Option<Duration>,
-) -> Result<Connected<S>, NodeError> {
-    let mut session = (transport.connect)(progress.clone()).await?;
-    progress.begin(Step::FirstAnswer);
-    let info = session.introduce(max_ttl).await?;
-    Ok(Connected { session, info })
 }

@@ -33,6 +33,8 @@ pub(super) struct Exchange<'a, S: Session> {
     answers: FuturesOrdered<Call<S::Answer>>,
     /// When the last answer came, or the first call after a silence was sent.
     last_answer: Instant,
+    /// The shortest time that the node has needed for an answer. It is not late before that.
+    round_trip: Option<Duration>,
     /// When to ask for `INFO`. It tells whether the server was restarted or changed its role.
     next_info: Instant,
     replay: Replay,
@@ -49,6 +51,7 @@ impl<'a, S: Session> Exchange<'a, S> {
             open: VecDeque::new(),
             answers: FuturesOrdered::new(),
             last_answer: now,
+            round_trip: None,
             next_info: now + until_info(state),
             replay: Replay::default(),
             postponed: Postponed::new(),
@@ -56,6 +59,8 @@ impl<'a, S: Session> Exchange<'a, S> {
     }
 
     /// Runs until the connection breaks. `Ok` when every handle is dropped and nothing is left to do.
+    ///
+    /// If the future is dropped, [`into_requests`](Self::into_requests) still returns every request.
     pub(super) async fn run(&mut self) -> Result<(), NodeError> {
         let limits = self.session.limits();
         let mut check = pin!(sleep_until(self.next_info));
@@ -80,6 +85,14 @@ impl<'a, S: Session> Exchange<'a, S> {
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => self.send(pending, limits.keys),
             }
         }
+    }
+
+    /// Gives up a connection that is silent although the node answers on another one. Returns the
+    /// error of a connection that was closed, so that open requests are sent again.
+    pub(super) fn give_up(&mut self) -> NodeError {
+        // Otherwise an acquire could still arrive, after its release on the next connection.
+        self.session.discard_undelivered();
+        NodeError::new(Cause::Refused, "the connection has stopped answering")
     }
 
     /// Closes the connection. Returns the requests that will get no answer, oldest first.
@@ -171,10 +184,28 @@ impl<'a, S: Session> Exchange<'a, S> {
     fn open(&mut self, requests: Vec<Pending>, call: Call<S::Answer>) {
         let now = Instant::now();
         if self.open.is_empty() {
-            self.last_answer = now;
+            self.await_answer(now);
         }
         self.open.push_back((requests, now));
         self.answers.push_back(call);
+    }
+
+    /// Notes that the node owes an answer from `now` on.
+    fn await_answer(&mut self, now: Instant) {
+        self.last_answer = now;
+        let usual = self.round_trip.unwrap_or_default();
+        self.state.stall.begin(now + usual);
+    }
+
+    /// Notes an answer, which came after `round_trip` if it is one to requests.
+    fn note_answer(&mut self, now: Instant, round_trip: Option<Duration>) {
+        self.round_trip = self.round_trip.into_iter().chain(round_trip).min();
+        if self.open.is_empty() {
+            self.last_answer = now;
+            self.state.stall.end();
+        } else {
+            self.await_answer(now);
+        }
     }
 
     /// Subscribes to new keys, and unsubscribes from those without a subscriber.
@@ -193,9 +224,11 @@ impl<'a, S: Session> Exchange<'a, S> {
         self.replay.count_reload()?;
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
         let limit = self.state.at_least_node_timeout(CONNECT);
+        self.await_answer(Instant::now());
         timeout(limit, self.state.introduce(&mut self.session))
             .await
             .map_err(silent)??;
+        self.state.stall.end();
         for pending in self.replay.finish().into_iter().rev() {
             self.inbox.first.push_front(pending);
         }
@@ -206,11 +239,12 @@ impl<'a, S: Session> Exchange<'a, S> {
         let Some((mut requests, since)) = self.open.pop_front() else {
             return Ok(());
         };
-        self.last_answer = Instant::now();
+        let now = Instant::now();
+        self.note_answer(now, (!requests.is_empty()).then(|| now - since));
         metrics::time(
             "redlock_command_seconds",
             Some(&self.state.name),
-            self.last_answer - since,
+            now - since,
         );
         let replies = match answer {
             Ok(answer) => S::replies(&requests, answer),

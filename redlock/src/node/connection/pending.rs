@@ -1,3 +1,5 @@
+//! A request on its way to a node.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -97,8 +99,8 @@ impl Pending {
     /// Adds the keys of the request to `error`, if the user may not use one of them. Most servers do
     /// not name it.
     fn naming_keys(&self, error: &NodeError) -> NodeError {
-        let is_about_keys = error.detail().contains("permissions to access");
-        let Some(key) = self.request.lock_keys().first().filter(|_| is_about_keys) else {
+        let key = self.request.lock_keys().first();
+        let Some(key) = key.filter(|_| error.is_about_keys()) else {
             return error.clone();
         };
         let claim = self.request.claim();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use super::progress::Step;
 use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
@@ -24,6 +25,27 @@ pub(crate) struct Transport<S> {
     pub(crate) rng: Arc<Rng>,
     /// Whether the node is a whole cluster. It sends no release notices, and its restarts go unnoticed.
     pub(crate) is_cluster: bool,
+}
+
+/// A connection that is ready for requests.
+pub(super) struct Connected<S> {
+    pub(super) session: S,
+    /// `None` if the user may not run `INFO`.
+    pub(super) info: Option<NodeInfo>,
+}
+
+impl<S: Session> Transport<S> {
+    /// Connects, loads the script, and tells the server `max_ttl`.
+    pub(super) async fn open(
+        self: Arc<Self>,
+        progress: Progress,
+        max_ttl: Option<Duration>,
+    ) -> Result<Connected<S>, NodeError> {
+        let mut session = (self.connect)(progress.clone()).await?;
+        progress.begin(Step::FirstAnswer);
+        let info = session.introduce(max_ttl).await?;
+        Ok(Connected { session, info })
+    }
 }
 
 /// One connection. Answers come in the order of the calls.
@@ -61,6 +83,9 @@ pub(crate) trait Session: Send {
     fn notice(&mut self) -> impl Future<Output = Result<Notice, NodeError>> + Send;
 
     fn limits(&self) -> CallLimits;
+
+    /// Makes the end of the connection discard the requests that are not delivered yet.
+    fn discard_undelivered(&mut self) {}
 }
 
 pub(crate) type Call<A> = BoxFuture<'static, Result<A, CallError>>;

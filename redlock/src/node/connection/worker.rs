@@ -1,23 +1,29 @@
+//! The task that connects to a node, and connects again when the connection breaks.
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
-use super::attempts::{Attempts, CONNECT, Connected};
+use super::attempts::{Attempts, CONNECT};
 use super::exchange::Exchange;
 use super::inbox::Inbox;
+use super::spares::Spares;
+use super::transport::Connected;
 use super::{Pending, Session, State, Transport};
 use crate::error::{Cause, NodeError};
 use crate::node::ConnectionState;
 
-/// First and longest pause between attempts to connect.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+/// The pauses between attempts to connect.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
 /// The task that owns a node's connection. It connects, and connects again when the connection breaks.
 pub(super) struct Worker<S> {
     transport: Arc<Transport<S>>,
     attempts: Attempts<S>,
+    spares: Spares<S>,
     state: Arc<State>,
     inbox: Inbox,
 }
@@ -30,6 +36,7 @@ impl<S: Session + 'static> Worker<S> {
     ) -> Self {
         Self {
             attempts: Attempts::new(Arc::clone(&transport)),
+            spares: Spares::new(Arc::clone(&transport), Arc::clone(&state)),
             transport,
             state,
             inbox: Inbox::new(requests),
@@ -40,7 +47,8 @@ impl<S: Session + 'static> Worker<S> {
     pub(super) async fn run(mut self) {
         // Requests wait for the first connection, and for the one after a break. After a failed attempt they fail.
         let mut outage = None;
-        let mut pause = PAUSES.0;
+        let mut pause = FIRST_PAUSE;
+        self.state.stall.begin(Instant::now());
         while !self.inbox.is_done() {
             let error = match self.connect(outage.as_ref()).await {
                 Err(error) => error,
@@ -50,13 +58,13 @@ impl<S: Session + 'static> Worker<S> {
                     let Err(error) = self.serve(session).await else {
                         return;
                     };
-                    pause = if since.elapsed() > PAUSES.1 {
-                        PAUSES.0
+                    pause = if since.elapsed() > LONGEST_PAUSE {
+                        FIRST_PAUSE
                     } else {
                         2 * pause
                     };
                     // Reconnects at once, unless connections keep breaking soon after they come up.
-                    if pause < PAUSES.1 {
+                    if pause < LONGEST_PAUSE {
                         self.state
                             .log(move |node| tracing::debug!(%node, %error, "connection lost"));
                         continue;
@@ -64,26 +72,29 @@ impl<S: Session + 'static> Worker<S> {
                     error
                 }
             };
-            let error = outage.insert(error.into_unsent());
-            self.state.disconnected(error);
-            for pending in std::mem::take(&mut self.inbox.first) {
-                self.inbox.keep(pending.fail(error));
-            }
-            pause = pause.min(PAUSES.1);
-            let jitter = self.transport.rng.between(pause / 2, pause);
-            self.inbox.refuse_during(error, sleep(jitter)).await;
-            self.inbox.first.retain(|release| !release.is_expired());
+            pause = pause.min(LONGEST_PAUSE);
+            self.sit_out(outage.insert(error.into_unsent()), pause)
+                .await;
             pause *= 2;
         }
     }
 
+    /// Refuses requests with `outage` for about `pause`, or until a spare connection is ready.
+    async fn sit_out(&mut self, outage: &NodeError, pause: Duration) {
+        self.state.disconnected(outage);
+        for pending in std::mem::take(&mut self.inbox.first) {
+            self.inbox.keep(pending.fail(outage));
+        }
+        let jitter = self.transport.rng.between(pause / 2, pause);
+        let pausing = timeout(jitter, self.spares.ready());
+        let _ = self.inbox.refuse_during(outage, pausing).await;
+        self.inbox.first.retain(|release| !release.is_expired());
+    }
+
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
-        let (limit, max_ttl) = {
-            let eligibility = &self.state.known.lock().eligibility;
-            let limit = CONNECT.max(eligibility.node_timeout());
-            (limit, eligibility.max_ttl())
-        };
-        let connecting = self.attempts.connect(limit, max_ttl);
+        let limit = self.state.at_least_node_timeout(CONNECT);
+        let max_ttl = self.state.known.lock().eligibility.max_ttl();
+        let connecting = self.attempts.connect(&mut self.spares, limit, max_ttl);
         let Connected { session, info } = match outage {
             Some(outage) => self.inbox.refuse_during(outage, connecting).await?,
             None => {
@@ -91,16 +102,22 @@ impl<S: Session + 'static> Worker<S> {
                 connecting.await?
             }
         };
+        self.state.stall.end();
         self.state.subscriptions.lock().reset();
         self.state.introduced(&session, info.as_ref());
         Ok(session)
     }
 
-    /// Uses a connection until it breaks. `Ok` when the work is done.
+    /// Uses a connection until it breaks, or a spare one replaces it. `Ok` when the work is done.
     async fn serve(&mut self, session: S) -> Result<(), NodeError> {
         let mut exchange = Exchange::new(session, &self.state, &mut self.inbox);
-        let ended = exchange.run().await;
+        let ended = tokio::select! {
+            biased;
+            ended = exchange.run() => ended,
+            () = self.spares.ready() => Err(exchange.give_up()),
+        };
         let open = exchange.into_requests();
+        self.state.stall.begin(Instant::now());
         let Err(error) = &ended else { return ended };
         if *error.cause() == Cause::Replica {
             self.state.known.lock().eligibility.demoted();
@@ -110,9 +127,10 @@ impl<S: Session + 'static> Worker<S> {
         // Sent requests come before unsent ones, so that releases stay behind their acquires.
         let unsent = std::mem::take(&mut self.inbox.first);
         for pending in open.into_iter().chain(unsent) {
-            match was_closed && pending.can_repeat() {
-                true => self.inbox.first.extend(pending.again(&self.state.backlog)),
-                false => self.inbox.keep(pending.fail(error)),
+            if was_closed && pending.can_repeat() {
+                self.inbox.first.extend(pending.again(&self.state.backlog));
+            } else {
+                self.inbox.keep(pending.fail(error));
             }
         }
         ended

@@ -16,6 +16,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
+use super::socket::{Reset, Socket};
 use super::threads::Threads;
 #[cfg(feature = "tls")]
 use super::tls::{self, Tls};
@@ -33,6 +34,8 @@ pub(super) struct Link {
     pub(super) connection: MultiplexedConnection,
     /// The task that reads and writes the socket. Dropping it closes the socket.
     pub(super) driver: JoinSet<()>,
+    /// Has no effect on a Unix socket, or on a connection that the redis crate has opened.
+    pub(super) reset: Reset,
 }
 
 impl Dialer {
@@ -64,10 +67,12 @@ impl Dialer {
         match info.addr() {
             ConnectionAddr::Tcp(host, port) => {
                 let stream = self.open(host, *port, &info, progress).await?;
-                log_in(stream, &info, config, progress).await
+                let reset = stream.reset.clone();
+                log_in(stream, reset, &info, config, progress).await
             }
             #[cfg(feature = "tls")]
             ConnectionAddr::TcpTls { host, port, .. } => {
+                self.tls.reload(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
                     progress.begin(Step::Delegated);
                     return self.delegate(info, config).await;
@@ -75,14 +80,15 @@ impl Dialer {
                 let name = tls::server_name(host)?;
                 let stream = self.open(host, *port, &info, progress).await?;
                 progress.begin(Step::Handshake);
+                let reset = stream.reset.clone();
                 let stream = connector.connect(name, stream).await?;
-                log_in(stream, &info, config, progress).await
+                log_in(stream, reset, &info, config, progress).await
             }
             #[cfg(unix)]
             ConnectionAddr::Unix(path) => {
                 progress.begin(Step::Socket);
                 let stream = tokio::net::UnixStream::connect(path).await?;
-                log_in(stream, &info, config, progress).await
+                log_in(stream, Reset::default(), &info, config, progress).await
             }
             _ => self.delegate(info, config).await,
         }
@@ -95,9 +101,9 @@ impl Dialer {
         port: u16,
         info: &ConnectionInfo,
         progress: &Progress,
-    ) -> io::Result<TcpStream> {
+    ) -> io::Result<Socket> {
         progress.begin(Step::Lookup);
-        let addresses = self.look_up(host, port).await?;
+        let addresses = self.resolve(host, port).await?;
         if addresses.is_empty() {
             return Err(io::Error::other("the host name has no address"));
         }
@@ -105,10 +111,11 @@ impl Dialer {
         let connect = |address| Box::pin(TcpStream::connect(address));
         let (stream, _slower) = select_ok(addresses.into_iter().map(connect)).await?;
         apply(info.tcp_settings(), &stream)?;
-        Ok(stream)
+        let reset = Reset::default();
+        Ok(Socket { stream, reset })
     }
 
-    async fn look_up(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    async fn resolve(&self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, port)]);
         }
@@ -134,6 +141,7 @@ impl Dialer {
             connection: connecting.await??,
             // Such a connection owns its task.
             driver: JoinSet::new(),
+            reset: Reset::default(),
         })
     }
 }
@@ -159,6 +167,7 @@ impl redis::io::AsyncDNSResolver for OnThisThread {
 
 async fn log_in(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    reset: Reset,
     info: &ConnectionInfo,
     config: AsyncConnectionConfig,
     progress: &Progress,
@@ -168,7 +177,11 @@ async fn log_in(
         MultiplexedConnection::new_with_config(info.redis_settings(), stream, config).await?;
     let mut driver = JoinSet::new();
     driver.spawn(driving);
-    Ok(Link { connection, driver })
+    Ok(Link {
+        connection,
+        driver,
+        reset,
+    })
 }
 
 /// Adds `TCP_NODELAY`, and keep-alive probes unless `settings` has its own. The probes keep idle

@@ -6,7 +6,7 @@ use redis::{
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::dial::{Dialer, Link};
-use super::script;
+use super::errors;
 use crate::error::Cause;
 use crate::node::connection::{Progress, Step};
 
@@ -47,7 +47,7 @@ impl Login<'_> {
             return Err(first);
         }
         // RESP2 does not help if the answer was no RESP at all.
-        if first.kind() == ErrorKind::Parse || script::cause(&first) == Cause::NotReady {
+        if first.kind() == ErrorKind::Parse || errors::cause(&first) == Cause::NotReady {
             return Err(first);
         }
         match self.speak_resp2().await {
@@ -56,7 +56,7 @@ impl Login<'_> {
             // failed. If the first one is about `HELLO` itself, it may repeat the password.
             Err(second)
                 if second.kind() == ErrorKind::AuthenticationFailed
-                    && script::cause(&first) == Cause::Auth =>
+                    && errors::cause(&first) == Cause::Auth =>
             {
                 Err(first)
             }

@@ -16,6 +16,49 @@
 -- A node at `maxmemory` refuses SET, unless the script has already written. It never refuses DEL or
 -- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.
 
+-- Returns true if `proposal` is sure to be above a counter that held `stored`, so that it is the
+-- next token. Numbers with equally many digits compare like text, which is faster than arithmetic.
+local function is_next_token(proposal, stored)
+  return not stored or #stored == #proposal and stored < proposal
+end
+
+-- Publishes the release of a key. Returns the number of subscribers. A user without permission for
+-- the channel may still release.
+local function publish(key, value)
+  local listeners = redis.pcall('PUBLISH', 'redlock:released:' .. key, value)
+  return type(listeners) == 'number' and listeners or 0
+end
+
+-- A call with one request for one key -------------------------------------------------------------
+
+-- Creating the functions below costs a node more than a free lock does. So the usual acquire and
+-- release end here, with the replies of `acquire` and `release`. Every other case leaves the keys
+-- as they were, and takes the general path.
+if #ARGV == 3 then
+  local ttl, remember = ARGV[1]:match('^acquire 1 (%d+) 1 (%d+)')
+  local set = ttl and redis.pcall('SET', KEYS[1], ARGV[2], 'NX', 'PX', ttl)
+  if set and set.ok then
+    local stored = redis.pcall('SET', KEYS[2], ARGV[3], 'PX', remember, 'GET')
+    if is_next_token(ARGV[3], stored) then
+      return { -2 }
+    elseif type(stored) == 'string' then
+      redis.pcall('SET', KEYS[2], stored, 'PX', remember)
+    end
+    redis.pcall('DEL', KEYS[1])
+  elseif set == false then
+    local value = redis.pcall('GET', KEYS[1])
+    if type(value) == 'string' then
+      return { { value, redis.call('PTTL', KEYS[1]) } }
+    end
+  end
+elseif #ARGV == 2 and ARGV[1]:find('^release 1 .*1$') then
+  if redis.pcall('GET', KEYS[1]) == ARGV[2] and redis.pcall('DEL', KEYS[1]) == 1 then
+    return { publish(KEYS[1], ARGV[2]) + 1 }
+  end
+end
+
+-- Helpers -----------------------------------------------------------------------------------------
+
 -- Runs a command. If the node refuses it, fails with a text that names the command and the key.
 local function call(command, key, ...)
   local answer = redis.pcall(command, key, ...)
@@ -45,13 +88,6 @@ local function token_in(counter, stored, span)
   return number + span
 end
 
--- Publishes the release of a key. Returns the number of subscribers. A user without permission for
--- the channel may still release.
-local function publish(key, value)
-  local listeners = redis.pcall('PUBLISH', 'redlock:released:' .. key, value)
-  return type(listeners) == 'number' and listeners or 0
-end
-
 -- Exclusive leases --------------------------------------------------------------------------------
 
 -- Raises the counters to one number: at least `top`, and at least `span` above each of them.
@@ -60,8 +96,7 @@ local function reserve(first, last, terms, top)
   for i = first + terms.count, last + terms.count do
     -- One command is enough if the proposal is above the counter, which is the usual case.
     local stored = call('SET', KEYS[i], top, 'PX', terms.remember, 'GET')
-    -- Numbers with equally many digits compare like text, which is faster than arithmetic.
-    if stored and (terms.span ~= '1' or #stored ~= #top or stored >= top) then
+    if stored and (terms.span ~= '1' or not is_next_token(top, stored)) then
       local is_token, needed = pcall(token_in, KEYS[i], stored, tonumber(terms.span))
       if not is_token then
         call('SET', KEYS[i], stored, 'PX', terms.remember)
@@ -239,46 +274,54 @@ end
 --   1500
 local function reader_operations()
   local SHARED = 'redlock:shared'
+  -- Every operation rewrites the list while the node serves no other client, so it has a limit.
+  -- NOTE: `protocol/resource.rs` has the same two values.
+  local MOST_READERS, FULL = 256, 'redlock:shared:full'
 
   -- Reads a lock key. Returns the remaining time of the reader with `value` as `own` (0 if it is
-  -- not listed), and the readers beside it as `others`. Returns nil if the key holds anything but a
-  -- list of readers.
+  -- not listed), and those of the other readers as `rests`, beside their `values`. Returns nil if
+  -- the key holds anything but a list of readers.
   local function read(key, value)
-    local lock, text = { own = 0, others = {} }, holder(key)
+    local values, rests, text = {}, {}, holder(key)
+    local lock = { own = 0, values = values, rests = rests }
     if not text then
       return lock
     elseif text == true or text:sub(1, #SHARED + 1) ~= SHARED .. '\n' then
       return nil
     end
-    local left, length = call('PTTL', key), #SHARED
+    local left, length, count = call('PTTL', key), #SHARED, 0
     for reader, early in text:gmatch('\n([^\n]+)\n(%d+)') do
       length = length + #reader + #early + 2
-      local rest = left - tonumber(early)
+      local rest = left - early
       if rest > 0 and reader == value then
         lock.own = rest
       elseif rest > 0 then
-        lock.others[#lock.others + 1] = { value = reader, rest = rest }
+        count = count + 1
+        values[count], rests[count] = reader, rest
       end
     end
     return length == #text and lock or nil
   end
 
-  -- Writes a lock key: the readers `others`, and the one with `value` for the time `own`, unless
-  -- that is 0. Deletes the key and returns false if no reader is left.
-  local function write(key, others, value, own)
+  -- Writes a lock key: the other readers of `lock`, and the one with `value` for the time `own`,
+  -- unless that is 0. Deletes the key and returns false if no reader is left.
+  local function write(key, lock, value, own)
+    local values, rests = lock.values, lock.rests
     if own > 0 then
-      others[#others + 1] = { value = value, rest = own }
+      values[#values + 1], rests[#rests + 1] = value, own
     end
-    if #others == 0 then
+    if #values == 0 then
       call('DEL', key)
       return false
     end
-    local lines, longest = { SHARED }, 0
-    for _, reader in ipairs(others) do
-      longest = math.max(longest, reader.rest)
+    local lines, longest, format = { SHARED }, 0, string.format
+    for i = 1, #rests do
+      if rests[i] > longest then
+        longest = rests[i]
+      end
     end
-    for _, reader in ipairs(others) do
-      lines[#lines + 1] = reader.value .. '\n' .. (longest - reader.rest)
+    for i = 1, #rests do
+      lines[2 * i], lines[2 * i + 1] = values[i], format('%d', longest - rests[i])
     end
     call('SET', key, table.concat(lines, '\n'), 'PX', longest)
     return true
@@ -295,12 +338,13 @@ local function reader_operations()
     top = string.format('%.0f', top)
     for i = first, last do
       call('SET', KEYS[i + terms.count], top, 'PX', terms.remember)
-      write(KEYS[i], locks[i].others, value, math.max(locks[i].own, tonumber(terms.ttl)))
+      write(KEYS[i], locks[i], value, math.max(locks[i].own, tonumber(terms.ttl)))
     end
     return top
   end
 
-  -- Adds a reader, with a new token. New readers wait behind the mark of a waiting writer.
+  -- Adds a reader, with a new token. New readers wait behind the mark of a waiting writer, and
+  -- while the list is full.
   local function join(first, last, terms, value, proposal)
     local locks = {}
     for i = first, last do
@@ -310,6 +354,8 @@ local function reader_operations()
       if not locks[i] then
         local obstacle = is_marked and mark or KEYS[i]
         return { call('GET', obstacle), call('PTTL', obstacle) }
+      elseif #locks[i].values >= MOST_READERS then
+        return { FULL, call('PTTL', KEYS[i]) }
       end
     end
     local top = enter(first, last, terms, locks, value, proposal)
@@ -350,7 +396,7 @@ local function reader_operations()
         -- The first write, which a full node accepts.
         call('PEXPIRE', KEYS[i + terms.count], terms.remember)
         local own = math.min(lock.own, tonumber(terms.ttl))
-        local is_held = write(KEYS[i], lock.others, value, own)
+        local is_held = write(KEYS[i], lock, value, own)
         if not is_held and terms.notify then
           listeners = math.max(listeners, publish(KEYS[i], SHARED))
         end

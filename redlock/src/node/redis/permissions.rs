@@ -6,6 +6,7 @@
 use futures_util::future::join_all;
 use redis::{Cmd, Value};
 
+use super::errors::{self, Missing};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError};
 
@@ -32,18 +33,20 @@ pub(super) fn check(
     });
     async move {
         let answers = join_all(calls).await;
-        let refused_with = |words: &str| -> Vec<_> {
-            let says = |answer: &Result<Value, CallError>| matches!(answer, Err(CallError::Refused(error)) if error.detail().contains(words));
-            let refused = COMMANDS.iter().zip(&answers).filter(|(_, it)| says(it));
+        let lacking = |what: Missing| -> Vec<_> {
+            let lacks = |answer: &Result<Value, CallError>| match answer {
+                Err(CallError::Refused(error)) => errors::missing(error) == Some(what),
+                _ => false,
+            };
+            let refused = COMMANDS.iter().zip(&answers).filter(|(_, it)| lacks(it));
             refused.map(|((name, _), _)| *name).collect()
         };
-        // A refusal of the key has other words.
-        let forbidden = refused_with("no permissions to run").join(" +");
+        let forbidden = lacking(Missing::Permission).join(" +");
         if !forbidden.is_empty() {
             let detail = format!("the user lacks the permission +{forbidden}");
             return Some(NodeError::unsent(Cause::Auth, detail));
         }
-        let unknown = refused_with("unknown command").join(", ");
+        let unknown = lacking(Missing::Command).join(", ");
         let detail = format!("the server lacks the command {unknown}");
         (!unknown.is_empty()).then(|| NodeError::unsent(Cause::Protocol, detail).into_lasting())
     }

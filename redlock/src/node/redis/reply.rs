@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use redis::Value;
 
-use super::script::operation_error;
+use super::errors::operation_error;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Pending;
 use crate::node::{Answered, KeyState, NodeInfo, Reply, Request, Role};

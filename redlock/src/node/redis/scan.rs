@@ -20,10 +20,11 @@ const STEP: usize = 500;
 pub(super) async fn held_keys(
     opening: impl Future<Output = Result<RedisSession, NodeError>> + Send + 'static,
     prefix: String,
-    patience: Duration,
+    step_limit: Duration,
 ) -> Result<Vec<String>, NodeError> {
     let (mut sender, receiver) = oneshot::channel();
-    let scanning = async move { scan(within(patience, opening).await?, &prefix, patience).await };
+    let scanning =
+        async move { scan(within(step_limit, opening).await?, &prefix, step_limit).await };
     background::spawn(Clock::System, async move {
         tokio::select! {
             found = scanning => drop(sender.send(found)),
@@ -37,7 +38,7 @@ pub(super) async fn held_keys(
 async fn scan(
     session: RedisSession,
     prefix: &str,
-    patience: Duration,
+    step_limit: Duration,
 ) -> Result<Vec<String>, NodeError> {
     if session.is_routed() {
         let detail = "a whole cluster cannot be scanned";
@@ -49,7 +50,7 @@ async fn scan(
         step.arg(cursor).arg("MATCH").arg(&pattern);
         step.arg("COUNT").arg(STEP);
         let asking = session.query(step);
-        let (next, counters): (u64, Vec<Vec<u8>>) = parse(within(patience, asking).await?)?;
+        let (next, counters): (u64, Vec<Vec<u8>>) = parse(within(step_limit, asking).await?)?;
         let keys: Vec<String> = counters
             .iter()
             .filter_map(|counter| str::from_utf8(counter).ok())
@@ -63,7 +64,7 @@ async fn scan(
             session.query(time_left)
         });
         let asking = try_join_all(asking.collect::<Vec<_>>());
-        for (key, left) in keys.into_iter().zip(within(patience, asking).await?) {
+        for (key, left) in keys.into_iter().zip(within(step_limit, asking).await?) {
             // Negative for a key that is gone, or that never expires and so is no lease.
             if parse::<i64>(left)? >= 0 {
                 held.push(key);
@@ -89,11 +90,13 @@ fn pattern(prefix: &str) -> String {
 }
 
 async fn within<T>(
-    patience: Duration,
+    step_limit: Duration,
     step: impl Future<Output = Result<T, NodeError>>,
 ) -> Result<T, NodeError> {
-    let silent = |_| NodeError::new(Cause::Timeout, format!("no answer within {patience:?}"));
-    tokio::time::timeout(patience, step).await.map_err(silent)?
+    let silent = |_| NodeError::new(Cause::Timeout, format!("no answer within {step_limit:?}"));
+    tokio::time::timeout(step_limit, step)
+        .await
+        .map_err(silent)?
 }
 
 fn parse<T: FromRedisValue>(answer: Value) -> Result<T, NodeError> {

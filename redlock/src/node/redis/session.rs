@@ -12,7 +12,8 @@ use tokio::task::coop::unconstrained;
 
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
-use super::{advice, call, permissions, reply, script};
+use super::socket::Reset;
+use super::{call, errors, permissions, reply, script};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::{Answered, NodeInfo, Request};
@@ -37,6 +38,7 @@ pub(super) struct RedisSession {
     missing_permission: Option<NodeError>,
     /// Closes the socket when the session is dropped.
     _driver: JoinSet<()>,
+    reset: Reset,
 }
 
 impl RedisSession {
@@ -55,11 +57,18 @@ impl RedisSession {
             progress,
         };
         let connected = login.connect(sender).await;
-        let (Link { connection, driver }, dialect) = connected.map_err(|error| {
+        let (
+            Link {
+                connection,
+                driver,
+                reset,
+            },
+            dialect,
+        ) = connected.map_err(|error| {
             // A server may repeat the login in its error.
             let secret = info.redis_settings().password();
-            let failure = script::node_error(&error, secret, false).into_unsent();
-            advice::explain(failure, &error, progress.current(), info.addr())
+            let failure = errors::node_error(&error, secret, false).into_unsent();
+            errors::explain_connecting(failure, &error, progress.current(), info.addr())
         })?;
         Ok(Self {
             send: sender_over(connection.clone(), false),
@@ -73,6 +82,7 @@ impl RedisSession {
             },
             missing_permission: None,
             _driver: driver,
+            reset,
         })
     }
 
@@ -90,6 +100,7 @@ impl RedisSession {
             limits,
             missing_permission: None,
             _driver: JoinSet::new(),
+            reset: Reset::default(),
         }
     }
 
@@ -132,7 +143,7 @@ where
                 .req_packed_command(&command)
                 .await
                 .and_then(Value::extract_error);
-            answer.map_err(|error| script::call_error(&error, routes))
+            answer.map_err(|error| errors::call_error(&error, routes))
         }))
     })
 }
@@ -206,7 +217,7 @@ impl Session for RedisSession {
             };
             changed
                 .map(|()| Value::Nil)
-                .map_err(|error| script::call_error(&error, false))
+                .map_err(|error| errors::call_error(&error, false))
         }))
     }
 
@@ -242,6 +253,10 @@ impl Session for RedisSession {
 
     fn limits(&self) -> CallLimits {
         self.limits
+    }
+
+    fn discard_undelivered(&mut self) {
+        self.reset.request();
     }
 }
 

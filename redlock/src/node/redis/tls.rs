@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
+use parking_lot::Mutex;
 use redis::{ClientTlsConfig, ConnectionAddr, RedisResult, TlsCertificates};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
@@ -13,6 +14,8 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_rustls::TlsConnector;
 
+use super::threads::Threads;
+use super::tls_files::TlsFiles;
 use super::url;
 use crate::background;
 use crate::error::ConfigError;
@@ -29,23 +32,60 @@ static SYSTEM_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
 /// The TLS settings of one node.
 #[derive(Default)]
 pub(super) struct Tls {
-    /// `None` trusts the system's authorities.
-    roots: Option<Arc<RootCertStore>>,
-    identity: Option<Arc<CertifiedKey>>,
+    /// The last ones that could be used.
+    credentials: Mutex<Credentials>,
+    files: TlsFiles,
     /// Whether an address of the node has had `#insecure`.
     is_unverified: AtomicBool,
 }
 
-impl Tls {
-    /// Reads and checks `certificates`.
-    pub(super) fn with(certificates: &TlsCertificates) -> Result<Self, ConfigError> {
-        let roots = certificates.root_cert.as_deref().map(roots).transpose()?;
-        let identity = certificates.client_tls.as_ref().map(identity).transpose()?;
+/// What a node trusts, and what it shows.
+#[derive(Clone, Default)]
+struct Credentials {
+    /// What the other fields were read from.
+    pem: Option<Arc<TlsCertificates>>,
+    /// `None` trusts the system's authorities.
+    roots: Option<Arc<RootCertStore>>,
+    identity: Option<Arc<CertifiedKey>>,
+}
+
+impl Credentials {
+    fn parse(pem: TlsCertificates) -> Result<Self, ConfigError> {
+        let roots = pem.root_cert.as_deref().map(roots).transpose()?;
+        let identity = pem.client_tls.as_ref().map(identity).transpose()?;
         Ok(Self {
+            pem: Some(Arc::new(pem)),
             roots: roots.map(Arc::new),
             identity: identity.map(Arc::new),
+        })
+    }
+}
+
+impl Tls {
+    /// Reads and checks `certificates`, which come from `files` if that names any.
+    pub(super) fn with(
+        certificates: &TlsCertificates,
+        files: TlsFiles,
+    ) -> Result<Self, ConfigError> {
+        Ok(Self {
+            credentials: Mutex::new(Credentials::parse(certificates.clone())?),
+            files,
             is_unverified: AtomicBool::new(false),
         })
+    }
+
+    /// Reads the files again, on one of `threads`. Keeps the last certificates if the files cannot
+    /// be used, as in the middle of their renewal.
+    pub(super) async fn reload(&self, threads: &Threads) {
+        let last = self.credentials.lock().pem.clone();
+        let Some(last) = last.filter(|_| !self.files.is_empty()) else {
+            return;
+        };
+        let files = self.files.clone();
+        let reading = threads.run(async move || Credentials::parse(files.read(&last)));
+        if let Ok(Ok(credentials)) = reading.await {
+            *self.credentials.lock() = credentials;
+        }
     }
 
     pub(super) fn is_unverified(&self) -> bool {
@@ -72,6 +112,7 @@ impl Tls {
         if tls_params.is_some() {
             return Ok(None);
         }
+        let credentials = self.credentials.lock().clone();
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_safe_default_protocol_versions()?;
         let builder = if *insecure {
@@ -80,13 +121,13 @@ impl Tls {
                 .dangerous()
                 .with_custom_certificate_verifier(verifier)
         } else {
-            let roots = self.roots.as_ref().unwrap_or_else(|| &SYSTEM_ROOTS);
+            let roots = credentials.roots.as_ref().unwrap_or_else(|| &SYSTEM_ROOTS);
             if roots.is_empty() {
                 return Ok(None);
             }
             builder.with_root_certificates(Arc::clone(roots))
         };
-        let config = match self.identity.clone() {
+        let config = match credentials.identity {
             Some(key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))),
             None => builder.with_no_client_auth(),
         };

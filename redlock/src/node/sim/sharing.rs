@@ -9,7 +9,7 @@ use crate::failpoint::planted;
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, granted, raised};
 use crate::protocol::limits::millis;
-use crate::protocol::resource::{Claim, SHARED};
+use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
 
 /// The request of a reader.
 struct Reading<'a> {
@@ -86,6 +86,11 @@ impl Server {
                         .iter()
                         .position(|(reader, _)| reader == claim.value());
                     let own = place.map_or(Duration::ZERO, |place| others.remove(place).1);
+                    if verb == Verb::Join && others.len() >= MOST_READERS {
+                        let value = FULL.into();
+                        let remaining = held.map(|(_, expires)| *expires - now);
+                        return Ok(Reply::Held { value, remaining });
+                    }
                     locks.push(Lock { key, others, own });
                 }
                 None if verb == Verb::Join => {

@@ -28,8 +28,8 @@ pub(super) struct SimTransport {
     server: Arc<Mutex<Server>>,
     network: Arc<Mutex<SimNetwork>>,
     rng: Arc<Rng>,
-    /// The present connection.
-    connection: Arc<Mutex<Weak<SimConnection>>>,
+    /// The present connection, and spare ones.
+    connections: Arc<Mutex<Vec<Weak<SimConnection>>>>,
 }
 
 /// A notice, or the end of the connection.
@@ -69,7 +69,7 @@ impl SimTransport {
             server: Arc::clone(server),
             network,
             rng: Arc::new(Rng::seeded(seed)),
-            connection: Arc::default(),
+            connections: Arc::default(),
         }
     }
 
@@ -90,8 +90,8 @@ impl SimTransport {
 
     /// Breaks the present connection. The client notices it at once.
     pub(super) fn reset(&self) {
-        let connection = self.connection.lock().upgrade();
-        if let Some(connection) = connection {
+        let connections = self.connections.lock().clone();
+        for connection in connections.iter().filter_map(Weak::upgrade) {
             connection.close_at(Instant::now());
         }
     }
@@ -140,7 +140,9 @@ impl SimTransport {
             .connections
             .retain(|connection| connection.strong_count() > 0);
         let weak: Weak<SimConnection> = Arc::downgrade(&connection);
-        *self.connection.lock() = weak.clone();
+        let mut own = self.connections.lock();
+        own.retain(|connection| connection.strong_count() > 0);
+        own.push(weak.clone());
         server.connections.push(weak);
         Ok(SimSession {
             connection,

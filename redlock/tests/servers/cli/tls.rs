@@ -4,6 +4,7 @@ use rcgen::{BasicConstraints, IsCa};
 use testkit::{RedisServer, Restart};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
+use crate::support::SECOND;
 use crate::support::cli::{assert_status, bare, ended, manager, stderr, stdout};
 use crate::support::tls::TlsServer;
 use crate::support::users::{Expected, against, both_do};
@@ -124,4 +125,59 @@ async fn the_certificates_of_the_system_are_read_once_however_long_a_node_is_dea
     std::fs::remove_file(&copy).unwrap();
     tls.server.restart(Restart::Empty).await.unwrap();
     assert_status(&ended(child).await, 0);
+}
+
+/// A standby waits for a held lock. Then the node restarts, after `change` has had the paths of the
+/// standby's copies of the certificate and the key.
+async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
+    let tls = TlsServer::with(IsCa::NoCa, "yes").await;
+    let [cert, key] = [&tls.cert, &tls.key].map(|path| {
+        let copy = format!("{path}.copy");
+        std::fs::copy(path, &copy).unwrap();
+        copy
+    });
+    let held = ["SET", "job", "leader", "PX", "600000"];
+    tls.server.command(&held).await.unwrap();
+    let mut run = bare(&["run", "job", "--wait", "forever", "--node-timeout", "5s"]);
+    run.args([
+        "--cacert", &cert, "--cert", &cert, "--key", &key, "--", "true",
+    ])
+    .env("REDLOCK_NODES", &tls.url)
+    .env("REDLOCK_RESTART_GUARD", "off");
+    let mut child = run.spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
+    let mut until_it_says = async |words: &str| {
+        let said = async { while !lines.next_line().await.unwrap().unwrap().contains(words) {} };
+        let said = tokio::time::timeout(20 * SECOND, said).await;
+        said.unwrap_or_else(|_| panic!("no line has `{words}`"));
+    };
+    until_it_says("held by leader").await;
+    tls.server.kill().await.unwrap();
+    until_it_says("waiting for lock nodes").await;
+    change(&tls, [&cert, &key]);
+    tls.server.restart(Restart::Empty).await.unwrap();
+    assert_status(&ended(child).await, 0);
+}
+
+#[tokio::test]
+async fn a_standby_says_when_the_nodes_fail_and_connects_with_renewed_files() {
+    let renewed = TlsServer::start().await;
+    standby_takes_over_after(|tls, [cert, key]| {
+        for path in [cert, &tls.cert] {
+            std::fs::copy(&renewed.cert, path).unwrap();
+        }
+        for path in [key, &tls.key] {
+            std::fs::copy(&renewed.key, path).unwrap();
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn files_that_are_gone_or_half_written_leave_the_last_certificates_in_use() {
+    standby_takes_over_after(|_, [cert, key]| {
+        std::fs::remove_file(cert).unwrap();
+        std::fs::write(key, "-----BEGIN").unwrap();
+    })
+    .await;
 }

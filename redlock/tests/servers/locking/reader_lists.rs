@@ -1,8 +1,9 @@
-//! The value of a shared lock: its format, and values that only resemble it.
+//! The value of a shared lock: its format, its length, and values that only resemble it.
 
+use futures_util::future::try_join_all;
 use testkit::RedisServer;
 
-use crate::support::{command, connected, over};
+use crate::support::{SECOND, command, commands_run, connected, over};
 
 #[tokio::test]
 async fn a_writer_keeps_readers_out_whatever_its_owner_is_called() {
@@ -57,4 +58,51 @@ async fn the_list_of_readers_keeps_its_format() {
     assert!((500_000..=590_000).contains(&early.parse::<u32>().unwrap()));
     reader.release().await.unwrap();
     assert_eq!(stored().await.text(), Some(list));
+}
+
+#[tokio::test]
+async fn a_thousand_lasting_readers_are_one_entry_and_one_renewal() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let requests = (0..1_000).map(|_| redlock.try_lock_shared("x"));
+    let readers = try_join_all(requests).await.unwrap();
+    let list = command(&servers[0], &["GET", "x"]).await;
+    assert_eq!(list.text().unwrap().lines().count(), 3);
+
+    let before = commands_run(&servers[0], "set").await;
+    let validity = || readers[999].validity();
+    let mut last = validity();
+    while validity() <= last {
+        last = validity();
+        tokio::time::sleep(SECOND / 50).await;
+    }
+    let writes = commands_run(&servers[0], "set").await - before;
+    assert!(writes < 50, "{writes} writes for a renewal of all readers");
+    assert!(readers.iter().all(|reader| reader.is_valid()));
+}
+
+/// Clients of earlier versions know no limit, so a list may be longer.
+#[tokio::test]
+async fn a_full_list_admits_no_further_process_and_keeps_those_that_it_has() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let (listed, new) = (connected(&servers).await, connected(&servers).await);
+    let reader = listed.lock_shared("x").await.unwrap();
+    let own = command(&servers[0], &["GET", "x"]).await;
+    let list_others = async |count: usize| {
+        let others: String = (0..count).map(|it| format!("\nold:{it}\n0")).collect();
+        let list = own.text().unwrap().to_owned() + &others;
+        command(&servers[0], &["SET", "x", &list, "PX", "60000"]).await;
+    };
+    for others in [255, 300] {
+        list_others(others).await;
+        let error = new.try_lock_shared("x").await.unwrap_err();
+        assert!(error.is_contended(), "{error}");
+        assert!(error.to_string().contains("256 reading"), "{error}");
+        reader.extend(10 * SECOND).await.unwrap();
+        drop(listed.try_lock_shared("x").await.unwrap());
+        let list = command(&servers[0], &["GET", "x"]).await;
+        assert_eq!(list.text().unwrap().lines().count(), 3 + 2 * others);
+    }
+    list_others(254).await;
+    drop(new.try_lock_shared("x").await.unwrap());
 }

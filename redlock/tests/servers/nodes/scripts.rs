@@ -151,3 +151,81 @@ async fn operations_that_travel_together_keep_their_own_terms() {
         );
     }
 }
+
+/// What a key holds before a request: the command that makes it so, without the key.
+type Content = &'static [&'static str];
+
+/// Runs one request of the script on fresh keys. Returns its reply, and what the keys hold then.
+async fn outcome_of(
+    server: &RedisServer,
+    contents: [Content; 2],
+    request: &[&str],
+    is_alone: bool,
+) -> String {
+    const KEYS: [&str; 2] = ["lock", "counter"];
+    command(server, &["FLUSHALL"]).await;
+    for (key, content) in KEYS.into_iter().zip(contents) {
+        if let [verb, rest @ ..] = content {
+            command(server, &[&[*verb, key], rest].concat()).await;
+        }
+    }
+    let mut keys = KEYS[..request.len() - 1].to_vec();
+    let mut words = request.to_vec();
+    if !is_alone {
+        keys.push("other");
+        words.push("inspect 1 0 0 0 0");
+    }
+    let count = keys.len().to_string();
+    let call = [
+        &["EVAL", redlock::node::script(), &count],
+        &keys[..],
+        &words,
+    ]
+    .concat();
+    let testkit::Reply::List(replies) = command(server, &call).await else {
+        panic!("the script returns a list");
+    };
+    let mut outcome = format!("{:?}", replies[0]);
+    for key in KEYS {
+        let value = server.command(&["GET", key]).await.unwrap();
+        let expires = command(server, &["TTL", key]).await != testkit::Reply::Int(-1);
+        outcome += &format!(", {key}: {value:?} {expires}");
+    }
+    outcome
+}
+
+#[tokio::test]
+async fn a_request_that_travels_alone_does_the_same_as_beside_another() {
+    let server = RedisServer::start().await.unwrap();
+    let locks: [Content; 4] = [
+        &[],
+        &["SET", "own"],
+        &["SET", "theirs"],
+        &["HSET", "a", "b"],
+    ];
+    let counters: [Content; 8] = [
+        &[],
+        &["SET", "499"],
+        &["SET", "500"],
+        &["SET", "7"],
+        &["SET", "1000"],
+        &["SET", "text"],
+        &["SET", "9007199254740991"],
+        &["HSET", "a", "b"],
+    ];
+    let requests: [&[&str]; 4] = [
+        &["acquire 1 60000 1 60000 0", "own", "500"],
+        &["acquire 1 60000 256 60000 0", "own", "500"],
+        &["release 1 0 0 60000 1", "own"],
+        &["release 1 0 0 60001 0", "own"],
+    ];
+    for request in requests {
+        for contents in locks.iter().flat_map(|lock| counters.map(|it| [*lock, it])) {
+            assert_eq!(
+                outcome_of(&server, contents, request, true).await,
+                outcome_of(&server, contents, request, false).await,
+                "{request:?} on {contents:?}"
+            );
+        }
+    }
+}

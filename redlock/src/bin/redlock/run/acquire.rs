@@ -1,6 +1,6 @@
 //! Acquires the lock of `redlock run`, as its options say.
 
-use std::future::pending;
+use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -11,8 +11,17 @@ use crate::options::{IfHeld, Run, Wait};
 use crate::output::{Failure, Output};
 use crate::run::target::Target;
 
-/// A longer wait for the lock is explained.
+/// A longer wait for the lock is explained. Its cause is checked this often.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(1);
+
+/// The cause of a wait.
+#[derive(PartialEq)]
+enum Obstacle {
+    /// Any holder. A busy lock would fill the log if each one were named.
+    Holder,
+    /// The kinds of failure that leave no quorum.
+    Nodes(Vec<Discriminant<Cause>>),
+}
 
 /// Acquires the lock, and explains a long wait. `None` if another client holds it and the command is to be skipped.
 pub(crate) async fn acquire(
@@ -33,26 +42,43 @@ pub(crate) async fn acquire(
         };
         Ok(Some(with_limits(request, options).await?))
     };
-    let explaining = async {
+    let guard = tokio::select! {
+        biased;
+        acquired = acquiring => acquired?,
+        failure = explain(redlock, target, options, output) => return Err(failure),
+    };
+    if let Some(guard) = &guard {
+        // The job gets SIGTERM long before the end of the lease, so little of it may be used up.
+        guard.renew_fast();
+    }
+    Ok(guard)
+}
+
+/// Says why the wait lasts, and again whenever that changes. Returns only if the lock cannot
+/// become free.
+async fn explain(redlock: &Redlock, target: &Target<'_>, options: &Run, output: Output) -> Failure {
+    let mut explained = None;
+    loop {
         sleep(EXPLAIN_AFTER).await;
-        if let Some(reason) = too_few_nodes(redlock) {
-            output.warn(&reason);
-            return pending().await;
-        }
-        match holders(redlock, target).await {
-            Err(failure) => return failure,
-            Ok(Some(holders)) if options.if_held == IfHeld::Wait => {
+        let failures = redlock.node_failures();
+        if !failures.is_empty() && !redlock.votes().has_quorum() {
+            let causes = failures.iter().map(|it| discriminant(&it.cause));
+            let obstacle = Some(Obstacle::Nodes(causes.collect()));
+            if explained != obstacle {
+                output.warn(&too_few_nodes(&failures));
+                explained = obstacle;
+            }
+        } else if explained != Some(Obstacle::Holder) {
+            let holders = match holders(redlock, target).await {
+                Err(failure) => return failure,
+                Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
+            };
+            if let Some(holders) = holders {
                 let label = target.label();
                 output.warn(&format!("waiting for `{label}`, held by {holders}"));
+                explained = Some(Obstacle::Holder);
             }
-            Ok(_) => {}
         }
-        pending().await
-    };
-    tokio::select! {
-        biased;
-        acquired = acquiring => acquired,
-        failure = explaining => Err(failure),
     }
 }
 
@@ -133,12 +159,8 @@ async fn acquire_unless_held(
     }
 }
 
-/// Explains the wait, if the nodes that vote are no quorum.
-fn too_few_nodes(redlock: &Redlock) -> Option<String> {
-    if redlock.votes().has_quorum() {
-        return None;
-    }
-    let failures = redlock.node_failures();
+/// Explains a wait in which the nodes that vote are no quorum.
+fn too_few_nodes(failures: &[NodeFailure]) -> String {
     let is_fresh = |failure: &NodeFailure| matches!(failure.cause, Cause::Quarantined { .. });
     let hint = if failures.iter().any(is_fresh) {
         " (in tests, `--restart-guard off` skips this wait)"
@@ -146,8 +168,5 @@ fn too_few_nodes(redlock: &Redlock) -> Option<String> {
         ""
     };
     let failures: Vec<_> = failures.iter().map(ToString::to_string).collect();
-    Some(format!(
-        "waiting for lock nodes: {}{hint}",
-        failures.join("; ")
-    ))
+    format!("waiting for lock nodes: {}{hint}", failures.join("; "))
 }

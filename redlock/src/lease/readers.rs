@@ -1,0 +1,139 @@
+//! The readers of one process that share a claim. The nodes list them as one reader, and one
+//! renewal serves them all.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::{Grant, Inner, Lease};
+use crate::clock::Moment;
+use crate::error::ExtendError;
+use crate::protocol::fencing::TokenRange;
+use crate::protocol::limits::LockOptions;
+
+/// The guards of a shared claim.
+pub(crate) struct Readers {
+    // NOTE: this must not be locked while the state of a lease is.
+    state: Mutex<State>,
+}
+
+struct State {
+    /// A guard counts before its lease exists, so that the claim is not released meanwhile.
+    guards: usize,
+    /// The leases of the guards, by id.
+    leases: BTreeMap<u64, Weak<Inner>>,
+    /// Open for a moment after the nodes have admitted a reader.
+    range: TokenRange,
+}
+
+impl Readers {
+    /// Returns the one reader of a claim that was just won.
+    pub(super) fn new(range: TokenRange) -> Self {
+        let state = State {
+            guards: 1,
+            leases: BTreeMap::new(),
+            range,
+        };
+        Self {
+            state: Mutex::new(state),
+        }
+    }
+
+    pub(super) fn range(&self) -> TokenRange {
+        self.state.lock().range
+    }
+
+    pub(super) fn join(&self) -> bool {
+        let mut state = self.state.lock();
+        if state.guards == 0 {
+            return false;
+        }
+        state.guards += 1;
+        true
+    }
+
+    pub(super) fn register(&self, lease: &Lease) {
+        let inner = Arc::downgrade(&lease.inner);
+        self.state.lock().leases.insert(lease.inner.id, inner);
+    }
+
+    pub(super) fn leave(&self, lease: &Lease) -> bool {
+        let mut state = self.state.lock();
+        state.leases.remove(&lease.inner.id);
+        state.guards -= 1;
+        state.guards == 0
+    }
+
+    /// Returns the remaining validity of the newest lease that has some.
+    fn validity(&self, now: Moment) -> Option<Duration> {
+        self.state
+            .lock()
+            .leases()
+            .rev()
+            .find_map(|lease| lease.remaining(now))
+    }
+}
+
+impl State {
+    fn leases(&self) -> impl DoubleEndedIterator<Item = Lease> {
+        let leases = self.leases.values().filter_map(Weak::upgrade);
+        leases.map(|inner| Lease { inner })
+    }
+}
+
+impl Lease {
+    /// Returns the leases of the other readers under this claim.
+    pub(super) fn other_readers(&self) -> Vec<Self> {
+        let Some(readers) = self.inner.grant.holders.readers() else {
+            return Vec::new();
+        };
+        let state = readers.state.lock();
+        let others = state.leases().filter(|it| it.inner.id != self.inner.id);
+        others.collect()
+    }
+
+    /// Returns a lease under this claim for a reader that comes late. It must be
+    /// [confirmed](Self::confirm) before it is used. `None` if the reader needs a claim of its own.
+    ///
+    /// The reader gets the token of the claim. That is above the token of every earlier writer,
+    /// because no writer has had the lock while one of the leases was valid.
+    pub(crate) fn late_reader(&self, options: LockOptions, was_contended: bool) -> Option<Self> {
+        let Inner { grant, nodes, .. } = &*self.inner;
+        let is_plain = self.inner.at_least.is_zero() && !self.inner.has_own_owner;
+        if !is_plain || grant.token.get() <= options.floor {
+            return None;
+        }
+        let now = nodes.clock.now();
+        let left = grant.holders.readers()?.validity(now)?;
+        let most = nodes.limits.validity(options.ttl, Duration::ZERO)?;
+        let late = Grant {
+            start: now,
+            deadline: now.after(left.min(most)),
+            was_contended,
+            ..grant.clone()
+        };
+        self.under_same_claim(late, options)
+    }
+
+    /// Extends the lease of a late reader to its ttl, which shows that a quorum still lists the
+    /// claim. The round may take `extra` longer while connections come up.
+    pub(crate) async fn confirm(&self, extra: Duration) -> Result<(), ExtendError> {
+        let ttl = self.inner.state.lock().ttl;
+        let limit = self.inner.nodes.limits.round(ttl);
+        let extension = self.extend_by(ttl, limit, extra).await?;
+        // Short readers that overlap keep a claim without any renewal.
+        self.heal_in_background(extension.round);
+        Ok(())
+    }
+
+    /// Notes that no writer waits. For a moment, further readers then join without asking the nodes.
+    pub(crate) fn admit_readers(&self) {
+        let Inner { grant, nodes, .. } = &*self.inner;
+        if let Some(readers) = grant.holders.readers() {
+            let range = TokenRange::new(grant.range.top, nodes.clock.now(), grant.was_contended);
+            readers.state.lock().range = range;
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The attempt of a reader. It joins the claim that other readers of its process hold, so that the
+//! lock key lists the process once, however many readers it has.
+
+use std::time::Duration;
+
+use super::{Acquisition, Failure, Plan};
+use crate::error::{Cause, ExtendError, LockError, NodeFailure};
+use crate::lock::guard::Guard;
+use crate::node::{KeyState, Reply, Request};
+use crate::protocol::limits::{Access, LockOptions};
+use crate::protocol::quorum::Outcome;
+use crate::protocol::resource::marks;
+use crate::queue::Refusal;
+use crate::round::{Round, Until};
+
+/// How much longer than a round a reader waits for the first one, which may have to connect.
+const FIRST_READER: Duration = Duration::from_secs(1);
+
+/// Whether a request is that of a reader which needs no value of its own on the nodes.
+pub(super) fn can_share_claim(options: LockOptions) -> bool {
+    options.access == Access::Shared && options.at_least.is_zero() && !options.has_own_owner
+}
+
+impl Acquisition<'_> {
+    /// Joins the readers of this process. Asks for a new claim if that is not possible.
+    pub(super) async fn attempt_as_reader(&self, plan: Plan) -> Result<Guard, Failure> {
+        if let Some(guard) = self.join_readers(plan).await? {
+            return Ok(guard);
+        }
+        let shared = self.shared;
+        let ttl = self.options.ttl;
+        let limit = shared.nodes.limits.round(ttl) + plan.extra(ttl).min(FIRST_READER);
+        let first = shared.first_readers.enter(self.keys, limit).await;
+        if first.is_none()
+            && let Some(guard) = self.join_readers(plan).await?
+        {
+            return Ok(guard);
+        }
+        let guard = self.attempt_new_claim(plan).await?;
+        // Before `first` is dropped, so that the readers behind it find the claim.
+        shared.queue.hold(&guard);
+        Ok(guard)
+    }
+
+    /// Returns a guard under the claim of this process, if a quorum still lists that claim and no
+    /// writer waits. Fails only if the nodes are too slow, because a new claim would not help then.
+    async fn join_readers(&self, plan: Plan) -> Result<Option<Guard>, Failure> {
+        let holder = self.shared.queue.holder(self.keys);
+        let Some(lease) = holder.and_then(|it| it.late_reader(self.options, plan.is_contended))
+        else {
+            return Ok(None);
+        };
+        let guard = Guard::new(self.shared, lease);
+        let inspect = Request::Inspect {
+            keys: marks(self.keys),
+        };
+        // Sent first, so every node that confirms the claim has answered this too.
+        let marks = self.shared.nodes.ask(|_| Some(inspect.clone()));
+        let is_timeout = |node: &NodeFailure| node.cause == Cause::Timeout;
+        match guard.confirm(plan.extra(self.options.ttl)).await {
+            Ok(()) if self.finds_no_mark(&marks).await => {
+                guard.admit_readers();
+                guard.taken();
+                Ok(Some(guard))
+            }
+            Err(ExtendError::Unavailable { nodes })
+                if !nodes.is_empty() && nodes.iter().all(is_timeout) =>
+            {
+                Err(self.too_slow(nodes))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether a quorum has answered the inspection of the marks, and no answer shows one.
+    async fn finds_no_mark(&self, round: &Round) -> bool {
+        let nodes = &self.shared.nodes;
+        let limit = nodes.limits.round(self.options.ttl);
+        let verdict = nodes
+            .wait(round, Until::Decided, limit, Duration::ZERO)
+            .await;
+        let is_unmarked = |reply: &Reply| match reply {
+            Reply::Keys(states) => states.iter().all(|state| *state == KeyState::Free),
+            _ => false,
+        };
+        let mut replies = verdict.answers.iter().flatten().flatten();
+        verdict.tally.outcome() == Outcome::Won && replies.all(is_unmarked)
+    }
+
+    fn too_slow(&self, nodes: Vec<NodeFailure>) -> Failure {
+        Failure {
+            error: LockError::Unavailable {
+                resource: self.name.to_owned(),
+                nodes,
+                is_lasting: false,
+            },
+            refusal: Refusal::default(),
+            is_hopeless: false,
+            by_readers: false,
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! The error of a request, from those of its attempts.
+
+use crate::clock::Moment;
+use crate::error::{Cause, LockError};
+use crate::shared::Shared;
+
+/// Returns the error of a request that has waited since `start`.
+pub(super) fn timed_out(shared: &Shared, label: &str, start: Moment, last: LockError) -> LockError {
+    LockError::TimedOut {
+        resource: label.to_owned(),
+        waited: shared.nodes.clock.now().since(start),
+        last: Box::new(last),
+    }
+}
+
+/// Whether the key of the name is no lease, so that the name will not become free.
+pub(super) fn holds_data(error: &LockError) -> bool {
+    match error {
+        LockError::Unavailable { nodes, .. } => {
+            nodes.iter().any(|node| node.cause == Cause::WrongType)
+        }
+        LockError::Contended { never_expires, .. } => *never_expires,
+        _ => false,
+    }
+}
+
+/// Chooses among the errors of all names: a failure of the nodes, else a name that no client has
+/// won, else the lease that ends first. Names that hold data come last.
+pub(super) fn most_telling(errors: Vec<LockError>) -> LockError {
+    let rank = |error: &LockError| {
+        let lease = match error {
+            LockError::Contended {
+                holder,
+                retry_after,
+                ..
+            } => Some((holder.is_some(), *retry_after)),
+            _ => None,
+        };
+        (holds_data(error), lease)
+    };
+    let first = errors.into_iter().min_by_key(rank);
+    first.expect("a request has at least one name")
+}

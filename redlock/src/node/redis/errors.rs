@@ -1,0 +1,322 @@
+//! Tells the errors of servers, proxies and TLS apart, and adds what to change. Many differ only in
+//! their text, and no other file reads it.
+
+use redis::{ConnectionAddr, ErrorKind, RedisError};
+
+use super::url::without_secret;
+use crate::error::{Cause, NodeError};
+use crate::node::connection::{CallError, Step};
+
+/// Classifies the error of a whole call. After `MOVED`, a connection that `routes` finds the right server next time.
+pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
+    let failure = node_error(error, None, routes);
+    match error.code() {
+        Some("NOSCRIPT") => CallError::UnknownScript,
+        _ if error.is_io_error() || is_cut_off(error) || error.is_unrecoverable_error() => {
+            CallError::Broken(failure)
+        }
+        _ => CallError::Refused(failure),
+    }
+}
+
+/// Whether the connection was closed in the middle of an answer. The next connection may work.
+fn is_cut_off(error: &RedisError) -> bool {
+    error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
+}
+
+/// Converts `error`, and removes `secret` from its text.
+pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool) -> NodeError {
+    if is_cut_off(error) {
+        return NodeError::new(Cause::Refused, "an answer was cut off");
+    }
+    let mut text = without_secret(&error.to_string(), secret);
+    let advice = match error.code() {
+        Some("CROSSSLOT") => {
+            "; on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`"
+        }
+        Some("MOVED") if !routes => {
+            "; the server has only a part of a cluster: see `RedisNode::from_cluster_factory`"
+        }
+        _ => "",
+    };
+    text.push_str(advice);
+    let failure = with_words(cause(error), text);
+    // Nothing was carried out, and a retry changes nothing.
+    let is_lasting = !advice.is_empty() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
+    if is_lasting {
+        failure.into_lasting()
+    } else {
+        failure
+    }
+}
+
+/// Refusals without a code of their own that end by themselves: too many clients, and a proxy without its server.
+const NOT_NOW: [&str; 3] = [
+    "max number of clients",
+    "no upstream host",
+    "upstream failure",
+];
+
+/// How twemproxy says that it cannot reach its server, after the code `ERR`.
+const NO_SERVER: [&str; 4] = [
+    "connection refused",
+    "connection reset",
+    "connection timed out",
+    "broken pipe",
+];
+
+/// Refusals that stay: the server or a proxy lacks a command, or the database that the URL names.
+const NEVER: [&str; 4] = [
+    "unknown command",
+    "unsupported command",
+    "db index is out of range",
+    "select is not allowed",
+];
+
+/// Whether a refusal contains one of `texts`. The client library takes the first word for a code.
+fn says(error: &RedisError, texts: &[&str]) -> bool {
+    let words = format!(
+        "{} {}",
+        error.code().unwrap_or_default(),
+        error.detail().unwrap_or_default()
+    )
+    .to_lowercase();
+    texts.iter().any(|text| words.contains(text))
+}
+
+pub(super) fn cause(error: &RedisError) -> Cause {
+    match error.code().and_then(cause_of_code) {
+        Some(cause) => cause,
+        None if says(error, &NOT_NOW) => Cause::NotReady,
+        None if error.code() == Some("ERR") && says(error, &NO_SERVER) => Cause::NotReady,
+        None if error.kind() == ErrorKind::AuthenticationFailed => Cause::Auth,
+        None if error.is_timeout() => Cause::Timeout,
+        None if error.is_io_error() || error.is_connection_refusal() => Cause::Refused,
+        None => Cause::Protocol,
+    }
+}
+
+/// Words with which servers refuse a command of the script that the user may not run.
+const NOT_PERMITTED: [&str; 2] = ["The user executing the script", "ACL failure in script"];
+
+/// Classifies the error of one operation in a call.
+pub(super) fn operation_error(text: &str) -> NodeError {
+    // Redis 6.2 writes `@user_script: 10: -OOM …`, with the line break of the protocol.
+    let text = text
+        .strip_prefix("@user_script: ")
+        .and_then(|rest| rest.split_once(": "))
+        .map_or(text, |(_line, rest)| rest.trim_start_matches('-'))
+        .replace("\r\n", "");
+    let words = text.trim_start_matches("ERR ");
+    if NOT_PERMITTED.iter().any(|start| words.starts_with(start)) {
+        return with_words(Cause::Auth, text);
+    }
+    let is_unknown = words.starts_with("Unknown ") || words.starts_with("unknown command");
+    let cause = text.split(' ').next().and_then(cause_of_code);
+    let error = NodeError::new(cause.unwrap_or(Cause::Protocol), text);
+    if is_unknown {
+        error.into_lasting()
+    } else {
+        error
+    }
+}
+
+/// Returns the kind of failure for the error code of a server.
+fn cause_of_code(code: &str) -> Option<Cause> {
+    match code {
+        // DENIED: protected mode, which answers local clients only.
+        "DENIED" | "NOAUTH" | "NOPERM" | "WRONGPASS" => Some(Cause::Auth),
+        "READONLY" => Some(Cause::Replica),
+        "WRONGTYPE" => Some(Cause::WrongType),
+        "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS" | "OOM"
+        | "TRYAGAIN" => Some(Cause::NotReady),
+        _ => None,
+    }
+}
+
+/// Why a server refuses a command, whatever its arguments are.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Missing {
+    Permission,
+    Command,
+}
+
+/// Returns what is missing, if `error` refuses a command as such. A refusal of a key has other words.
+pub(super) fn missing(error: &NodeError) -> Option<Missing> {
+    if error.detail().contains("no permissions to run") {
+        return Some(Missing::Permission);
+    }
+    let is_unknown = error.detail().contains("unknown command");
+    is_unknown.then_some(Missing::Command)
+}
+
+/// Returns a failure with the words of a server.
+fn with_words(cause: Cause, text: String) -> NodeError {
+    if text.contains("permissions to access") {
+        NodeError::new(cause, text).about_keys()
+    } else {
+        NodeError::new(cause, text)
+    }
+}
+
+const MAKE_CERTIFICATE: &str = "a server needs a certificate with its name that is no authority: \
+    `openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=HOST \
+    -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST` (or IP:ADDRESS); \
+    `#insecure` at the end of the URL skips the check";
+const TRUST: &str = "give the certificate of its authority in SSL_CERT_FILE, or with --cacert \
+    (`RedisNode::open_with_tls`); `#insecure` at the end of the URL skips the check";
+const IDENTIFY: &str = "the server wants a client certificate that it trusts: give --cert and \
+    --key (`RedisNode::open_with_tls`)";
+const WITHOUT_TLS: &str = "if the port has no TLS, write redis://";
+const WITH_TLS: &str = "if the port expects TLS, write rediss://";
+
+/// Words in errors of TLS that only a change of settings ends, each with its advice. The redis crate
+/// passes on some of these errors as text only.
+const LASTING: [(&str, &str); 8] = [
+    ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
+    ("UnsupportedCertVersion", MAKE_CERTIFICATE),
+    ("not valid for name", MAKE_CERTIFICATE),
+    ("invalid peer certificate", TRUST),
+    ("alert: CertificateRequired", IDENTIFY),
+    ("alert: BadCertificate", IDENTIFY),
+    ("alert: UnknownCA", IDENTIFY),
+    ("received corrupt message", WITHOUT_TLS),
+];
+
+/// Adds advice to `failure`, which stands for `error` in `step` of connecting to `address`.
+pub(super) fn explain_connecting(
+    failure: NodeError,
+    error: &RedisError,
+    step: Step,
+    address: &ConnectionAddr,
+) -> NodeError {
+    let text = failure.detail();
+    // The redis crate drops the code of a refused `SELECT`.
+    if text.contains("no permissions") {
+        return NodeError::unsent(Cause::Auth, text);
+    }
+    // The server has begun to answer, so the scheme is right.
+    if is_cut_off(error) {
+        return failure;
+    }
+    if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
+        return failure.with_advice(advice).into_lasting();
+    }
+    let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
+    match (address, step) {
+        (ConnectionAddr::Tcp(..), Step::Login) if was_cut => failure.with_advice(WITH_TLS),
+        #[cfg(feature = "tls")]
+        (_, Step::Handshake) if was_cut => failure.with_advice(WITHOUT_TLS),
+        (ConnectionAddr::TcpTls { .. }, Step::Login) if error.is_io_error() => {
+            failure.with_advice("the server may want a client certificate")
+        }
+        _ => failure,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How an answer of a server is understood: its cause, and whether only a change of settings can help.
+    fn understood(answer: &str) -> (Cause, bool) {
+        let answer = redis::parse_redis_value(format!("-{answer}\r\n").as_bytes());
+        let failure = node_error(
+            &answer.and_then(redis::Value::extract_error).unwrap_err(),
+            None,
+            false,
+        );
+        (failure.cause().clone(), failure.is_lasting())
+    }
+
+    #[test]
+    fn errors_inside_the_script_mean_the_same_on_every_version() {
+        let denied = "The user executing the script can't run this command or subcommand";
+        for (text, cause) in [
+            ("OOM command not allowed", Cause::NotReady),
+            ("MISCONF Errors writing to the AOF file", Cause::NotReady),
+            (
+                "READONLY You can't write against a replica.",
+                Cause::Replica,
+            ),
+        ] {
+            let expected = NodeError::new(cause, format!("{text} (SET job)"));
+            assert_eq!(operation_error(&format!("{text} (SET job)")), expected);
+            let old = format!("@user_script: 10: -{text}\r\n (SET job)");
+            assert_eq!(operation_error(&old), expected);
+        }
+        for text in [
+            &format!("@user_script: 10: {denied}"),
+            &format!("ERR {denied}"),
+            "ERR ACL failure in script: User locks has no permissions to run the 'set' command",
+        ] {
+            assert_eq!(*operation_error(text).cause(), Cause::Auth, "{text}");
+        }
+        assert!(operation_error("ERR Unknown Redis command called from script").is_lasting());
+    }
+
+    #[test]
+    fn answers_that_mean_not_now_are_waited_for() {
+        for answer in [
+            "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
+            "CLUSTERDOWN Hash slot not served",
+            "CLUSTERDOWN The cluster is down",
+            "ERR max number of clients + cluster connections reached",
+            "ERR max number of clients reached",
+            "LOADING Redis is loading the dataset in memory",
+            "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
+            "MISCONF Errors writing to the AOF file: No space left on device",
+            "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk.",
+            "NOREPLICAS Not enough good replicas to write.",
+            "OOM command not allowed when used memory > 'maxmemory'.",
+            "TRYAGAIN Multiple keys request during rehashing of slot",
+            // Envoy.
+            "no upstream host",
+            "upstream failure",
+            // twemproxy.
+            "ERR Connection refused",
+            "ERR Connection timed out",
+        ] {
+            assert_eq!(understood(answer), (Cause::NotReady, false), "{answer}");
+        }
+        let demoted = "READONLY You can't write against a read only replica.";
+        assert_eq!(
+            understood(demoted),
+            (Cause::Replica, false),
+            "it may be promoted"
+        );
+    }
+
+    #[test]
+    fn answers_that_mean_never_end_the_wait() {
+        for (answer, cause) in [
+            (
+                "DENIED Redis is running in protected mode because protected mode is enabled",
+                Cause::Auth,
+            ),
+            ("NOAUTH Authentication required.", Cause::Auth),
+            (
+                "NOPERM User locks has no permissions to run the 'evalsha' command",
+                Cause::Auth,
+            ),
+            (
+                "WRONGPASS invalid username-password pair or user is disabled.",
+                Cause::Auth,
+            ),
+            (
+                "CROSSSLOT Keys in request don't hash to the same slot",
+                Cause::Protocol,
+            ),
+            ("ERR DB index is out of range", Cause::Protocol),
+            ("ERR SELECT is not allowed in cluster mode", Cause::Protocol),
+            (
+                "ERR unknown command 'EVALSHA', with args beginning with: 'x'",
+                Cause::Protocol,
+            ),
+            ("MOVED 3999 10.0.0.2:6379", Cause::Protocol),
+            ("unsupported command 'SCRIPT'", Cause::Protocol),
+        ] {
+            assert_eq!(understood(answer), (cause, true), "{answer}");
+        }
+    }
+}

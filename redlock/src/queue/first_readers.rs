@@ -1,0 +1,53 @@
+//! Lets one reader of the process ask for a new claim at a time. Readers that do not wait in a
+//! queue, as after `try_lock_shared`, can then join its claim.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::Keys;
+
+/// The readers that ask for a new claim now, at most one for each resource.
+#[derive(Default)]
+pub(crate) struct FirstReaders {
+    /// Each channel is closed when its attempt is over.
+    attempts: Mutex<HashMap<Keys, watch::Sender<()>>>,
+}
+
+/// Other readers wait until this value is dropped.
+pub(crate) struct FirstReader<'a> {
+    all: &'a FirstReaders,
+    keys: &'a Keys,
+}
+
+impl FirstReaders {
+    /// Makes the caller the first reader of `keys`. If there is one already, waits for the end of
+    /// its attempt and returns `None`. Waits at most `limit`, because its future may not be polled.
+    pub(crate) async fn enter<'a>(
+        &'a self,
+        keys: &'a Keys,
+        limit: Duration,
+    ) -> Option<FirstReader<'a>> {
+        let mut other = match self.attempts.lock().entry(Arc::clone(keys)) {
+            Entry::Occupied(other) => other.get().subscribe(),
+            Entry::Vacant(own) => {
+                own.insert(watch::Sender::new(()));
+                return Some(FirstReader { all: self, keys });
+            }
+        };
+        let _ = tokio::time::timeout(limit, other.changed()).await;
+        None
+    }
+}
+
+impl Drop for FirstReader<'_> {
+    fn drop(&mut self) {
+        let channel = self.all.attempts.lock().remove(self.keys);
+        // Not under the lock, because it wakes other tasks.
+        drop(channel);
+    }
+}

@@ -1,0 +1,228 @@
+//! The places of a waiting task: one in the queue of each resource that it can use.
+//!
+//! All places have the same [`Waiter`], so a release of any resource wakes the task, and only one
+//! lease at a time is handed to it. The task asks the nodes for one resource at a time.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::backoff::Refusal;
+use super::retry::Prospect;
+use super::ticket::{Chance, Clearance, RECHECK, Ticket, Waiter};
+use super::{Keys, WaitQueue};
+use crate::clock::Moment;
+use crate::error::LockError;
+use crate::lease::Lease;
+use crate::protocol::limits::LockOptions;
+
+/// During this many attempts of a task, the tasks behind it may get the other names. So free names
+/// are taken in parallel. After that the task keeps its place, so that it is not passed for ever.
+const PASSABLE_ATTEMPTS: u32 = 3;
+/// How long an attempt may take besides its two rounds: the wait for its permit.
+const ATTEMPT: Duration = Duration::from_secs(1);
+
+/// What a waiting task does next.
+pub(crate) enum Turn {
+    /// Take this lease, which was handed over.
+    Take(Lease),
+    /// Ask the nodes.
+    Ask {
+        /// Whether more tasks of this process wait.
+        has_followers: bool,
+        /// Whether other processes want the lock.
+        is_contended: bool,
+    },
+}
+
+/// The places of one task. Its owner must call [`leave`](Self::leave) at the end.
+pub(crate) struct Tickets<'a> {
+    queue: &'a WaitQueue,
+    waiter: Arc<Waiter>,
+    tickets: Vec<Ticket<'a>>,
+    /// When the wait ends, if it does.
+    until: Option<Moment>,
+    attempts: u32,
+    /// The number of the resource that the task asks the nodes for.
+    asking: Option<usize>,
+}
+
+/// A resource that the task may ask for. The most promising one sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    due_at: Option<Moment>,
+    number: usize,
+    has_followers: bool,
+}
+
+/// What a task finds when it checks all its queues.
+enum Found {
+    Candidate(Candidate),
+    /// Check again after this time.
+    Wait(Duration),
+}
+
+impl<'a> Tickets<'a> {
+    /// Joins the end of the queue of each of `resources`.
+    pub(crate) fn new(
+        queue: &'a Arc<WaitQueue>,
+        resources: impl ExactSizeIterator<Item = &'a Keys>,
+        options: LockOptions,
+        until: Option<Moment>,
+    ) -> Self {
+        let now = queue.nodes.clock.now();
+        let waiter = Arc::new(Waiter::new(options, resources.len(), now));
+        let join = |keys| Ticket::new(queue, keys, Arc::clone(&waiter));
+        Self {
+            queue,
+            tickets: resources.map(join).collect(),
+            waiter,
+            until,
+            attempts: 0,
+            asking: None,
+        }
+    }
+
+    /// Waits for a turn, and returns it with the number of its resource. `None` if the wait ends
+    /// before. The first attempt is made even if no time is left.
+    ///
+    /// Cancel-safe: a lease that was handed over stays with the tickets.
+    pub(crate) async fn turn(&mut self) -> Option<(usize, Turn)> {
+        loop {
+            let now = self.now();
+            if let Some(handed_over) = self.handed_over(now) {
+                return Some(handed_over);
+            }
+            let is_over = self.is_over(now);
+            let chance = match (is_over, self.attempts) {
+                (false, _) => Chance::OneOfMany,
+                (true, 0) => Chance::Only,
+                (true, _) => return None,
+            };
+            match self.check_queues(chance, now) {
+                Found::Candidate(it) => return Some((it.number, self.begin_attempt(&it, now))),
+                Found::Wait(_) if is_over => return None,
+                Found::Wait(pause) => self.pause(pause).await,
+            }
+        }
+    }
+
+    /// The time left of the wait, if it has an end.
+    pub(crate) fn left(&self) -> Option<Duration> {
+        self.until.map(|until| until.since(self.now()))
+    }
+
+    /// Notes that the attempt for the resource with this number has won `lease`, or that the task
+    /// has taken it over.
+    pub(crate) fn won(&mut self, number: usize, lease: &Lease) {
+        self.asking = None;
+        self.tickets[number].won(lease);
+    }
+
+    /// Notes that the attempt for the resource with this number has failed, and schedules the next.
+    pub(crate) fn failed(&mut self, number: usize, error: &LockError, refusal: Refusal) {
+        self.asking = None;
+        self.waiter.is_passable.store(false, Ordering::Relaxed);
+        let ticket = &self.tickets[number];
+        if refusal.free_in.is_some() && !self.is_over(self.now()) {
+            ticket.subscribe();
+        }
+        ticket.failed(error, refusal);
+        // A task before this one may have become idle during the attempt.
+        ticket.wake_first();
+    }
+
+    /// Returns why the task has not got the resource with this number, which is called `name`.
+    pub(crate) fn obstacle(&self, number: usize, name: &str) -> LockError {
+        self.tickets[number].obstacle(name)
+    }
+
+    /// Leaves all queues. Returns the leases that were handed over meanwhile, which must be ended.
+    #[must_use = "a lease that was handed over must be ended"]
+    pub(crate) fn leave(&self) -> Vec<Lease> {
+        if let Some(number) = self.asking {
+            self.tickets[number].expect(Prospect::Free);
+            self.tickets[number].wake_first();
+        }
+        self.tickets.iter().filter_map(Ticket::leave).collect()
+    }
+
+    /// Returns the lease that the task has got from another one, with the number of its resource.
+    fn handed_over(&self, now: Moment) -> Option<(usize, Turn)> {
+        if self.waiter.is_reader() {
+            self.tickets.iter().for_each(|ticket| ticket.share(now));
+        }
+        let lease = self.waiter.lease.lock().take()?;
+        let is_for = |ticket: &Ticket<'_>| ticket.keys == lease.claim().keys();
+        let number = self.tickets.iter().position(is_for)?;
+        Some((number, Turn::Take(lease)))
+    }
+
+    fn check_queues(&self, chance: Chance, now: Moment) -> Found {
+        self.allow_for_attempt(now);
+        let mut pause = RECHECK;
+        let mut candidates = Vec::new();
+        for (number, ticket) in self.tickets.iter().enumerate() {
+            match ticket.clearance(chance, now) {
+                Clearance::Ask {
+                    due_at,
+                    has_followers,
+                } => candidates.push(Candidate {
+                    due_at,
+                    number,
+                    has_followers,
+                }),
+                Clearance::Wait(left) => pause = pause.min(left),
+            }
+        }
+        candidates.sort_unstable();
+        for candidate in candidates {
+            if chance == Chance::Only {
+                return Found::Candidate(candidate);
+            }
+            match self.tickets[candidate.number].give_way(now) {
+                Some(left) => pause = pause.min(left),
+                None => return Found::Candidate(candidate),
+            }
+        }
+        Found::Wait(pause)
+    }
+
+    /// Lets the task count as polled for as long as an attempt can take.
+    fn allow_for_attempt(&self, now: Moment) {
+        let rounds = self.queue.nodes.limits.node_timeout.saturating_mul(2);
+        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(ATTEMPT));
+    }
+
+    fn begin_attempt(&mut self, candidate: &Candidate, now: Moment) -> Turn {
+        self.attempts = self.attempts.saturating_add(1);
+        self.asking = Some(candidate.number);
+        let ticket = &self.tickets[candidate.number];
+        let over_by = *self.waiter.back_by.lock();
+        ticket.expect(Prospect::Asked(over_by));
+        if self.waiter.has_alternatives && self.attempts <= PASSABLE_ATTEMPTS {
+            self.waiter.is_passable.store(true, Ordering::Relaxed);
+            let others = self.tickets.iter().filter(|it| it.keys != ticket.keys);
+            others.for_each(Ticket::wake_first);
+        }
+        Turn::Ask {
+            has_followers: candidate.has_followers,
+            is_contended: ticket.is_contended(now),
+        }
+    }
+
+    /// Waits until this task is woken, at most `pause`.
+    async fn pause(&self, pause: Duration) {
+        let pause = self.left().map_or(pause, |left| left.min(pause));
+        *self.waiter.back_by.lock() = self.now().after(pause);
+        let _ = tokio::time::timeout(pause, self.waiter.wake.notified()).await;
+    }
+
+    fn is_over(&self, now: Moment) -> bool {
+        self.until.is_some_and(|until| until <= now)
+    }
+
+    fn now(&self) -> Moment {
+        self.queue.nodes.clock.now()
+    }
+}

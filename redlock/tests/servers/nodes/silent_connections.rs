@@ -1,0 +1,77 @@
+//! An open connection stops carrying bytes, as behind a NAT that has forgotten it.
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+
+use testkit::{RedisServer, eventually};
+use tokio::io::{AsyncReadExt as _, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::{SECOND, commands_run, lock_keys, millis, over, unguarded};
+
+/// Carries the next connection of `listener` to `server`, until `end` is ready. Returns it open.
+async fn carry(listener: &TcpListener, server: SocketAddr, end: impl Future) -> TcpStream {
+    let (mut client, _) = listener.accept().await.unwrap();
+    let mut server = TcpStream::connect(server).await.unwrap();
+    tokio::select! {
+        _ = copy_bidirectional(&mut client, &mut server) => {}
+        _ = end => {}
+    }
+    client
+}
+
+#[tokio::test]
+async fn a_lease_moves_to_a_new_connection_and_no_release_overtakes_its_acquire() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("redis://{}", listener.local_addr().unwrap());
+    let builder = unguarded().nodes([url]).node_timeout(30 * SECOND);
+    let redlock = builder.build().unwrap();
+    let (forget, forgotten) = tokio::sync::oneshot::channel();
+    let (mut old, guard) = tokio::join!(carry(&listener, servers[0].addr(), forgotten), async {
+        let guard = redlock.lock("job").ttl(4 * SECOND).await.unwrap();
+        forget.send(()).unwrap();
+        guard
+    });
+    let address = servers[0].addr();
+    tokio::spawn(async move { carry(&listener, address, std::future::pending::<()>()).await });
+
+    // Its acquire and its release go into the silent connection.
+    let given_up = tokio::time::timeout(millis(20), redlock.try_lock("given up")).await;
+    assert!(given_up.is_err());
+    tokio::select! {
+        reason = guard.lost() => panic!("{reason}"),
+        granted = redlock.try_lock("granted late") => granted.unwrap().release().await.unwrap(),
+    }
+    guard.release().await.unwrap();
+    assert_eq!(lock_keys(&servers).await, [""; 0]);
+    // After an ordinary close, the system would go on sending the old requests.
+    let end = old.read_to_end(&mut Vec::new()).await;
+    assert_eq!(end.unwrap_err().kind(), ErrorKind::ConnectionReset);
+}
+
+#[tokio::test]
+async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    let oldest_client = async || {
+        let clients = servers[0].command(&["CLIENT", "LIST"]).await.unwrap();
+        clients
+            .text()
+            .unwrap()
+            .split(' ')
+            .next()
+            .unwrap()
+            .to_owned()
+    };
+    let before = oldest_client().await;
+    servers[0].pause().await.unwrap();
+    guard.renew_fast();
+    let is_overdue = async || guard.validity() < 8 * SECOND;
+    eventually(5 * SECOND, is_overdue).await;
+    servers[0].resume().await.unwrap();
+    eventually(5 * SECOND, async || !is_overdue().await).await;
+    assert!(commands_run(&servers[0], "hello").await > 1, "it has tried");
+    assert_eq!(oldest_client().await, before);
+}

@@ -1,0 +1,132 @@
+//! A holder learns that its lock was taken away, whatever a minority of the nodes does.
+
+use std::time::Duration;
+
+use redlock::{ExtendError, LossReason, ReleaseError, RunError};
+use tokio::time::{sleep, timeout};
+
+use super::scripted::{NEVER, Scripted};
+use crate::support::{SECOND, millis};
+
+/// The first renewal of a lease of 10 s has been answered by then.
+const NEXT_RENEWAL: Duration = millis(3_400);
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Health {
+    Healthy,
+    Dead,
+    Hung,
+    /// It answers after the node timeout.
+    Slow,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    Release,
+    Extend,
+    Lost,
+    RunThatEnds,
+    RunThatGoesOn,
+}
+
+/// Returns every state of `count` nodes in which a quorum is healthy. The nodes answer in this
+/// order, unless they hang or are slow.
+fn states(count: usize) -> Vec<Vec<Health>> {
+    let mut states = vec![Vec::new()];
+    for _ in 0..count {
+        let longer = |state: Vec<Health>| {
+            [Health::Healthy, Health::Dead, Health::Hung, Health::Slow]
+                .map(|health| [&state[..], &[health]].concat())
+        };
+        states = states.into_iter().flat_map(longer).collect();
+    }
+    states.retain(|state| state.iter().filter(|it| **it == Health::Healthy).count() > count / 2);
+    states
+}
+
+/// Deletes the lock on all nodes, and puts them into `state`.
+fn take_away(nodes: &[Scripted], state: &[Health]) {
+    for (rank, (node, health)) in (1..).zip(nodes.iter().zip(state)) {
+        node.server.stop();
+        if *health != Health::Dead {
+            node.server.start(false);
+        }
+        node.answer_after(match health {
+            Health::Healthy | Health::Dead => millis(5 * rank),
+            Health::Hung => NEVER,
+            Health::Slow => millis(200),
+        });
+    }
+}
+
+/// Returns the loss that a holder is told of in this `way`.
+async fn told(way: Way, state: &[Health]) -> Option<LossReason> {
+    let (redlock, nodes) = Scripted::manager(state.len());
+    let held_and_taken = async || {
+        let guard = redlock.lock("job").await.unwrap();
+        take_away(&nodes, state);
+        guard
+    };
+    let run = async |time| {
+        let work = redlock.lock("job").run(async |_| {
+            take_away(&nodes, state);
+            sleep(time).await;
+        });
+        match timeout(NEXT_RENEWAL, work).await {
+            Ok(Err(RunError::Lost(reason))) => Some(reason),
+            _ => None,
+        }
+    };
+    match way {
+        Way::Release => match held_and_taken().await.release().await {
+            Err(ReleaseError::Expired(reason)) => Some(reason),
+            _ => None,
+        },
+        Way::Extend => match held_and_taken().await.extend(10 * SECOND).await {
+            Err(ExtendError::Lost(reason)) => Some(reason),
+            _ => None,
+        },
+        Way::Lost => {
+            let guard = held_and_taken().await;
+            timeout(NEXT_RENEWAL, guard.lost()).await.ok()
+        }
+        Way::RunThatEnds => run(SECOND).await,
+        Way::RunThatGoesOn => run(NEVER).await,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_way_tells_of_a_loss_beside_any_faulty_minority_in_any_order_of_answers() {
+    let mut missed = Vec::new();
+    for state in (1..=5).flat_map(states) {
+        for way in [
+            Way::Release,
+            Way::Extend,
+            Way::Lost,
+            Way::RunThatEnds,
+            Way::RunThatGoesOn,
+        ] {
+            let told = told(way, &state).await;
+            if told != Some(LossReason::Quorum) {
+                missed.push(format!("{way:?} {state:?}: {told:?}"));
+            }
+        }
+    }
+    assert!(
+        missed.is_empty(),
+        "{} times, first {}",
+        missed.len(),
+        missed[0]
+    );
+}
+
+/// The dead node and the hung one may still have the lease.
+#[tokio::test(start_paused = true)]
+async fn one_refusal_is_no_loss_and_delays_the_caller_by_the_node_timeout_at_most() {
+    let (redlock, nodes) = Scripted::manager(3);
+    let guard = redlock.lock("job").await.unwrap();
+    take_away(&nodes, &[Health::Dead, Health::Healthy, Health::Hung]);
+    let extended = timeout(millis(60), guard.extend(SECOND)).await.unwrap();
+    assert!(matches!(extended, Err(ExtendError::Unavailable { .. })));
+    assert_eq!(timeout(millis(60), guard.release()).await, Ok(Ok(())));
+}

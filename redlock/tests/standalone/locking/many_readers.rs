@@ -1,0 +1,122 @@
+//! The readers of a process share one place in the list of a name, and that list has a limit.
+
+use futures_util::future::try_join_all;
+use redlock::{Guard, LockError, LossReason, NodeState, Redlock};
+use tokio::time::{sleep, timeout};
+
+use crate::support::simulated::{process, three_nodes};
+use crate::support::{SECOND, millis};
+
+/// Longer than readers share a claim without asking the nodes.
+const LATER: std::time::Duration = millis(150);
+
+/// How many places the list on the first node has.
+async fn places(redlock: &Redlock) -> usize {
+    match &redlock.inspect("catalog").await.nodes[0].state {
+        NodeState::Held { value, .. } => value.iter().filter(|byte| **byte == b'\n').count() / 2,
+        _ => 0,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_process_takes_one_place_however_its_readers_come() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    let together = (0..300).map(|_| redlock.try_lock_shared("catalog"));
+    let mut readers = try_join_all(together).await.unwrap();
+    for number in 0..30 {
+        sleep(LATER).await;
+        let request = redlock
+            .lock_shared("catalog")
+            .ttl((2 + number % 3) * SECOND);
+        readers.push(request.await.unwrap());
+        // The newest reader is not always the last to leave.
+        drop(redlock.lock_shared("catalog").renew(false).await.unwrap());
+        readers.swap_remove(0).release().await.unwrap();
+    }
+    assert_eq!(places(&redlock).await, 1);
+    sleep(30 * SECOND).await;
+    assert!(readers.iter().all(|reader| reader.is_valid()));
+    let writer = process(&nodes, 2);
+    let last = readers.pop().unwrap();
+    drop(readers);
+    assert!(writer.try_lock("catalog").await.unwrap_err().is_contended());
+    let token = last.fence();
+    last.release().await.unwrap();
+    assert!(writer.try_lock("catalog").await.unwrap().fence() > token);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_reader_has_the_ttl_and_the_token_that_it_asks_for() {
+    let redlock = process(&three_nodes(), 1);
+    let first = redlock.lock_shared("catalog").await.unwrap();
+    sleep(2 * SECOND).await;
+    for ttl in [SECOND, 10 * SECOND] {
+        let late = redlock.try_lock_shared("catalog").ttl(ttl).await.unwrap();
+        assert!((ttl * 9 / 10..ttl).contains(&late.validity()), "{late:?}");
+    }
+    let above = redlock.lock_shared("catalog").fence_floor(first.fence());
+    assert!(above.await.unwrap().fence() > first.fence());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_reader_waits_behind_the_writer_of_another_process() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    let first = redlock.lock_shared("catalog").await.unwrap();
+    let writer = tokio::spawn(process(&nodes, 2).lock("catalog"));
+    sleep(LATER).await;
+    let late = redlock.lock_shared("catalog").wait(3 * SECOND).await;
+    assert!(late.unwrap_err().is_contended());
+    drop(first);
+    let written = timeout(millis(20), writer).await;
+    assert!(written.unwrap().unwrap().is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_reader_does_not_hide_that_the_others_have_lost_the_lock() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    let first = redlock.lock_shared("catalog").await.unwrap();
+    for node in &nodes {
+        node.stop();
+        node.start(false);
+    }
+    sleep(LATER).await;
+    let late = redlock.lock_shared("catalog").await.unwrap();
+    assert_eq!(first.lost().await, LossReason::Quorum);
+    assert!(late.is_valid() && late.fence() > first.fence());
+}
+
+#[tokio::test(start_paused = true)]
+async fn beyond_256_places_a_new_process_waits_and_a_listed_one_does_not() {
+    let nodes = three_nodes();
+    let listed = process(&nodes, 1);
+    let mut readers: Vec<Guard> = Vec::new();
+    for number in 1..256 {
+        let own_place = listed.lock_shared("catalog").owner(format!("job {number}"));
+        readers.push(own_place.await.unwrap());
+    }
+    let _plain = listed.lock_shared("catalog").await.unwrap();
+    sleep(LATER).await;
+    let _late = listed.try_lock_shared("catalog").await.unwrap();
+
+    let new = process(&nodes, 2);
+    let error = new.try_lock_shared("catalog").await.unwrap_err();
+    assert!(
+        error.to_string().contains("256 reading processes"),
+        "{error}"
+    );
+    assert!(matches!(
+        error,
+        LockError::Contended {
+            too_many_readers: true,
+            ..
+        }
+    ));
+    let waiting = tokio::spawn(new.lock_shared("catalog"));
+    sleep(LATER).await;
+    assert!(!waiting.is_finished());
+    readers.pop();
+    assert!(timeout(2 * SECOND, waiting).await.unwrap().unwrap().is_ok());
+}

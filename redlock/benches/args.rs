@@ -61,6 +61,7 @@ pub(crate) enum Workload {
     W9,
     W10,
     W11,
+    W12,
 }
 
 impl Args {
@@ -95,6 +96,7 @@ impl Workload {
             Self::W9 => "w9",
             Self::W10 => "w10",
             Self::W11 => "w11",
+            Self::W12 => "w12",
         }
     }
 
@@ -113,6 +115,7 @@ impl Workload {
             Self::W9 => "64 tasks on 8 slots",
             Self::W10 => "lock, work, end of scope",
             Self::W11 => "nodes that answer after 1 to 10 ms",
+            Self::W12 => "free locks beside 1,000 lasting readers of another key",
         }
     }
 }

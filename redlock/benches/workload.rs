@@ -7,6 +7,7 @@ mod processes;
 mod w1;
 mod w10;
 mod w11;
+mod w12;
 mod w2;
 mod w3;
 mod w3p;
@@ -56,6 +57,7 @@ pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Rep
         Workload::W9 => w9::run(bench, &mut report).await?,
         Workload::W10 => w10::run(bench, &mut report).await?,
         Workload::W11 => w11::run(bench, &mut report).await?,
+        Workload::W12 => w12::run(bench, &mut report).await?,
     }
     if workload != Workload::W5 {
         let (rounds, seconds) = (bench.args.rounds, bench.args.seconds.as_secs_f64());

@@ -64,6 +64,14 @@ const PS: Need = Need {
     needed_by: |test| test.is_in("without_proc"),
 };
 
+const SYSTEMD: Need = Need {
+    what: "systemd-analyze",
+    packages: &["systemd"],
+    present: || on_path("systemd-analyze"),
+    replaceable: false,
+    needed_by: |test| test.is_in("systemd"),
+};
+
 const SQL_CLIENTS: Need = Need {
     what: "mysql and mysqldump",
     packages: &["mariadb-client"],
@@ -152,7 +160,7 @@ const JAVASCRIPT: Need = Need {
 pub(crate) const LINT: [&Need; 3] = [&PYTHON, &LUACHECK, &JAVASCRIPT];
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 12] = [
+const WITHOUT_CONTAINERS: [&Need; 13] = [
     &REDIS,
     &SQL,
     &SQL_CLIENTS,
@@ -160,6 +168,7 @@ const WITHOUT_CONTAINERS: [&Need; 12] = [
     &FAKETIME,
     &NSS_WRAPPER,
     &PS,
+    &SYSTEMD,
     &PROMTOOL,
     &HAPROXY,
     &TWEMPROXY,

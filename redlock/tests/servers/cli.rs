@@ -1,12 +1,15 @@
 //! The command `redlock` as a process: its exit status and its output.
 
 mod cron;
+mod crontab;
 mod data;
 mod documents;
+mod hung_nodes;
 mod inspect;
 mod list_and_watch;
 mod losses;
 mod max_ttl;
+mod outputs;
 mod preflight;
 mod process_tree;
 mod release;

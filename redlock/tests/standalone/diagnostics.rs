@@ -3,4 +3,5 @@
 #[cfg(feature = "metrics")]
 mod metrics;
 mod observer;
+mod votes;
 mod watch;

@@ -3,6 +3,7 @@
 mod any;
 mod futures;
 mod handover;
+mod long_holds;
 mod many_readers;
 mod options;
 mod shared;

@@ -4,4 +4,7 @@ mod endings;
 mod job_control;
 mod killed;
 mod lock_end;
+mod other_users;
+mod recipients;
+mod systemd;
 mod without_proc;

@@ -1,6 +1,5 @@
-//! The commands and the crontab of the documents work, and so do the settings in the guide.
+//! The commands of the documents work, and so do the settings in the guide.
 
-use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
 
@@ -29,7 +28,9 @@ async fn the_commands_of_all_pages_work() {
         .display();
     let before = format!(
         "PATH='{programs}':$PATH; export REDLOCK_RESTART_GUARD=off
-         printf '#!/bin/sh\\necho token $REDLOCK_FENCE' >backup.sh; chmod +x backup.sh"
+         printf '#!/bin/sh\\necho token $REDLOCK_FENCE' >backup.sh
+         echo 'echo $1 in slot $REDLOCK_SLOT' >render.sh; echo 'exec sleep 100' >serve.sh
+         chmod +x *.sh"
     );
     let here = [
         ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls),
@@ -38,44 +39,6 @@ async fn the_commands_of_all_pages_work() {
     for path in all().iter().filter(|path| path.starts_with("redlock/")) {
         Document::read(path).run(&before, &here);
     }
-}
-
-#[tokio::test]
-async fn the_crontab_of_the_reference_works() {
-    let (_servers, urls) = nodes().await;
-    let notes = Notes::new();
-    let report = format!("touch {}", notes.quoted("report"));
-    let reference = Document::read("redlock/docs/reference.md");
-    let crontab = &reference.in_language("crontab").next().unwrap().text;
-    let (variables, jobs): (Vec<_>, Vec<_>) = crontab
-        .lines()
-        .partition(|line| line.starts_with(char::is_uppercase));
-    let mut variables: HashMap<_, _> = variables
-        .iter()
-        .filter_map(|line| line.split_once('='))
-        .collect();
-    assert!(
-        variables.insert("REDLOCK_NODES", &urls).is_some(),
-        "{crontab}"
-    );
-    assert_eq!(jobs.len(), 1, "{crontab}");
-    let job = jobs[0].splitn(6, ' ').nth(5).unwrap();
-    let job = job.replace(
-        "/usr/local/bin/redlock",
-        concat!("'", env!("CARGO_BIN_EXE_redlock"), "'"),
-    );
-    let job = job.replace("/usr/local/bin/report.sh", &report);
-    let mut cron = tokio::process::Command::new("/bin/sh");
-    cron.args(["-c", &job])
-        .env_clear()
-        .envs(variables)
-        .env("REDLOCK_RESTART_GUARD", "off");
-    let ended = output(cron).await;
-    assert_status(&ended, 0);
-    assert!(
-        notes.path("report").exists() && ended.stderr.is_empty(),
-        "{ended:?}"
-    );
 }
 
 #[tokio::test]

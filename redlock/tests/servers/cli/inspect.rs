@@ -4,6 +4,7 @@ use serde_json::Value;
 use testkit::{RedisServer, cli};
 
 use crate::support::cli::{json, manager, output, redlock, stdout};
+use crate::support::command;
 
 #[tokio::test]
 async fn inspect_shows_free_held_foreign_and_failed_nodes() {
@@ -38,4 +39,45 @@ async fn inspect_shows_free_held_foreign_and_failed_nodes() {
     assert_eq!(inspection["nodes"][0]["remaining_ms"], Value::Null);
     assert_eq!(inspection["nodes"][1]["cause"], "wrong_type");
     assert_eq!(inspection["nodes"][2]["cause"], "refused");
+}
+
+#[tokio::test]
+async fn a_lock_that_depends_on_a_dead_node_is_unknown_and_can_be_released() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for server in &servers[..2] {
+        command(server, &["SET", "job", "theirs", "EX", "600"]).await;
+    }
+    servers[0].kill().await.unwrap();
+    let inspection = json(&servers, &["inspect", "job"], 0).await;
+    assert_eq!(inspection["state"], "unknown");
+
+    json(&servers, &["release", "--force", "job"], 0).await;
+    let inspection = json(&servers, &["inspect", "job"], 0).await;
+    assert_eq!(inspection["state"], "free");
+}
+
+#[tokio::test]
+async fn inspect_names_held_slots_and_readers() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let _slots = manager(&servers)
+        .lock(["render:0", "render:63"])
+        .await
+        .unwrap();
+    let inspection = json(&servers, &["inspect", "render"], 0).await;
+    assert_eq!(inspection["held_slots"], serde_json::json!([0, 63]));
+    for args in [
+        &["inspect", "render"][..],
+        &["release", "--force", "render"],
+    ] {
+        let text = stdout(&output(redlock(&servers, args)).await);
+        assert!(text.contains("these slots are held: 0, 63"), "{text}");
+    }
+
+    let read = |owner| manager(&servers).lock_shared("catalog").owner(owner);
+    let _readers = [read("ada").await.unwrap(), read("bob").await.unwrap()];
+    let inspection = json(&servers, &["inspect", "catalog"], 0).await;
+    assert_eq!(inspection["readers"], serde_json::json!(["ada", "bob"]));
+    let text = stdout(&output(redlock(&servers, &["inspect", "catalog"])).await);
+    assert!(text.contains("held by readers (ada, bob)"), "{text}");
+    assert!(text.contains("held by 2 readers; lease ends in "), "{text}");
 }

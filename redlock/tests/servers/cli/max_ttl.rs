@@ -2,7 +2,7 @@
 
 use testkit::{RedisServer, Reply};
 
-use crate::support::cli::{assert_status, output, redlock, stderr, stdout};
+use crate::support::cli::{assert_status, output, redlock, script, stderr, stdout};
 use crate::support::command;
 
 #[tokio::test]
@@ -46,4 +46,50 @@ async fn a_quarantine_by_the_max_ttl_of_another_client_says_so_and_how_to_end_it
     }
     command(&servers[0], &["DEL", "redlock:max_ttl"]).await;
     assert_status(&output(redlock(&servers, &run("30s"))).await, 0);
+}
+
+/// Runs `true` with these options, and returns the flags between backticks in the message.
+async fn advice(servers: &[RedisServer], options: &[&str], status: i32) -> Vec<String> {
+    let run = output(script(servers, options, "true")).await;
+    assert_status(&run, status);
+    let said = stderr(&run);
+    assert!(!said.contains("Builder"), "{said}");
+    let flags = said.split('`').nth(1).expect(&said);
+    flags.split(' ').map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn advice_on_lease_times_works_as_it_stands() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    // The last field has the options that stay beside the advice.
+    let cases: [(&[&str], i32, usize); 5] = [
+        (&["--grace", "20s"], 0, 2),
+        (&["--grace", "45500ms"], 0, 2),
+        (&["--grace", "20s", "--max-ttl", "1h"], 0, 4),
+        (&["--ttl", "90s"], 64, 0),
+        (&["--max-ttl", "2d"], 64, 2),
+    ];
+    for (options, status, staying) in cases {
+        let advice = advice(&servers, options, status).await;
+        let mut options = options[..staying].to_vec();
+        options.extend(advice.iter().map(String::as_str));
+        let followed = output(script(&servers, &options, "true")).await;
+        assert_status(&followed, 0);
+        assert_eq!(stderr(&followed), "", "{options:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_variable_sets_the_longest_lease_unless_the_flag_does() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for (options, told) in [
+        (&["--ttl", "40s"], "60000"),
+        (&["--max-ttl", "2m"], "120000"),
+    ] {
+        let mut run = script(&servers, options, "true");
+        run.env("REDLOCK_MAX_TTL", "1m");
+        assert_status(&output(run).await, 0);
+        let stored = command(&servers[0], &["GET", "redlock:max_ttl"]).await;
+        assert_eq!(stored, Reply::from(told));
+    }
 }

@@ -58,3 +58,15 @@ async fn preflight_shows_which_nodes_vote() {
         "{longer}"
     );
 }
+
+#[tokio::test]
+async fn strict_fails_on_a_warning_although_a_quorum_votes() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    json(&servers, &["preflight", "--strict"], 0).await;
+    servers[0].kill().await.unwrap();
+    json(&servers, &["preflight"], 0).await;
+    let strict = json(&servers, &["preflight", "--strict"], 69).await;
+    assert_eq!(strict["quorum"], true);
+    let warning = strict["warnings"][0].as_str().unwrap();
+    assert!(warning.contains(&servers[0].url()), "{strict}");
+}

@@ -1,11 +1,11 @@
 //! `redlock release`: taking away the lock of another client.
 
-use testkit::{RedisServer, Reply, cli};
+use testkit::{Mode, Proxy, RedisServer, Reply, cli};
 
 use crate::support::cli::{
     Notes, assert_status, ended, json, manager, output, redlock, script, stderr, stdout,
 };
-use crate::support::lock_keys;
+use crate::support::{SECOND, lock_keys, millis};
 
 #[tokio::test]
 async fn release_needs_force_and_shows_the_holder() {
@@ -109,5 +109,48 @@ async fn a_command_whose_lock_is_taken_away_is_ended_at_its_next_renewal() {
         stderr(&ended).contains("a quorum of nodes no longer holds it"),
         "{}",
         stderr(&ended)
+    );
+}
+
+/// Takes a lock from a holder that is near the nodes, with these delays in each direction. Returns
+/// the exit status, and whether the holder has lost its lock.
+async fn release_from_afar(delays: [u64; 5]) -> (Option<i32>, bool) {
+    let servers = RedisServer::fleet(5).await.unwrap();
+    let mut proxies = Vec::new();
+    for (server, delay) in servers.iter().zip(delays) {
+        let proxy = Proxy::start(server.addr()).await;
+        proxy.set(Mode::Delay(millis(delay)));
+        proxies.push(proxy);
+    }
+    let urls = proxies.iter().map(|it| format!("redis://{}", it.addr()));
+    let urls = urls.collect::<Vec<_>>().join(",");
+    let held = manager(&servers).lock("job").await.unwrap();
+    let release = redlock(&servers, &["release", "--force", "job", "--nodes", &urls]);
+    // Like a holder with a short ttl, which load could not take its lease from.
+    let renewing = async {
+        while held.extend(10 * SECOND).await.is_ok() {
+            tokio::time::sleep(millis(100)).await;
+        }
+        std::future::pending().await
+    };
+    let released = tokio::select! {
+        released = output(release) => released,
+        never = renewing => never,
+    };
+    let is_lost = held.extend(10 * SECOND).await.is_err();
+    (released.status.code(), is_lost)
+}
+
+#[tokio::test]
+async fn a_holder_cannot_restore_its_lock_node_by_node() {
+    assert_eq!(release_from_afar([50; 5]).await, (Some(0), true));
+}
+
+#[tokio::test]
+async fn a_holder_that_keeps_its_lock_is_not_reported_as_released() {
+    let result = release_from_afar([0, 0, 60, 60, 120]).await;
+    assert!(
+        matches!(result, (Some(0), true) | (Some(75), false)),
+        "{result:?}"
     );
 }

@@ -8,7 +8,9 @@ use testkit::{RedisServer, eventually};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, Command};
 
-use crate::support::cli::{Notes, assert_status, bare, ended, manager, script, send, state};
+use crate::support::cli::{
+    Notes, assert_status, bare, ended, manager, output, script, send, state,
+};
 use crate::support::{SECOND, lock_keys};
 
 #[tokio::test]
@@ -94,6 +96,14 @@ async fn what_is_ignored_stays_ignored() {
     send(&child, Signal::HUP);
     notes.end();
     assert_status(&ended(child).await, 4);
+}
+
+#[tokio::test]
+async fn sigpipe_has_its_default_action_although_the_caller_ignores_it() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let program = env!("CARGO_BIN_EXE_redlock");
+    let caller = format!("trap '' PIPE; '{program}' run inner -- sh -c 'kill -PIPE $$'");
+    assert_status(&output(script(&servers, &[], &caller)).await, 128 + 13);
 }
 
 #[tokio::test]

@@ -143,3 +143,13 @@ async fn bad_input_is_named_with_what_is_allowed() {
     }
     assert_eq!(servers[0].keys("*").await, Vec::<String>::new());
 }
+
+#[tokio::test]
+async fn a_nested_run_without_slots_has_no_slot() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let program = env!("CARGO_BIN_EXE_redlock");
+    let inner = format!("'{program}' run inner -- sh -c 'echo ${{REDLOCK_SLOT-unset}}'");
+    let ran = output(script(&servers, &["--slots", "2"], &inner)).await;
+    assert_status(&ran, 0);
+    assert_eq!(stdout(&ran), "unset\n");
+}

@@ -9,6 +9,8 @@ use releases::programs;
 use testkit::RedisServer;
 
 use super::{manager, program};
+use crate::support::cli::{Notes, assert_status, output};
+use crate::support::crontab;
 
 async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
     let servers = RedisServer::fleet(3).await?;
@@ -94,6 +96,39 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
             new.release().await?;
         }
         manager(&urls).lock(name).await?.release().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn a_nightly_job_runs_once_on_hosts_of_both_versions() -> anyhow::Result<()> {
+    let release = programs::of_release("redlock")?;
+    for is_release_first in [true, false] {
+        let (servers, urls) = nodes().await?;
+        let notes = Notes::new();
+        // The line of the release's manual: it allows no longer time.
+        let old_host = async || {
+            let mut run = locks::command(&release, &urls);
+            run.args("run -r report --at-least 5s --if-held skip --wait 2m --".split(' '));
+            run.args(["sh", "-c", &format!("echo ran >> {}", notes.quoted("runs"))]);
+            assert_status(&programs::output(run).await?, 0);
+            anyhow::Ok(())
+        };
+        if is_release_first {
+            old_host().await?;
+        }
+        assert_status(&output(crontab::host(&urls, &notes, "")).await, 0);
+        if !is_release_first {
+            // Longer than any lease.
+            tokio::time::sleep(Duration::from_secs(11)).await;
+            old_host().await?;
+        }
+        old_host().await?;
+        assert_eq!(notes.read("runs"), "ran\n");
+        // A longer time would keep restarted nodes out for the clients of the release too.
+        let told = servers[0].command(&["GET", "redlock:max_ttl"]).await?;
+        assert_eq!(told, "10000".into());
     }
     Ok(())
 }

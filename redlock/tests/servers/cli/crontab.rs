@@ -1,0 +1,73 @@
+//! The crontab line of the manual runs its job once on three hosts.
+
+use std::time::Duration;
+
+use testkit::{Mode, Proxy, RedisServer};
+
+use crate::support::cli::{Notes, assert_status, ended, output, script, stderr};
+use crate::support::crontab::host;
+
+/// Longer than the longest lease.
+const LATE: Duration = Duration::from_secs(11);
+
+#[tokio::test]
+async fn a_host_that_reaches_the_nodes_late_skips_the_job() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+    let mut network = Vec::new();
+    for server in &servers {
+        let proxy = Proxy::start(server.addr()).await;
+        proxy.set(Mode::BlackHole);
+        network.push(proxy);
+    }
+    let far = network.iter().map(|it| format!("redis://{}", it.addr()));
+    let notes = Notes::new();
+    let late = host(&far.collect::<Vec<_>>(), &notes, "").spawn().unwrap();
+    let punctual = [(); 2].map(|()| host(&urls, &notes, "").spawn().unwrap());
+    for host in punctual {
+        let output = ended(host).await;
+        assert_status(&output, 0);
+        assert_eq!(stderr(&output), "", "cron would send it as mail");
+    }
+    tokio::time::sleep(LATE).await;
+    for proxy in &network {
+        proxy.set(Mode::Forward);
+    }
+    assert_status(&ended(late).await, 0);
+    assert_eq!(notes.read("runs"), "ran\n");
+}
+
+#[tokio::test]
+async fn a_crash_of_the_first_host_does_not_free_the_job() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+    let notes = Notes::new();
+    // The job kills `redlock`, the parent of its watchdog, before any renewal.
+    let crash = "read _ _ _ redlock _ < /proc/$PPID/stat; kill -KILL $redlock";
+    let crashed = output(host(&urls, &notes, crash)).await;
+    assert_eq!(crashed.status.code(), None, "{crashed:?}");
+    tokio::time::sleep(LATE).await;
+    for _ in 0..2 {
+        assert_status(&output(host(&urls, &notes, "")).await, 0);
+    }
+    assert_eq!(notes.read("runs"), "ran\n");
+}
+
+#[tokio::test]
+async fn skipping_warns_if_the_wait_outlasts_the_lock() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for (options, warns) in [
+        ("--if-held skip --at-least 5s --wait 2m", true),
+        ("--if-held skip --at-least 1h --wait forever", true),
+        ("--if-held skip --at-least 2m --wait 2m", false),
+        ("--if-held skip --wait 2m", false),
+        ("--at-least 5s --wait 2m", false),
+    ] {
+        let mut words: Vec<_> = options.split(' ').collect();
+        let prefix = format!("--key-prefix={options}");
+        words.push(&prefix);
+        let ran = output(script(&servers, &words, "exit 3")).await;
+        assert_status(&ran, 3);
+        assert_eq!(stderr(&ran).contains("--wait is longer"), warns, "{ran:?}");
+    }
+}

@@ -1,0 +1,56 @@
+//! A `hold_at_least` beyond `max_ttl` keeps the name if the request succeeds, and only then.
+
+use std::time::Duration;
+
+use redlock::{Redlock, SimNetwork};
+use tokio::time::{sleep, timeout};
+
+use crate::support::SECOND;
+use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
+
+const HOUR: Duration = Duration::from_secs(3600);
+/// Both rounds of the request are over after four latencies.
+const PHASES: std::ops::RangeInclusive<u32> = 0..=6;
+
+async fn is_free(redlock: &Redlock) -> bool {
+    redlock.try_lock("report").await.is_ok()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_is_dropped_at_any_moment_leaves_no_key() {
+    for phase in PHASES {
+        let nodes = three_nodes();
+        let redlock = process(&nodes, 1);
+        assert!(redlock.ready(SECOND).await);
+        sleep(SECOND).await;
+        let request = redlock.try_lock("report").hold_at_least(HOUR);
+        let has_won = timeout(LATENCY * phase, request).await.is_ok();
+        sleep(SECOND).await;
+        assert_eq!(is_free(&process(&nodes, 2)).await, !has_won, "{phase}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_is_cut_off_at_any_moment_keeps_the_name_only_if_it_has_won() {
+    let mut results = Vec::new();
+    for phase in PHASES {
+        let nodes = three_nodes();
+        let (redlock, links) = linked_process(&nodes, 1);
+        assert!(redlock.ready(SECOND).await);
+        sleep(SECOND).await;
+        let request = tokio::spawn(redlock.try_lock("report").hold_at_least(HOUR));
+        sleep(LATENCY * phase).await;
+        cut_off(&links);
+        let has_won = request.await.unwrap().is_ok();
+        // Longer than any lease.
+        sleep(30 * SECOND).await;
+        for link in &links {
+            link.set(SimNetwork::new().latency(LATENCY..=LATENCY));
+        }
+        sleep(120 * SECOND).await;
+        let other = process(&nodes, 2);
+        assert_eq!(is_free(&other).await, !has_won, "{phase}");
+        results.push(has_won);
+    }
+    assert!(results.contains(&true) && results.contains(&false));
+}

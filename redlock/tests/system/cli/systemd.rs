@@ -1,0 +1,56 @@
+//! The unit files of the manual are valid, and their commands work.
+
+use testkit::RedisServer;
+use testkit::documents::Document;
+use tokio::process::Command;
+
+use crate::support::cli::{Notes, assert_status, output, redlock, stderr, stdout};
+
+/// Returns the name and the text of each unit.
+fn units() -> Vec<(String, String)> {
+    let page = Document::read("redlock/docs/command.md");
+    let units = page.in_language("ini").map(|block| {
+        let path = block.text.lines().next().unwrap();
+        let name = path.strip_prefix("# /etc/systemd/system/").unwrap();
+        (name.to_owned(), block.text.clone())
+    });
+    units.collect()
+}
+
+#[tokio::test]
+async fn systemd_accepts_the_units_without_a_warning() {
+    let folder = Notes::new();
+    let mut verify = Command::new("systemd-analyze");
+    verify.arg("verify");
+    for (name, text) in units() {
+        let text = text.replace("/usr/local/bin/redlock", env!("CARGO_BIN_EXE_redlock"));
+        std::fs::write(folder.path(&name), text).unwrap();
+        verify.arg(folder.path(&name));
+    }
+    let verified = output(verify).await;
+    assert_status(&verified, 0);
+    // systemd only warns of unknown settings and values, and also of the host's own units.
+    let ours = folder.path("").display().to_string();
+    assert!(!stderr(&verified).contains(&ours), "{verified:?}");
+}
+
+#[tokio::test]
+async fn each_service_runs_its_job_and_lets_redlock_forward_signals() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let mut services = units();
+    services.retain(|(name, _)| name.ends_with(".service"));
+    assert!(!services.is_empty());
+    for (name, text) in services {
+        assert!(text.contains("\nKillMode=mixed\n"), "{name}");
+        let (_, start) = text
+            .split_once("ExecStart=/usr/local/bin/redlock ")
+            .unwrap();
+        let (options, _job) = start.split_once(" -- ").unwrap();
+        let args: Vec<_> = options.split(' ').chain(["--", "echo", "ran"]).collect();
+        let ran = output(redlock(&servers, &args)).await;
+        assert_status(&ran, 0);
+        assert_eq!(stdout(&ran), "ran\n", "{name}");
+    }
+    let help = stdout(&output(redlock(&servers, &["run", "--help"])).await);
+    assert!(help.contains("KillMode=mixed"), "{help}");
+}

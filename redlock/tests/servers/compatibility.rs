@@ -5,7 +5,7 @@ mod beside;
 use std::path::Path;
 use std::time::Duration;
 
-use redlock::{Redlock, RestartGuard};
+use redlock::Redlock;
 use releases::{Release, commands, locks};
 
 fn program() -> &'static Path {
@@ -13,8 +13,7 @@ fn program() -> &'static Path {
 }
 
 fn manager(urls: &[String]) -> Redlock {
-    let builder = Redlock::builder().nodes(urls);
-    builder.restart_guard(RestartGuard::Off).build().unwrap()
+    crate::support::unguarded().nodes(urls).build().unwrap()
 }
 
 #[tokio::test]

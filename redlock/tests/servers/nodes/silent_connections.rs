@@ -57,13 +57,9 @@ async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
     let guard = redlock.lock("job").await.unwrap();
     let oldest_client = async || {
         let clients = servers[0].command(&["CLIENT", "LIST"]).await.unwrap();
-        clients
-            .text()
-            .unwrap()
-            .split(' ')
-            .next()
-            .unwrap()
-            .to_owned()
+        let id = |line: &str| line.strip_prefix("id=")?.split(' ').next()?.parse().ok();
+        let ids = clients.text().unwrap().lines().filter_map(id);
+        ids.fold(u64::MAX, u64::min)
     };
     let before = oldest_client().await;
     servers[0].pause().await.unwrap();

@@ -10,8 +10,10 @@ use parking_lot::Mutex;
 use super::{Grant, Inner, Lease};
 use crate::clock::Moment;
 use crate::error::ExtendError;
+use crate::node::Request;
 use crate::protocol::fencing::TokenRange;
 use crate::protocol::limits::LockOptions;
+use crate::round::Round;
 
 /// The guards of a shared claim.
 pub(crate) struct Readers {
@@ -26,6 +28,8 @@ struct State {
     leases: BTreeMap<u64, Weak<Inner>>,
     /// Open for a moment after the nodes have admitted a reader.
     range: TokenRange,
+    /// Whether the last reader that asked the nodes was refused, because a writer may wait.
+    is_wanted: bool,
 }
 
 impl Readers {
@@ -35,6 +39,7 @@ impl Readers {
             guards: 1,
             leases: BTreeMap::new(),
             range,
+            is_wanted: false,
         };
         Self {
             state: Mutex::new(state),
@@ -133,7 +138,39 @@ impl Lease {
         let Inner { grant, nodes, .. } = &*self.inner;
         if let Some(readers) = grant.holders.readers() {
             let range = TokenRange::new(grant.range.top, nodes.clock.now(), grant.was_contended);
-            readers.state.lock().range = range;
+            let mut state = readers.state.lock();
+            state.range = range;
+            state.is_wanted = false;
         }
+    }
+
+    /// Notes that a writer may wait for the readers of this claim.
+    pub(crate) fn note_writer(&self) {
+        if let Some(readers) = self.inner.grant.holders.readers() {
+            readers.state.lock().is_wanted = true;
+        }
+    }
+
+    /// Whether a writer was [noted](Self::note_writer), and no reader was admitted since.
+    pub(crate) fn is_wanted_by_writer(&self) -> bool {
+        let readers = self.inner.grant.holders.readers();
+        readers.is_some_and(|readers| readers.state.lock().is_wanted)
+    }
+
+    /// Asks the nodes whether they still list the claim, for a reader that leaves before the others
+    /// and so sends no release. `None` if it is the last one, or they have just admitted a reader.
+    pub(crate) fn verify_before_leaving(&self) -> Option<Arc<Round>> {
+        let Inner { grant, nodes, .. } = &*self.inner;
+        let state = grant.holders.readers()?.state.lock();
+        if state.guards == 1 || state.range.is_open(nodes.clock.now()) {
+            return None;
+        }
+        drop(state);
+        // The nodes have this token already, so the request changes nothing.
+        let request = Request::Raise {
+            claim: Arc::clone(&grant.claim),
+            token: grant.range.top,
+        };
+        Some(nodes.ask(|_| Some(request.clone())))
     }
 }

@@ -78,7 +78,9 @@ impl Guard {
     /// ```
     pub async fn release(mut self) -> Result<(), ReleaseError> {
         self.is_released = true;
-        let Some(round) = end(&self.shared, &self.lease).map_err(ReleaseError::Expired)? else {
+        let verifying = self.lease.verify_before_leaving();
+        let releasing = end(&self.shared, &self.lease).map_err(ReleaseError::Expired)?;
+        let Some(round) = releasing.or(verifying) else {
             return Ok(());
         };
         let nodes = &self.shared.nodes;

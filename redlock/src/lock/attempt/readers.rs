@@ -1,6 +1,7 @@
 //! The attempt of a reader. It joins the claim that other readers of its process hold, so that the
 //! lock key lists the process once, however many readers it has.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Acquisition, Failure, Plan};
@@ -45,23 +46,30 @@ impl Acquisition<'_> {
     /// Returns a guard under the claim of this process, if a quorum still lists that claim and no
     /// writer waits. Fails only if the nodes are too slow, because a new claim would not help then.
     async fn join_readers(&self, plan: Plan) -> Result<Option<Guard>, Failure> {
-        let holder = self.shared.queue.holder(self.keys);
-        let Some(lease) = holder.and_then(|it| it.late_reader(self.options, plan.is_contended))
-        else {
+        let Some(holder) = self.shared.queue.holder(self.keys) else {
+            return Ok(None);
+        };
+        // A reader extends the claim before it knows of a mark. Refused readers that overlap must
+        // not keep the claim from the writer, so after the first one they wait for the marks.
+        if holder.is_wanted_by_writer() && !self.finds_no_mark(&self.inspect_marks()).await {
+            return Ok(None);
+        }
+        let Some(lease) = holder.late_reader(self.options, plan.is_contended) else {
             return Ok(None);
         };
         let guard = Guard::new(self.shared, lease);
-        let inspect = Request::Inspect {
-            keys: marks(self.keys),
-        };
         // Sent first, so every node that confirms the claim has answered this too.
-        let marks = self.shared.nodes.ask(|_| Some(inspect.clone()));
+        let marks = self.inspect_marks();
         let is_timeout = |node: &NodeFailure| node.cause == Cause::Timeout;
         match guard.confirm(plan.extra(self.options.ttl)).await {
             Ok(()) if self.finds_no_mark(&marks).await => {
                 guard.admit_readers();
                 guard.taken();
                 Ok(Some(guard))
+            }
+            Ok(()) => {
+                guard.note_writer();
+                Ok(None)
             }
             Err(ExtendError::Unavailable { nodes })
                 if !nodes.is_empty() && nodes.iter().all(is_timeout) =>
@@ -70,6 +78,13 @@ impl Acquisition<'_> {
             }
             _ => Ok(None),
         }
+    }
+
+    fn inspect_marks(&self) -> Arc<Round> {
+        let inspect = Request::Inspect {
+            keys: marks(self.keys),
+        };
+        self.shared.nodes.ask(|_| Some(inspect.clone()))
     }
 
     /// Whether a quorum has answered the inspection of the marks, and no answer shows one.

@@ -90,7 +90,6 @@ impl<'a, S: Session> Exchange<'a, S> {
     /// Gives up a connection that is silent although the node answers on another one. Returns the
     /// error of a connection that was closed, so that open requests are sent again.
     pub(super) fn give_up(&mut self) -> NodeError {
-        // Otherwise an acquire could still arrive, after its release on the next connection.
         self.session.discard_undelivered();
         NodeError::new(Cause::Refused, "the connection has stopped answering")
     }
@@ -108,6 +107,7 @@ impl<'a, S: Session> Exchange<'a, S> {
         let now = Instant::now();
         let silence = self.state.at_least_node_timeout(SILENCE);
         if !self.open.is_empty() && now >= self.last_answer + silence {
+            self.session.discard_undelivered();
             return Err(NodeError::new(
                 Cause::Timeout,
                 format!("no answer for {silence:?}"),

@@ -84,7 +84,8 @@ pub(crate) trait Session: Send {
 
     fn limits(&self) -> CallLimits;
 
-    /// Makes the end of the connection discard the requests that are not delivered yet.
+    /// Makes the end of the connection discard the requests that are not delivered yet. Otherwise an
+    /// acquire could still arrive, after its release on the next connection.
     fn discard_undelivered(&mut self) {}
 }
 

@@ -1,10 +1,11 @@
 //! The readers of a process share one place in the list of a name, and that list has a limit.
 
+use futures_util::FutureExt as _;
 use futures_util::future::try_join_all;
-use redlock::{Guard, LockError, LossReason, NodeState, Redlock};
+use redlock::{Guard, LockError, LossReason, NodeState, Redlock, ReleaseError, SimNetwork};
 use tokio::time::{sleep, timeout};
 
-use crate::support::simulated::{process, three_nodes};
+use crate::support::simulated::{linked_process, process, three_nodes};
 use crate::support::{SECOND, millis};
 
 /// Longer than readers share a claim without asking the nodes.
@@ -68,7 +69,13 @@ async fn a_late_reader_waits_behind_the_writer_of_another_process() {
     sleep(LATER).await;
     let late = redlock.lock_shared("catalog").wait(3 * SECOND).await;
     assert!(late.unwrap_err().is_contended());
-    drop(first);
+    writer.abort();
+    sleep(LATER).await;
+    let late = redlock.lock_shared("catalog").await.unwrap();
+    assert_eq!(places(&redlock).await, 1, "after the writer has given up");
+    let writer = tokio::spawn(process(&nodes, 3).lock("catalog"));
+    sleep(LATER).await;
+    drop((first, late));
     let written = timeout(millis(20), writer).await;
     assert!(written.unwrap().unwrap().is_ok());
 }
@@ -119,4 +126,48 @@ async fn beyond_256_places_a_new_process_waits_and_a_listed_one_does_not() {
     assert!(!waiting.is_finished());
     readers.pop();
     assert!(timeout(2 * SECOND, waiting).await.unwrap().unwrap().is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_readers_that_overlap_keep_no_writer_out() {
+    let nodes = three_nodes();
+    let (redlock, links) = linked_process(&nodes, 1);
+    let writer = process(&nodes, 2);
+    let first = redlock.lock_shared("catalog").await.unwrap();
+    for link in &links {
+        link.set(SimNetwork::new().latency(millis(10)..=millis(10)));
+    }
+    let asking = async {
+        loop {
+            tokio::spawn(redlock.try_lock_shared("catalog").map(drop));
+            sleep(millis(2)).await;
+        }
+    };
+    let writing = async {
+        let waiting = tokio::spawn(writer.lock("catalog").wait(SECOND));
+        sleep(LATER).await;
+        drop(first);
+        waiting.await.unwrap()
+    };
+    tokio::select! {
+        written = writing => drop(written.unwrap()),
+        () = asking => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_leaves_before_the_others_is_told_of_a_loss() {
+    let nodes = three_nodes();
+    let redlock = process(&nodes, 1);
+    let readers = (0..3).map(|_| redlock.lock_shared("catalog"));
+    let mut readers = try_join_all(readers).await.unwrap();
+    sleep(LATER).await;
+    assert_eq!(readers.pop().unwrap().release().await, Ok(()));
+    for node in &nodes {
+        node.stop();
+        node.start(false);
+    }
+    sleep(LATER).await;
+    let lost = Err(ReleaseError::Expired(LossReason::Quorum));
+    assert_eq!(readers.pop().unwrap().release().await, lost);
 }

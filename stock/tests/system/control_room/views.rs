@@ -136,7 +136,7 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
 
     click(&browser, ORDER).await;
     let order = view(&browser, &format!("Order {ORDER}")).await;
-    assert_has(&order, &format!("{MARKUP} 0 3 0 open"));
+    assert_has(&order, &format!("3 Lines {MARKUP} 0 3 "));
     browser.page.refresh().await.unwrap();
     assert_eq!(view(&browser, &format!("Order {ORDER}")).await, order);
 
@@ -148,6 +148,41 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
     click(&browser, "Show more").await;
     browser.becomes(SOON, &format!("{rows} === 63")).await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
+    browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_finished_order_shows_what_became_of_its_units() {
+    let running = shop().await;
+    let post = async |verb: &str, body: Value| {
+        let path = format!("/v1/orders/45/{verb}");
+        running.ask(Method::POST, &path, body).await;
+    };
+    let shoes = |quantity: u64| json!([{"sku": "SHOE-1", "quantity": quantity}]);
+    post("lock", json!({"customer": "<b>c17", "lines": shoes(6)})).await;
+    post("reserve", json!({"lines": shoes(4)})).await;
+    post("unlock", json!({})).await;
+    post("deduct", json!({})).await;
+    post("return", json!({"lines": shoes(1)})).await;
+
+    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    let address = running.url("/#/orders/45");
+    browser.page.goto(&address).await.unwrap();
+    assert_eq!(
+        view(&browser, "Order 45").await,
+        "Customer <b>c17 4 1 2 Lines SHOE-1 0 4 1 2"
+    );
+    let fates = "return [...document.querySelectorAll('#view dt')].map((it) => it.textContent)";
+    assert_eq!(
+        browser.run(fates).await,
+        json!(["shipped", "returned", "cancelled"])
+    );
+    browser.picture("finished-order").await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+
+    let address = running.url("/#/orders/46");
+    browser.page.goto(&address).await.unwrap();
+    assert_has(&view(&browser, "Order 46").await, "no such order");
     browser.close().await;
 }
 

@@ -12,6 +12,11 @@
  *   expires_at: string | null}} Hold
  */
 /**
+ * The totals are null if an older version has changed the hold.
+ * @typedef {Place & {locked: number, reserved: number, expires_at: string | null, shipped: number | null,
+ *   cancelled: number | null, refunded: number | null, expired: number | null, returned: number | null}} OrderLine
+ */
+/**
  * @typedef {Place & {request_id: string, order_id: string | null, action: string, quantity: number, before: Levels,
  *   after: Levels, version: number, created_at: string, reason?: string | null, reference?: string | null}} Entry
  */
@@ -53,14 +58,14 @@ export function parse(text) {
 }
 
 /**
- * Reads a page of a list.
+ * Reads JSON.
  * @template T
  * @param {string} path
  * @param {Record<string, Id>} query
- * @returns {Promise<Page<T>>}
+ * @returns {Promise<T>}
  * @throws {Refusal}
  */
-export async function list(path, query) {
+export async function get(path, query) {
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]));
   const answer = await fetch(`${path}?${search}`, { headers: authorization(), cache: "no-store" });
   const text = await answer.text();

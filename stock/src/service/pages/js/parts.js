@@ -62,7 +62,7 @@ function shares(levels) {
 }
 
 /** @type {import("./table.js").Column<Place>[]} */
-const PLACE = [
+export const PLACE = [
   { name: "Article", kind: "text whole", cell: (place) => el("a", { href: recordAddress(place) }, nameOf(place)) },
   { name: "Warehouse", cell: (place) => String(place.warehouse_id) },
 ];
@@ -78,15 +78,10 @@ export const RECORD_COLUMNS = [
 ];
 
 /** @type {import("./table.js").Column<import("./api.js").Hold>[]} */
-const HELD = [
+export const HOLDS_OF_RECORD = [
+  { name: "Order", kind: "text whole", cell: (hold) => orderLink(hold.order_id) },
   { name: "Locked", kind: "number", cell: (hold) => figure(hold.locked) },
   { name: "Reserved", kind: "number", cell: (hold) => figure(hold.reserved) },
   { name: "State", cell: (hold) => hold.state },
   { name: "Expires", cell: (hold) => (hold.expires_at ? localTime(hold.expires_at) : "") },
 ];
-
-/** @type {import("./table.js").Column<import("./api.js").Hold>[]} */
-export const HOLDS_OF_ORDER = [...PLACE, ...HELD];
-
-/** @type {import("./table.js").Column<import("./api.js").Hold>[]} */
-export const HOLDS_OF_RECORD = [{ name: "Order", kind: "text whole", cell: (hold) => orderLink(hold.order_id) }, ...HELD];

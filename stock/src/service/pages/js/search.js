@@ -1,8 +1,8 @@
 // The views of several records: all of them, those that are running out, and the results of a search.
 
 import { el } from "./dom.js";
-import { holdsOf } from "./order.js";
-import { HOLDS_OF_ORDER, RECORD_COLUMNS, orderLink, panel } from "./parts.js";
+import { linesTable, readOrder } from "./order.js";
+import { RECORD_COLUMNS, orderLink, panel } from "./parts.js";
 import { listing, table } from "./table.js";
 
 /** @typedef {import("./parts.js").View} View */
@@ -79,7 +79,9 @@ async function prefixPanel(prefix) {
 
 /** @param {string} order */
 async function orderPanel(order) {
-  const holds = await holdsOf(order);
-  const rows = table(holds, HOLDS_OF_ORDER, { label: "Order", empty: "" });
-  return holds.items.length > 0 && el("section", { class: "panel" }, el("h3", {}, "Order ", orderLink(order)), rows);
+  // Most texts name no order, and a browser reports each 404 as an error.
+  const holds = await listing(`/v1/orders/${encodeURIComponent(order)}/holds`, { limit: 1 });
+  if (holds.items.length === 0) return false;
+  const { lines } = await readOrder(order);
+  return el("section", { class: "panel" }, el("h3", {}, "Order ", orderLink(order)), linesTable(lines));
 }

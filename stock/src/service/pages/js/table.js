@@ -1,6 +1,6 @@
 // Tables that load further pages of a list on demand.
 
-import { explain, list } from "./api.js";
+import { explain, get } from "./api.js";
 import { el } from "./dom.js";
 
 /**
@@ -23,13 +23,22 @@ import { el } from "./dom.js";
  * @param {Record<string, import("./api.js").Id>} query
  * @returns {Promise<Listing<T>>}
  */
-export async function listing(path, query) {
+export function listing(path, query) {
+  return paged((position) => get(path, { limit: 50, ...query, ...position }));
+}
+
+/**
+ * Like `listing`, with a function that reads the page at a position.
+ * @template T
+ * @param {(position: Record<string, import("./api.js").Id>) => Promise<import("./api.js").Page<T>>} pageAt
+ * @returns {Promise<Listing<T>>}
+ */
+export async function paged(pageAt) {
   /** @type {Listing<T>} */
   const read = { items: [], more: null };
   /** @param {Record<string, import("./api.js").Id>} position */
   const readPage = async (position) => {
-    /** @type {import("./api.js").Page<T>} */
-    const { items, next_cursor: cursor } = await list(path, { limit: 50, ...query, ...position });
+    const { items, next_cursor: cursor } = await pageAt(position);
     read.items.push(...items);
     read.more = cursor === null ? null : () => readPage({ cursor });
   };

@@ -174,6 +174,7 @@ impl Observer {
             nodes_can_be_hurt: self.mode == Mode::Demo,
             nodes_are_in_process: !self.instance.locks().local.is_empty(),
             nodes: self.nodes.states(),
+            quorum: self.instance.locks().redlock.votes().quorum(),
             leases,
             leases_held: held,
             writers: self.writers(),

@@ -4,7 +4,6 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use redlock::{Cause, LockError, NodeState};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -191,66 +190,24 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
         return None;
     }
     let redlock = &instance.locks().redlock;
-    let status = redlock.node_status();
-    let nodes = status.len();
-    let quorum = nodes / 2 + 1;
-    let asked = tokio::join!(
-        timeout(TIME_LIMIT, redlock.inspect(TRIAL_LOCK)),
-        timeout(TIME_LIMIT, redlock.try_lock(TRIAL_LOCK))
-    );
-    let (inspection, lock) = match asked {
-        (Ok(inspection), Ok(lock)) => (inspection, lock),
-        // The inspection waits for a node that is still connecting. A lock with a holder shows that a quorum votes.
-        (
-            _,
-            Ok(
-                Ok(_)
-                | Err(LockError::Contended {
-                    holder: Some(_), ..
-                }),
-            ),
-        ) => return Some(((quorum, quorum), None)),
-        _ => {
-            return Some((
-                (0, quorum),
-                Some(Fault::of_locks(
-                    "too few lock nodes vote in time".to_owned(),
-                    None,
-                )),
-            ));
-        }
+    let quorum = redlock.votes().quorum();
+    let Some(votes) = redlock.try_votes(TRIAL_LOCK, TIME_LIMIT).await else {
+        let why = "too few lock nodes vote in time".to_owned();
+        return Some(((0, quorum), Some(Fault::of_locks(why, None))));
     };
-    // A node can answer and still refuse every lock, for example because its memory is full.
-    let refusing = match &lock {
-        Err(LockError::Unavailable { nodes, .. }) => {
-            nodes.iter().map(|failure| &failure.node).collect()
-        }
-        _ => Vec::new(),
-    };
-    let mut waits: Vec<Duration> = Vec::new();
-    let mut silent = 0;
-    let mut refused = 0;
-    for ((_, ineligible), node) in status.iter().zip(&inspection.nodes) {
-        match (&node.state, ineligible) {
-            (NodeState::Error(_), _) => silent += 1,
-            (_, Some(Cause::Quarantined { remaining })) => waits.push(*remaining),
-            (_, None) if refusing.contains(&&node.node) => refused += 1,
-            (_, None) => waits.push(Duration::ZERO),
-            _ => {}
-        }
-    }
-    waits.sort_unstable();
-    let voting = waits.iter().filter(|wait| wait.is_zero()).count();
-    let wait = waits.get(quorum - 1).copied();
-    if wait == Some(Duration::ZERO) {
+    let voting = votes.voting();
+    if votes.has_quorum() {
         return Some(((voting, quorum), None));
     }
     let mut why = format!(
-        "{voting} of {nodes} lock nodes vote, the quorum is {quorum}; without an answer: {silent}"
+        "{voting} of {} lock nodes vote, the quorum is {quorum}; without an answer: {}",
+        votes.nodes(),
+        votes.silent()
     );
-    if refused > 0 {
-        why += &format!("; {refused} grant no locks");
+    if votes.rejecting() > 0 {
+        why += &format!("; {} grant no locks", votes.rejecting());
     }
+    let wait = votes.quorum_in();
     if let Some(wait) = wait {
         why += &format!("; enough will vote in {:.0} s", wait.as_secs_f64().ceil());
     }

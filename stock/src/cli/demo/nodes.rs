@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use rand::seq::IndexedRandom;
-use redlock::{Cause, Preflight};
+use redlock::Preflight;
 
 use super::screen::Screen;
 use crate::instance::Locks;
@@ -148,17 +148,7 @@ async fn calm() {
 
 /// How long until a quorum votes.
 fn quorum_in(preflight: &Preflight) -> anyhow::Result<Duration> {
-    let up = preflight.nodes.iter().filter(|node| node.info.is_ok());
-    let mut waits: Vec<_> = up
-        .filter_map(|node| match node.ineligible {
-            None => Some(Duration::ZERO),
-            Some(Cause::Quarantined { remaining }) => Some(remaining),
-            Some(_) => None,
-        })
-        .collect();
-    waits.sort_unstable();
-    let wait = waits.get(preflight.nodes.len() / 2).copied();
-    wait.ok_or_else(|| {
+    preflight.votes().quorum_in().ok_or_else(|| {
         anyhow::anyhow!("no quorum of lock nodes: {}", preflight.warnings.join("; "))
     })
 }

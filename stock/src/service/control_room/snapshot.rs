@@ -27,6 +27,8 @@ pub(in crate::service) struct Snapshot {
     /// Whether the lock nodes are simulated inside this process, so that no other process shares its locks.
     pub(super) nodes_are_in_process: bool,
     pub(in crate::service) nodes: Vec<Node>,
+    /// How many lock nodes must vote.
+    pub(super) quorum: usize,
     /// The leases that end first.
     pub(super) leases: Vec<Lease>,
     /// The number of all leases.

@@ -76,8 +76,8 @@ function facts(room) {
 }
 
 /** The number of lock nodes that vote, of all lock nodes, and of those that are needed. */
-function votes({ nodes }) {
-  return [nodes.filter((node) => node.state === "up").length, nodes.length, Math.floor(nodes.length / 2) + 1];
+function votes({ nodes, quorum }) {
+  return [nodes.filter((node) => node.state === "up").length, nodes.length, quorum];
 }
 
 function nodes(room) {

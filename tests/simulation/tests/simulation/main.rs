@@ -3,7 +3,7 @@
 //!
 //! `simulation/plan.rs` chooses the settings from a seed, `world.rs` runs them, `client.rs` uses locks, `faults.rs`
 //! injects faults, and `record.rs` has the events and the invariants. `mixed.rs` runs managers with different settings.
-//! `slots.rs` runs tasks that want any of several names.
+//! `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks that outlast `max_ttl`.
 //! `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 #![allow(
@@ -13,6 +13,7 @@
 
 mod client;
 mod faults;
+mod long_holds;
 mod mixed;
 mod plan;
 mod record;

@@ -113,7 +113,10 @@ impl<'a> Target<'a> {
             !marks.is_empty(),
             "another `stock copy` has taken the target over"
         );
-        transaction.session.run(statements).await?;
+        // One at a time: the server ends a session that stays silent while long texts are encoded.
+        for statement in statements.chunks(1) {
+            transaction.session.run(statement).await?;
+        }
         Ok(transaction.commit().await?)
     }
 

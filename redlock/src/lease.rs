@@ -4,6 +4,7 @@ mod expiring;
 mod extend;
 mod gaps;
 mod grant;
+mod open_rounds;
 mod readers;
 pub(crate) mod renewals;
 

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 
 use super::Lease;
+use super::open_rounds::OpenRounds;
 use crate::background;
 use crate::clock::{Clock, Moment};
 
@@ -129,6 +130,7 @@ impl Lease {
 
 async fn run(renewals: Arc<Renewals>) {
     let mut rounds = FuturesUnordered::new();
+    let mut open = OpenRounds::default();
     // Separate from the rounds: a silent node delays heals, but must not delay renewals.
     let mut heals = FuturesUnordered::new();
     loop {
@@ -142,7 +144,9 @@ async fn run(renewals: Arc<Renewals>) {
             lease.check_gaps();
             let limit = lease.begin_renewal();
             renewals.schedule(&lease);
-            if let Some(limit) = limit {
+            if let Some(limit) = limit
+                && open.begin(&lease, renewals.clock.now())
+            {
                 rounds.push(async move { (lease.renew(limit).await, lease) });
             }
         }
@@ -150,6 +154,7 @@ async fn run(renewals: Arc<Renewals>) {
         tokio::select! {
             biased;
             Some((extended, lease)) = rounds.next() => {
+                open.end(&lease);
                 renewals.schedule(&lease);
                 if let Some(round) = extended {
                     heals.push(async move { lease.heal(&round).await });

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::scripted::{NEVER, Scripted};
 use crate::support::simulated::{LATENCY, linked_process, process, three_nodes};
-use crate::support::{SECOND, millis, warm_up};
+use crate::support::{SECOND, count_lost, millis, take_many, warm_up};
 
 /// How many moments between two renewals an outage begins at.
 const PHASES: u32 = 8;
@@ -186,4 +186,16 @@ async fn a_lease_on_distant_nodes_is_kept() {
     }
     let expiring = guard.expiring(3 * SECOND);
     assert!(timeout(60 * SECOND, expiring).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_nodes_get_few_retries_however_many_leases_wait_for_them() {
+    let (redlock, nodes) = Scripted::manager(1);
+    let guards = take_many(&redlock, 200).await;
+    nodes[0].answer_after(2 * SECOND);
+    sleep(10 * SECOND).await;
+    assert_eq!(count_lost(&guards), 0);
+    // Each lease is due at most four times.
+    let extensions = nodes[0].extensions();
+    assert!(extensions < 5 * guards.len(), "{extensions}");
 }

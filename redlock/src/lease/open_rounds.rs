@@ -1,0 +1,44 @@
+//! The renewals of a manager that wait for their answers.
+//!
+//! A retry beside an open round finds nodes that have come back, and asks for spare connections. On
+//! nodes that are only slow it adds load, so few such retries are made, however many leases are due.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use super::Lease;
+use crate::clock::Moment;
+use crate::protocol::renewal::retry_pause;
+
+#[derive(Default)]
+pub(super) struct OpenRounds {
+    /// The number of open rounds, by the id of their lease.
+    counts: HashMap<u64, usize>,
+    /// When the last retry began beside an open round.
+    overlapped_at: Option<Moment>,
+}
+
+impl OpenRounds {
+    /// Counts a renewal of `lease`. False if it must be left out.
+    pub(super) fn begin(&mut self, lease: &Lease, now: Moment) -> bool {
+        let count = self.counts.entry(lease.inner.id).or_default();
+        if *count > 0 {
+            let spacing = retry_pause(lease.inner.state.lock().ttl) / 4;
+            if self.overlapped_at.is_some_and(|at| now.since(at) < spacing) {
+                return false;
+            }
+            self.overlapped_at = Some(now);
+        }
+        *count += 1;
+        true
+    }
+
+    pub(super) fn end(&mut self, lease: &Lease) {
+        if let Entry::Occupied(mut count) = self.counts.entry(lease.inner.id) {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
+}

@@ -180,8 +180,14 @@ impl Run<'_> {
             return;
         };
         self.model.expire(order, time);
+        // The time is a part of the request's id, so a hold must not get the same one twice.
+        let past = format!(
+            "2020-01-01 00:{:02}:{:02}.000",
+            self.step / 60,
+            self.step % 60
+        );
         let overdue = format!(
-            "UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000' WHERE order_id = '{order}' AND expires_at =
+            "UPDATE stock_holds SET expires_at = '{past}' WHERE order_id = '{order}' AND expires_at =
                 (SELECT moment FROM (SELECT MAX(expires_at) AS moment FROM stock_holds
                     WHERE order_id = '{order}' AND variant_id = {variant} AND warehouse_id = {warehouse}) AS chosen)"
         );

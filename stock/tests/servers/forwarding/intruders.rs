@@ -167,5 +167,5 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
 
     let (_, credential) = got.split_once("Bearer ").unwrap();
     let thief = Client::new(writer.service.url()).with_token(credential.lines().next().unwrap());
-    forward(&thief, 1, 0).await.is_problem(401, "unauthorized");
+    forward(&thief, 2, 0).await.is_problem(401, "unauthorized");
 }

@@ -50,7 +50,8 @@ impl Draft<'_> {
                     limit,
                 }));
             }
-        } else if stored.is_empty() {
+        } else if stored.is_empty() || self.locks().next().is_some() {
+            // A simultaneous lock that sets the order's first limit takes the same position, so one of the two starts over.
             checks.push(None);
         }
         let first = stored.last().map_or(0, |row| row.position + 1);

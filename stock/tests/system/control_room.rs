@@ -271,7 +271,8 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
         .await;
     browser
         .run(
-            "document.querySelector('.opblock-post .opblock-summary-control').click(); return null",
+            "document.querySelector('.opblock-post [data-path$=lock]').closest('.opblock')\
+             .querySelector('.opblock-summary-control').click(); return null",
         )
         .await;
     browser

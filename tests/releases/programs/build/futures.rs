@@ -41,6 +41,8 @@ fn signature_with_future(line: &str) -> Option<&str> {
 }
 
 fn call(signature: &str, listing: &str) -> anyhow::Result<String> {
+    // The compiler infers the lifetime of a type.
+    let signature = signature.replace("<'_>::", "::");
     let name = signature.split(['<', '(']).next().unwrap_or_default();
     let (_, rest) = signature.split_once('(').context("it has no parameters")?;
     let arguments = parameters(rest).into_iter().map(argument);

@@ -6,7 +6,7 @@ use tempfile::TempDir;
 use testkit::{Port, eventually};
 
 use crate::support::command::command;
-use crate::support::control_room::SOON;
+use crate::support::followed::SOON;
 use crate::support::http::http_client;
 
 fn closed_pipe() -> PipeWriter {

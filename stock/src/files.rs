@@ -22,6 +22,8 @@ mod lookalikes;
 mod number;
 mod options;
 mod plan;
+mod quantity_words;
+mod reader;
 mod repeats;
 mod rows;
 mod sku_lists;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::{Grant, Inner, Lease};
+use super::{Inner, Lease};
 use crate::clock::Moment;
 use crate::error::ExtendError;
 use crate::node::Request;
@@ -113,12 +113,10 @@ impl Lease {
         let now = nodes.clock.now();
         let left = grant.holders.readers()?.validity(now)?;
         let most = nodes.limits.validity(options.ttl, Duration::ZERO)?;
-        let late = Grant {
-            start: now,
-            deadline: now.after(left.min(most)),
-            was_contended,
-            ..grant.clone()
-        };
+        let mut late = grant.clone();
+        late.start = now;
+        late.deadline = now.after(left.min(most));
+        late.was_contended = was_contended;
         self.under_same_claim(late, options)
     }
 

@@ -13,18 +13,13 @@ use super::escape::sku_of;
 use super::file::StockFile;
 use super::number::{NumberError, may_be_rounded, whole_number};
 use super::options::Negative;
+use super::quantity_words::{NO_QUANTITY, SOLD_OUT, is_one_of};
 use super::rows::{Entry, Name, Row, Share};
 use super::sku_lists;
 use super::sums::{self, Sum};
 use super::table::{Doubt, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
-
-/// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
-const NO_QUANTITY: [&str; 5] = ["", "not stocked", "parent", "instock", "in stock"];
-
-/// What Wix writes for 0.
-const SOLD_OUT: [&str; 2] = ["outofstock", "out of stock"];
 
 const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id; give the article a SKU, \
     or leave out such rows with --skip-invalid";
@@ -33,17 +28,6 @@ const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
 
 const ROUNDED: &str = "the number lacks its last digits, which are read as zeros; if a spreadsheet \
     has rounded it, format the column as plain numbers";
-
-/// Whether a cell is something that a column of quantities may have, even an invalid number.
-pub(super) fn may_be_units(text: &str) -> bool {
-    is_one_of(text, &NO_QUANTITY)
-        || is_one_of(text, &SOLD_OUT)
-        || whole_number(text, None) != Err(NumberError::Text)
-}
-
-fn is_one_of(text: &str, words: &[&str]) -> bool {
-    words.iter().any(|word| word.eq_ignore_ascii_case(text))
-}
 
 /// The text of one row.
 pub(super) struct Cells<'a> {

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use super::columns::{Columns, Role};
 use super::error::FileError;
 use super::header::Header;
-use super::number::proven_decimal;
-use super::options::{Decimal, Options};
+use super::number::{Decimal, proven_decimal};
+use super::options::Options;
 use super::source::Source;
 use super::table::Table;
 

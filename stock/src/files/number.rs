@@ -1,6 +1,13 @@
 //! Reads whole numbers as spreadsheets of any country write them, and guesses nothing.
 
-use super::options::Decimal;
+use clap::ValueEnum;
+
+/// The character before the decimals of a number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Decimal {
+    Point,
+    Comma,
+}
 
 /// Characters that only ever separate thousands: four kinds of spaces, and the Swiss apostrophe.
 const GROUPING: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', '\'', '’'];

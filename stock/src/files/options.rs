@@ -5,6 +5,7 @@ use std::str::FromStr;
 use clap::{Args, ValueEnum};
 
 use super::columns::NamedColumn;
+use super::number::Decimal;
 use crate::domain::operation::Id;
 
 #[derive(Debug, Clone, Default, Args)]
@@ -36,13 +37,6 @@ pub(crate) struct Options {
     /// Only create records, and leave those alone that exist.
     #[arg(long, conflicts_with = "absent")]
     pub(super) create_only: bool,
-}
-
-/// The character before the decimals of a number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Decimal {
-    Point,
-    Comma,
 }
 
 /// What a quote at the start of a cell means.

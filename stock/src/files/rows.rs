@@ -1,20 +1,12 @@
 //! The rows of a file, as checked values.
 
-use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 
-use super::cells::Cells;
 use super::columns::{Columns, Role};
-use super::error::{FileError, Problem, shown};
-use super::file::StockFile;
-use super::sums::Sum;
-use super::table::Table;
+use super::error::{Problem, shown};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
-
-/// How many names of warehouses without a number are remembered for a message.
-const MAX_UNNUMBERED: usize = 100;
 
 /// A row below the header.
 #[derive(Debug)]
@@ -109,66 +101,5 @@ impl Display for Name {
             None => write!(f, "variant {}", self.variant_id.unwrap_or_default())?,
         }
         write!(f, " in warehouse {}", self.warehouse_id)
-    }
-}
-
-/// What a reader has seen so far.
-#[derive(Debug, Default)]
-pub(super) struct Seen {
-    /// The warehouses of the rows that name a record.
-    pub(super) warehouses: BTreeSet<Id>,
-    /// The first warehouses that are no number and were given none.
-    pub(super) unnumbered: Vec<String>,
-    /// The first line that may name a record, but cannot be read.
-    pub(super) unreadable: Option<u64>,
-    sum: Sum,
-}
-
-/// A reader of rows.
-#[derive(Debug)]
-pub(super) struct Rows<'a> {
-    file: &'a StockFile,
-    table: Table,
-    pub(super) seen: Seen,
-}
-
-impl<'a> Rows<'a> {
-    /// Starts at the first row. Earlier readers of the file must not be used any more.
-    pub(super) fn new(file: &'a StockFile) -> Result<Self, FileError> {
-        Ok(Self {
-            file,
-            table: file.table()?,
-            seen: Seen::default(),
-        })
-    }
-
-    pub(super) fn next_entry(&mut self) -> Result<Option<Entry<Row>>, FileError> {
-        let columns = self.file.columns();
-        while let Some(row) = self.table.next_row(Some(columns))? {
-            let cells = Cells::new(self.file, &row, self.seen.sum);
-            // Printed lists and joined files repeat the header.
-            if !cells.is_header() {
-                let entry = cells.entry();
-                self.seen.add(&cells, &entry);
-                return Ok(Some(entry));
-            }
-        }
-        Ok(None)
-    }
-}
-
-impl Seen {
-    fn add(&mut self, cells: &Cells<'_>, entry: &Entry<Row>) {
-        self.sum.add(cells.readable_quantity());
-        if let Some(name) = &entry.name {
-            self.warehouses.insert(name.warehouse_id);
-        } else if let Some(warehouse) = cells.unnumbered_warehouse() {
-            let is_new = !self.unnumbered.iter().any(|known| known == warehouse);
-            if entry.content.is_err() && is_new && self.unnumbered.len() < MAX_UNNUMBERED {
-                self.unnumbered.push(warehouse.to_owned());
-            }
-        } else if cells.may_name_a_record() {
-            self.unreadable.get_or_insert(entry.line);
-        }
     }
 }

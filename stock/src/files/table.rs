@@ -3,11 +3,11 @@
 //! A row is read as CSV. If that fails or gives the wrong number of cells, the other styles of quotes are tried. The
 //! header decides which reading is right.
 
-use super::cells::may_be_units;
 use super::columns::{Columns, Role};
 use super::error::FileError;
 use super::lines::{Lines, MAX_ROW};
 use super::options::Quotes;
+use super::quantity_words::may_be_units;
 use super::source::Source;
 use super::split::{Splitter, Stop, Style};
 

@@ -4,7 +4,8 @@ use encoding_rs::{Encoding, WINDOWS_1252};
 
 use super::file::StockFile;
 use super::options::Options;
-use super::rows::{Row, Rows};
+use super::reader::Rows;
+use super::rows::Row;
 use super::source::Source;
 use super::table::Table;
 

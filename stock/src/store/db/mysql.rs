@@ -13,7 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sqlx::Connection as _;
-use sqlx::mysql::{MySqlConnection, MySqlPool};
+use sqlx::mysql::{MySql, MySqlConnection, MySqlPool};
+use sqlx::pool::PoolConnection;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -22,7 +23,6 @@ use self::hosts::Hosts;
 use self::pool::Link;
 use self::status::Status;
 use self::topology::Topology;
-use super::session::Session;
 use super::setbacks::Setbacks;
 use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
 use super::url::MySqlUrl;
@@ -51,8 +51,8 @@ pub(in crate::store) struct Server {
 }
 
 impl Server {
-    /// A free connection. If the host changes meanwhile, it leads to the new one.
-    pub(super) async fn session(&self) -> Result<Session, StoreError> {
+    /// A free connection, and its pool. If the host changes meanwhile, it leads to the new one.
+    pub(super) async fn acquire(&self) -> Result<(PoolConnection<MySql>, Connections), StoreError> {
         let mut chosen = self.chosen.clone();
         loop {
             let connections = self.connections(&chosen.borrow_and_update())?;
@@ -60,7 +60,7 @@ impl Server {
                 biased;
                 connection = connections.pool.acquire() => match connection {
                     Err(_) if chosen.has_changed().unwrap_or(false) => {}
-                    connection => return Ok(Session::mysql(connection?, connections.clone())),
+                    connection => return Ok((connection?, connections.clone())),
                 },
                 Ok(()) = chosen.changed() => {}
             }

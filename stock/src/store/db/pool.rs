@@ -32,7 +32,10 @@ impl Pool {
     pub(in crate::store) async fn session(&self) -> Result<Session, StoreError> {
         // In boxes, because these futures are large, and every request would have room for them.
         Ok(match self {
-            Self::MySql(server) => Box::pin(server.session()).await?,
+            Self::MySql(server) => {
+                let (connection, connections) = Box::pin(server.acquire()).await?;
+                Session::mysql(connection, connections)
+            }
             Self::Sqlite(pool) => Session::sqlite(Box::pin(pool.acquire()).await?),
         })
     }

@@ -1,0 +1,20 @@
+//! The words that shops write in a column of quantities.
+
+use super::number::{NumberError, whole_number};
+
+/// What Shopify, WooCommerce and Wix write where a row has no stock of its own.
+pub(super) const NO_QUANTITY: [&str; 5] = ["", "not stocked", "parent", "instock", "in stock"];
+
+/// What Wix writes for 0.
+pub(super) const SOLD_OUT: [&str; 2] = ["outofstock", "out of stock"];
+
+/// Whether a cell is something that a column of quantities may have, even an invalid number.
+pub(super) fn may_be_units(text: &str) -> bool {
+    is_one_of(text, &NO_QUANTITY)
+        || is_one_of(text, &SOLD_OUT)
+        || whole_number(text, None) != Err(NumberError::Text)
+}
+
+pub(super) fn is_one_of(text: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| word.eq_ignore_ascii_case(text))
+}

@@ -143,7 +143,7 @@ async fn baskets_and_arrivals_are_measured() {
     }
     assert_eq!(
         Scene::ALL.len(),
-        3 + 3 + 3 + 7 + 6,
+        3 + 3 + 3 + 7 + 7,
         "a new scene needs a test"
     );
 }
@@ -173,6 +173,15 @@ async fn a_shop_is_measured_with_each_number_of_instances() {
         assert_eq!(said.matches(ratio).count(), 4, "{said}");
         assert!(figures_after(&said, ratio)[0] > 0.0, "{said}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_with_a_limit_are_measured() {
+    let said = measure(&["shop-limited"], 3).await;
+    assert!(
+        figures_after(&said, "redlock / row-lock")[0] > 0.0,
+        "{said}"
+    );
 }
 
 /// A change needs at least a round trip to read, and one to commit.

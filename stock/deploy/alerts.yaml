@@ -1,4 +1,4 @@
-# Alerts for Prometheus: name this file under `rule_files`, and the scrape job `stock`. docs/operating.md explains what to do.
+# Alerts for Prometheus: name this file under `rule_files`, and the scrape job `stock`. docs/monitoring.md explains what to do.
 groups:
   - name: stock
     rules:

@@ -216,9 +216,9 @@ impl Drop for Project {
     }
 }
 
-/// The command of operating.md that begins like this, without its comment.
+/// The command of deploying.md that begins like this, without its comment.
 fn documented_command(start: &str) -> String {
-    let page = Document::read("stock/docs/operating.md");
+    let page = Document::read("stock/docs/deploying.md");
     let command = page
         .block_commands()
         .find(|command| command.starts_with(start))

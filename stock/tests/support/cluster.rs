@@ -36,8 +36,8 @@ impl Cluster {
             Kind::Group => Self::group().await,
             Kind::Pair => Self::pair().await,
         };
-        let operating = Document::read("stock/docs/operating.md");
-        let user = &operating.in_language("sql").next().unwrap().text;
+        let deploying = Document::read("stock/docs/deploying.md");
+        let user = &deploying.in_language("sql").next().unwrap().text;
         run(&cluster.servers[0], user).await;
         if kind == Kind::Group {
             run(&cluster.servers[0], &recipe("-- after the user")).await;

@@ -20,10 +20,11 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("redlock/docs/guide.md", "rust", "doc tests"),
     ("redlock/docs/guide.md", "text", "redlock's tests"),
     ("stock/README.md", "rust", "doc tests"),
+    ("stock/README.md", "toml", "this file"),
+    ("stock/docs/backup.md", "sh", "restore.rs"),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
-    ("stock/docs/operating.md", "sh", "restore.rs"),
-    ("stock/docs/operating.md", "sql", "this file"),
+    ("stock/docs/deploying.md", "sql", "this file"),
 ];
 
 /// The service runs beside the next commands. The demo is shortened. `curl` ignores the user's settings and proxies.
@@ -45,12 +46,13 @@ stock() {
 "#;
 
 /// Prepares a shell with the program, and a folder with the sample file where the repository has it.
+/// The only settings are a free port, and a shutdown without a pause.
 fn shell_with_stock(port: &Port) -> String {
     let program = Path::new(program::STOCK);
     let (programs, port) = (program.parent().unwrap().display(), port.number());
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv");
     format!(
-        "PATH='{programs}':$PATH PORT={port}; export STOCK_BIND=127.0.0.1:{port} REDLOCK_RESTART_GUARD=off STOCK_DRAIN=0
+        "PATH='{programs}':$PATH PORT={port}; export STOCK_BIND=127.0.0.1:{port} STOCK_DRAIN=0
         mkdir stock; cp '{sample}' stock/\n{STOCK}"
     )
 }
@@ -68,6 +70,19 @@ fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
     }
 }
 
+/// The crate `shop` proves that these dependencies are enough for a program with `Inventory`.
+#[test]
+fn the_readme_shows_the_dependencies_of_the_example() {
+    let readme = Document::read("stock/README.md");
+    let shown = &readme.in_language("toml").next().unwrap().text;
+    let manifest = include_str!("../../../examples/shop/Cargo.toml");
+    let manifest = manifest.replace(r#"path = "../../stock""#, r#"git = "<repository>""#);
+    assert!(
+        manifest.contains(shown.as_str()),
+        "{manifest}\nhas other dependencies than\n{shown}"
+    );
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_all_documents_work() {
     let (nodes, cache, database) = tokio::join!(
@@ -78,8 +93,8 @@ async fn the_commands_of_all_documents_work() {
     let (nodes, cache, database) = (nodes.unwrap(), cache.unwrap(), database.unwrap());
     let nodes = nodes.iter().map(RedisServer::url).collect::<Vec<_>>();
     // The commands then run as the documented user, with the documented rights only.
-    let operating = Document::read("stock/docs/operating.md");
-    let setup = &operating.in_language("sql").next().unwrap().text;
+    let deploying = Document::read("stock/docs/deploying.md");
+    let setup = &deploying.in_language("sql").next().unwrap().text;
     for statement in setup.lines() {
         database.query("", statement).await.unwrap();
     }

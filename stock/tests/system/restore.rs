@@ -30,7 +30,7 @@ mysqldump() { command mysqldump --no-defaults "$@"; }
 
 /// Runs the block of the manual that begins with these words. `here` replaces names in it.
 async fn follow_manual(folder: &TempDir, start: &str, here: &[(&str, String)]) {
-    let manual = Document::read("stock/docs/operating.md");
+    let manual = Document::read("stock/docs/backup.md");
     let block = manual
         .in_language("sh")
         .find(|it| it.text.starts_with(start));

@@ -65,13 +65,14 @@ async fn readers_with_owners_of_their_own_hold_a_lock_together() {
     let reader = |owner: &str| redlock.lock_shared("catalog").owner(owner);
     let readers = join_all([reader("ada"), redlock.lock_shared("catalog"), reader("ben")]).await;
     assert!(readers.iter().all(Result::is_ok), "{readers:?}");
-    let shown = redlock.inspect("catalog").await.to_string();
-    assert!(
-        ["ada:", "ben:", "process 1:"]
-            .iter()
-            .all(|owner| shown.contains(owner)),
-        "{shown}"
-    );
+    let inspection = redlock.inspect("catalog").await;
+    assert_eq!(inspection.nodes.len(), 3);
+    for node in &inspection.nodes {
+        let mut owners = node.state.readers();
+        owners.sort();
+        assert_eq!(owners, ["ada", "ben", "process 1"], "{node:?}");
+        assert!(node.to_string().contains("held by 3 readers"), "{node}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

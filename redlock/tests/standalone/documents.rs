@@ -13,6 +13,24 @@ fn assert_shown(path: &str, source: &str) {
     );
 }
 
+/// `examples/quickstart` runs that program.
+#[test]
+fn the_readme_shows_the_program_of_the_front_page() {
+    let front_page = include_str!("../../src/lib.rs")
+        .lines()
+        .filter_map(|line| line.strip_prefix("//!"))
+        .map(|line| line.strip_prefix(' ').unwrap_or(line));
+    let program: Vec<_> = front_page
+        .skip_while(|line| !line.starts_with("```"))
+        .skip(1)
+        .take_while(|line| !line.starts_with("```"))
+        .filter(|line| !line.starts_with("# "))
+        .collect();
+    let readme = Document::read("redlock/README.md");
+    let shown: Vec<_> = readme.blocks[0].text.lines().collect();
+    assert_eq!(shown, program);
+}
+
 #[test]
 fn the_guide_shows_the_tested_recipes() {
     for source in [

@@ -24,8 +24,6 @@ pub(crate) fn host(urls: &[String], notes: &Notes, rest: &str) -> Command {
     cron.args(["-c", &line, &job])
         .env_clear()
         .env(variable, urls.join(","))
-        // The servers have just started.
-        .env("REDLOCK_RESTART_GUARD", "off")
         .stdout(std::process::Stdio::piped())
         .stderr(std::process::Stdio::piped())
         .kill_on_drop(true);

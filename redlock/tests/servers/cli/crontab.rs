@@ -10,9 +10,26 @@ use crate::support::crontab::host;
 /// Longer than the longest lease.
 const LATE: Duration = Duration::from_secs(11);
 
+/// Longer than the restart guard, which reads the uptime in whole seconds.
+const STARTING: Duration = Duration::from_secs(14);
+
+#[tokio::test]
+async fn hosts_wait_for_servers_that_have_just_started_and_one_runs_the_job() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+    let notes = Notes::new();
+    let hosts = [(); 3].map(|()| host(&urls, &notes, "").spawn().unwrap());
+    for host in hosts {
+        assert_status(&ended(host).await, 0);
+    }
+    assert_eq!(notes.read("runs"), "ran\n");
+}
+
 #[tokio::test]
 async fn a_host_that_reaches_the_nodes_late_skips_the_job() {
     let servers = RedisServer::fleet(3).await.unwrap();
+    // A host that waits for the servers says so.
+    tokio::time::sleep(STARTING).await;
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
     let mut network = Vec::new();
     for server in &servers {

@@ -8,7 +8,7 @@ use testkit::{RedisServer, Reply};
 
 use crate::support::cli::{Notes, assert_status, bare, output};
 
-/// The name of the nodes in the documents, and their URLs here.
+/// Starts three nodes. Returns them, and their URLs as `REDLOCK_NODES` takes them.
 async fn nodes() -> (Vec<RedisServer>, String) {
     let servers = RedisServer::fleet(3).await.unwrap();
     let urls = servers
@@ -19,24 +19,17 @@ async fn nodes() -> (Vec<RedisServer>, String) {
     (servers, urls)
 }
 
+/// Each page gets new servers, and no setting that it does not show.
 #[tokio::test]
-async fn the_commands_of_all_pages_work() {
-    let (_servers, urls) = nodes().await;
+async fn the_commands_of_all_pages_work_on_servers_that_have_just_started() {
     let programs = Path::new(env!("CARGO_BIN_EXE_redlock"))
         .parent()
         .unwrap()
         .display();
-    let before = format!(
-        "PATH='{programs}':$PATH; export REDLOCK_RESTART_GUARD=off
-         printf '#!/bin/sh\\necho token $REDLOCK_FENCE' >backup.sh
-         echo 'echo $1 in slot $REDLOCK_SLOT' >render.sh; echo 'exec sleep 100' >serve.sh
-         chmod +x *.sh"
-    );
-    let here = [
-        ("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls),
-        ("/etc/bash_completion.d/", "./"),
-    ];
+    let before = format!("PATH='{programs}':$PATH");
     for path in all().iter().filter(|path| path.starts_with("redlock/")) {
+        let (_servers, urls) = nodes().await;
+        let here = [("redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3", &*urls)];
         Document::read(path).run(&before, &here);
     }
 }

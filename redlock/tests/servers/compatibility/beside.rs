@@ -118,7 +118,10 @@ async fn a_nightly_job_runs_once_on_hosts_of_both_versions() -> anyhow::Result<(
         if is_release_first {
             old_host().await?;
         }
-        assert_status(&output(crontab::host(&urls, &notes, "")).await, 0);
+        let mut new_host = crontab::host(&urls, &notes, "");
+        // A wait for the new servers would outlast the five seconds of the old host.
+        new_host.env("REDLOCK_RESTART_GUARD", "off");
+        assert_status(&output(new_host).await, 0);
         if !is_release_first {
             // Longer than any lease.
             tokio::time::sleep(Duration::from_secs(11)).await;

@@ -4,7 +4,9 @@ use testkit::RedisServer;
 use testkit::documents::Document;
 use tokio::process::Command;
 
-use crate::support::cli::{Notes, assert_status, output, redlock, stderr, stdout};
+use crate::support::cli::{Notes, assert_status, bare, output, stderr, stdout};
+
+const NODES: &str = "redis://10.0.0.1,redis://10.0.0.2,redis://10.0.0.3";
 
 /// Returns the name and the text of each unit.
 fn units() -> Vec<(String, String)> {
@@ -34,23 +36,32 @@ async fn systemd_accepts_the_units_without_a_warning() {
     assert!(!stderr(&verified).contains(&ours), "{verified:?}");
 }
 
+/// Each service gets new servers, and no setting that its unit does not have.
 #[tokio::test]
 async fn each_service_runs_its_job_and_lets_redlock_forward_signals() {
-    let servers = RedisServer::fleet(3).await.unwrap();
     let mut services = units();
     services.retain(|(name, _)| name.ends_with(".service"));
     assert!(!services.is_empty());
     for (name, text) in services {
         assert!(text.contains("\nKillMode=mixed\n"), "{name}");
+        assert!(text.contains(NODES), "{name}");
+        let servers = RedisServer::fleet(3).await.unwrap();
+        let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
+        let text = text.replace(NODES, &urls.join(","));
+        let variables = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("Environment=")?.split_once('='));
         let (_, start) = text
             .split_once("ExecStart=/usr/local/bin/redlock ")
             .unwrap();
         let (options, _job) = start.split_once(" -- ").unwrap();
         let args: Vec<_> = options.split(' ').chain(["--", "echo", "ran"]).collect();
-        let ran = output(redlock(&servers, &args)).await;
+        let mut service = bare(&args);
+        service.envs(variables);
+        let ran = output(service).await;
         assert_status(&ran, 0);
         assert_eq!(stdout(&ran), "ran\n", "{name}");
     }
-    let help = stdout(&output(redlock(&servers, &["run", "--help"])).await);
+    let help = stdout(&output(bare(&["run", "--help"])).await);
     assert!(help.contains("KillMode=mixed"), "{help}");
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::draft::Draft;
+use super::draft::{Draft, Edits};
 use super::rejection::{Rejected, Rejection};
 use crate::domain::hold::{Held, HoldState, Refusal};
 use crate::domain::hold_row::{HoldRow, lost_units};
@@ -43,18 +43,35 @@ impl WholeOrder {
 }
 
 impl Draft<'_> {
-    /// Moves the units of each line.
+    /// Moves the units of each line, in the order of the request. If a line is rejected because an earlier one may have
+    /// taken its units, starts over with the lines that have the fewest warehouses.
+    ///
+    /// The order of the request comes first, because it repeats the choices of a lock with the same lines.
+    ///
+    /// NOTE: the draft must have no edits yet.
     pub(super) fn move_lines(&mut self, order: &WholeOrder, step: &Step) -> Result<(), Rejected> {
         let needed = order.records_of_lines(&self.holds_of(&order.order_id));
         order.require_locked(&self.request.keys(), needed.into_iter())?;
-        for (index, portion) in order.lines.iter().enumerate() {
-            let line = Line {
-                order,
-                step,
-                index,
-                portion,
-            };
-            self.move_line(line).map_err(|error| error.at(index))?;
+        let line = |(index, portion)| Line {
+            order,
+            step,
+            index,
+            portion,
+        };
+        let mut lines: Vec<_> = order.lines.iter().enumerate().map(line).collect();
+        match self.move_each(&lines) {
+            Err(rejected) if follows_wider_line(&rejected, &lines) => {
+                self.edits = Edits::default();
+                lines.sort_by_key(|line| line.width());
+                self.move_each(&lines)
+            }
+            moved => moved,
+        }
+    }
+
+    fn move_each(&mut self, lines: &[Line<'_>]) -> Result<(), Rejected> {
+        for &line in lines {
+            self.move_line(line).map_err(|error| error.at(line.index))?;
         }
         Ok(())
     }
@@ -138,6 +155,14 @@ impl Draft<'_> {
 }
 
 impl Line<'_> {
+    /// The number of warehouses that the line may take from. A line that names none may take from all.
+    fn width(self) -> usize {
+        match self.portion.warehouse_ids.len() {
+            0 => usize::MAX,
+            count => count,
+        }
+    }
+
     /// The holds in the warehouses of the line, in their order.
     fn named<'h>(self, holds: &[&'h HoldRow]) -> Vec<&'h HoldRow> {
         let warehouses = &self.portion.warehouse_ids;
@@ -218,4 +243,15 @@ impl Line<'_> {
         let key = named.first().map(|row| row.hold.key);
         Rejection::refused(key.unwrap_or_else(|| self.portion.first_key()), refusal)
     }
+}
+
+/// Whether the rejected line lacks units, and an earlier line of its variant has more warehouses to take from.
+fn follows_wider_line(rejected: &Rejected, lines: &[Line<'_>]) -> bool {
+    let (Rejection::Refused { .. }, Some(index)) = (&rejected.rejection, rejected.line) else {
+        return false;
+    };
+    let line = lines[index];
+    lines[..index].iter().any(|earlier| {
+        earlier.portion.variant_id == line.portion.variant_id && earlier.width() > line.width()
+    })
 }

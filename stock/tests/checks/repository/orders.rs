@@ -1,22 +1,23 @@
 //! Requests for whole orders.
 
+mod lines;
+mod retries;
+
 use std::sync::{Arc, Mutex};
 
 use macro_rules_attribute::apply;
 use stock::error::RepositoryError;
 use stock::hold::{Held, Hold};
-use stock::note::Reason;
 use stock::operation::{Operation, StockKey};
-use stock::order::{OrderLine, OrderRequest, Verb};
+use stock::order::{OrderRequest, Verb};
 use stock::repository::{BoxFuture, StockRepository};
 use stock::request::{Change, OrderId, Request};
 use stock::store::{PageSize, Store};
 use stock::unit_of_work::Answer;
 
-use super::{Subject, on_concurrent_repositories, on_every_repository};
+use super::{Subject, on_every_repository};
 use crate::support::records::{
-    explained, fresh_key, fresh_order, levels_of, lock, lock_lines, make, make_in_warehouses,
-    quantity, seconds,
+    explained, fresh_order, levels_of, lock, lock_lines, make_in_warehouses, quantity, seconds,
 };
 
 /// An order of a test, with the repository that gets its requests.
@@ -191,167 +192,6 @@ async fn an_order_is_extended_without_moving_units(subject: &Subject) {
     assert_eq!(order.hold(paid).await.ends_at(), None);
 }
 
-/// The first warehouse with the whole quantity gets the hold. A repeat is never decided again.
-#[apply(on_every_repository)]
-async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
-    let repository = subject.repository();
-    let [near, middle, far] = make_in_warehouses(repository, [2, 6, 9]).await;
-    let missing = StockKey::new(near.variant_id.get(), 77).expect("small");
-    let line = |units| {
-        let warehouses = [missing, near, middle, far].map(|key| key.warehouse_id);
-        OrderLine::new(near, quantity(units)).warehouses(warehouses)
-    };
-    let lines = |lines: &[OrderLine]| Verb::Lock {
-        lines: lines.into(),
-        expires_in: None,
-    };
-    let order = Order::new(subject);
-    let error = order.refused(lines(&[line(10)])).await;
-    assert_eq!(error.code(), "insufficient_stock", "lines are not split");
-    assert!(error.to_string().contains("more than 9"), "{error}");
-    let nowhere = OrderLine::new(fresh_key(), quantity(1)).warehouses(line(1).warehouse_ids);
-    assert_eq!(order.refused(lines(&[nowhere])).await.code(), "not_found");
-
-    let request = order.request(lines(&[line(4), line(3), line(1).keep(quantity(5))]));
-    let first = repository
-        .apply_order(request.clone())
-        .await
-        .expect("locked");
-    assert_eq!(keys_of(&first), [middle, far, far]);
-    assert_eq!(levels_of(&first)[2], (5, 4, 0));
-    let delivery = Change::new(near, Operation::Add, quantity(50));
-    repository.change(delivery).await.expect("added");
-    let again = repository
-        .apply_order(request.clone())
-        .await
-        .expect("answered");
-    assert_eq!((again.replayed, again.records), (true, first.records));
-
-    let reversed = line(4).warehouses([far, middle].map(|key| key.warehouse_id));
-    for other in [
-        [line(4), line(3), line(1)],
-        [reversed, line(3), line(1).keep(quantity(5))],
-    ] {
-        let other = order.request(lines(&other)).id(request.request_id.clone());
-        let error = repository
-            .apply_order(other)
-            .await
-            .expect_err("another request");
-        assert_eq!(error.code(), "request_conflict");
-    }
-    assert_eq!(explained(&subject.store, near).await.holds, Held::default());
-}
-
-/// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
-#[apply(on_every_repository)]
-async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
-    let repository = subject.repository();
-    let [a, b] = two_records(subject, 10).await;
-    let order = Order::new(subject);
-    order.done(lock_lines(&[(a, 2)])).await;
-    let pay = order.request(Verb::Reserve);
-    let first = repository.apply_order(pay.clone()).await.expect("paid");
-    for more in [None, Some(b), Some(a)] {
-        if let Some(key) = more {
-            order.done(lock_lines(&[(key, 1)])).await;
-        }
-        let again = repository.apply_order(pay.clone()).await.expect("answered");
-        assert_eq!((again.replayed, &again.records), (true, &first.records));
-    }
-
-    let mut with_reason = pay.clone();
-    with_reason.reason = Some(Reason::new("paid").expect("short"));
-    for other in [
-        with_reason,
-        order.request(Verb::Unlock),
-        order.request(Verb::Extend(seconds(60))),
-        Order::new(subject).request(Verb::Reserve),
-    ] {
-        let other = repository
-            .apply_order(other.id(pay.request_id.clone()))
-            .await;
-        assert_eq!(
-            other.expect_err("another request").code(),
-            "request_conflict"
-        );
-    }
-    let same_units = Change::new(a, Operation::Reserve, quantity(2)).order(order.id.clone());
-    let other = repository
-        .apply(Request::one(same_units).id(pay.request_id))
-        .await;
-    assert_eq!(
-        other.expect_err("another request").code(),
-        "request_conflict"
-    );
-    assert_eq!(explained(&subject.store, a).await.log.entries, 3);
-    assert_eq!(explained(&subject.store, b).await.log.entries, 1);
-}
-
-/// A payment with lines locks what the order has lost, within the limit that the order keeps, and only once.
-#[apply(on_every_repository)]
-async fn a_late_payment_obeys_the_limit_and_its_units_are_shipped_and_returned(subject: &Subject) {
-    let [a, b] = two_records(subject, 10).await;
-    let [order, other] = [Order::new(subject), Order::new(subject)];
-    let place = async |order: &Order<'_>, key| {
-        let mut line = OrderLine::new(key, quantity(2));
-        line.limit = Some(quantity(3));
-        let mut request = order.request(Verb::Lock {
-            lines: vec![line],
-            expires_in: Some(seconds(3_600)),
-        });
-        request.customer = Some("ann".to_owned());
-        subject.repository().apply_order(request).await
-    };
-    let send = async |verb, units| {
-        let mut request = order.request(verb);
-        request.lines = Some(vec![OrderLine::new(a, quantity(units)).warehouses([])]);
-        subject.repository().apply_order(request).await
-    };
-    let is_limit = |error: RepositoryError| error.to_string().contains("the limit is 3");
-
-    place(&order, a).await.expect("locked");
-    assert!(place(&other, b).await.is_err_and(is_limit));
-    order.expire(a).await;
-    place(&other, b).await.expect("locked");
-    assert!(send(Verb::Reserve, 2).await.is_err_and(is_limit));
-    other.done(Verb::Unlock).await;
-    let paid = send(Verb::Reserve, 2).await.expect("paid");
-    assert_eq!(levels_of(&paid), [(8, 2, 0), (8, 0, 2)]);
-    let twice = send(Verb::Reserve, 2).await.expect_err("paid");
-    assert_eq!(twice.code(), "hold_exceeded");
-    assert!(is_limit(order.refused(lock_lines(&[(b, 2)])).await));
-
-    send(Verb::Deduct, 1).await.expect("shipped");
-    let returned = send(Verb::Return, 1).await.expect("returned");
-    assert_eq!(levels_of(&returned), [(9, 0, 1)]);
-    let twice = send(Verb::Return, 1).await.expect_err("returned");
-    assert_eq!(twice.code(), "hold_exceeded");
-    place(&other, b).await.expect("within the limit");
-    explained(&subject.store, a).await;
-}
-
-/// Each payment notice has its own id, and all come at once after the expiry.
-#[apply(on_concurrent_repositories)]
-async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
-    let keys = two_records(subject, 10).await;
-    let order = Order::new(subject);
-    order.done(lock_lines(&[(keys[0], 2)])).await;
-    order.expire(keys[0]).await;
-    let notices = subject.repositories.iter().cycle().zip(keys.iter().cycle());
-    let notices = notices.take(6).map(|(repository, key)| {
-        let mut request = order.request(Verb::Reserve);
-        request.lines = Some(vec![OrderLine::new(*key, quantity(2))]);
-        repository.apply_order(request)
-    });
-    let answers = futures_util::future::join_all(notices).await;
-    let mut refusals = answers.iter().filter_map(|answer| answer.as_ref().err());
-    assert_eq!(refusals.clone().count(), 5, "{answers:?}");
-    assert!(
-        refusals.all(|error| error.code().status() == 409),
-        "{answers:?}"
-    );
-}
-
 /// Makes one change just before the first request that it passes on.
 #[derive(Debug)]
 struct Overtaken {
@@ -387,43 +227,4 @@ async fn an_order_that_grows_meanwhile_is_moved_whole(subject: &Subject) {
     };
     let paid = overtaken.apply_order(order.request(Verb::Reserve)).await;
     assert_eq!(levels_of(&paid.expect("paid")), [(9, 0, 1), (8, 0, 2)]);
-}
-
-/// Several repositories get each request of an order at the same time. No twin is refused.
-#[apply(on_concurrent_repositories)]
-async fn a_verb_sent_at_once_is_carried_out_once(subject: &Subject) {
-    let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
-    let [a, b] = two_records(subject, 3).await;
-    let lines = vec![
-        OrderLine::new(key, quantity(3)),
-        OrderLine::new(a, quantity(3)).warehouses([a.warehouse_id, b.warehouse_id]),
-    ];
-    let place = Verb::Lock {
-        lines,
-        expires_in: None,
-    };
-    for verb in [
-        place,
-        Verb::Extend(seconds(600)),
-        Verb::Reserve,
-        Verb::Deduct,
-    ] {
-        let (request, mut senders) = (order.request(verb), tokio::task::JoinSet::new());
-        for repository in subject.repositories.iter().cycle().take(6) {
-            let (repository, request) = (repository.clone(), request.clone());
-            senders.spawn(async move { repository.apply_order(request).await.expect("answered") });
-        }
-        let answers = senders.join_all().await;
-        let first: Vec<_> = answers.iter().filter(|answer| !answer.replayed).collect();
-        assert_eq!(first.len(), 1, "{answers:?}");
-        assert!(
-            answers
-                .iter()
-                .all(|answer| answer.records == first[0].records),
-            "{answers:?}"
-        );
-    }
-    for (key, entries) in [(key, 4), (a, 4), (b, 0)] {
-        assert_eq!(explained(&subject.store, key).await.log.entries, entries);
-    }
 }

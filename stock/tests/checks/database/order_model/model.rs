@@ -143,29 +143,46 @@ impl Model {
         verb: &'static str,
         lines: &[Line],
     ) -> Result<(), Refused> {
+        let before = self.clone();
         let mut late = Vec::new();
-        for line in lines {
-            let mut holds = self.holds_in(id, line.variant, &line.warehouses);
-            if line.warehouses.len() > 1 {
-                holds.sort_by_key(|(_, hold)| hold.movable(verb) < line.quantity);
-            }
-            let mut missing = line.quantity;
-            for (key, hold) in &holds {
-                let units = missing.min(hold.movable(verb));
-                self.change(id, *key, verb, units);
-                missing -= units;
-            }
-            let all = self.holds_in(id, line.variant, &[]);
-            let lost: u64 = all.iter().map(|(_, hold)| hold.lost).sum();
-            if verb == "reserve" && (1..=lost).contains(&missing) {
-                self.pay_late(id, line, missing)?;
-                late.push(line.variant);
-            } else if missing > 0 {
-                return Err(shortage(verb, &holds));
+        for (index, line) in lines.iter().enumerate() {
+            let is_wider = |it: &Line| it.variant == line.variant && it.width() > line.width();
+            match self.move_line(id, verb, line) {
+                Ok(0) => {}
+                Ok(_) => late.push(line.variant),
+                Err(_) if lines[..index].iter().any(is_wider) => {
+                    *self = before;
+                    let mut sorted = lines.to_vec();
+                    sorted.sort_by_key(Line::width);
+                    return self.move_lines(id, verb, &sorted);
+                }
+                Err(code) => return Err(code),
             }
         }
         late.into_iter()
             .try_for_each(|variant| self.check_limit(id, variant))
+    }
+
+    /// Returns how many lost units the line has locked again.
+    fn move_line(&mut self, id: u64, verb: &'static str, line: &Line) -> Result<u64, Refused> {
+        let mut holds = self.holds_in(id, line.variant, &line.warehouses);
+        if line.warehouses.len() > 1 {
+            holds.sort_by_key(|(_, hold)| hold.movable(verb) < line.quantity);
+        }
+        let mut missing = line.quantity;
+        for (key, hold) in &holds {
+            let units = missing.min(hold.movable(verb));
+            self.change(id, *key, verb, units);
+            missing -= units;
+        }
+        let all = self.holds_in(id, line.variant, &[]);
+        let lost: u64 = all.iter().map(|(_, hold)| hold.lost).sum();
+        if verb == "reserve" && (1..=lost).contains(&missing) {
+            self.pay_late(id, line, missing)?;
+        } else if missing > 0 {
+            return Err(shortage(verb, &holds));
+        }
+        Ok(missing)
     }
 
     fn pay_late(&mut self, id: u64, line: &Line, mut missing: u64) -> Result<(), Refused> {
@@ -286,6 +303,16 @@ fn shortage(verb: &str, holds: &[(Key, Hold)]) -> Refused {
         "unlock" if has_lapsed => "hold_expired",
         "unlock" | "release" | "deduct" if is_unpaid => "hold_expired",
         _ => "hold_exceeded",
+    }
+}
+
+impl Line {
+    /// The number of its warehouses. A line that names none may take from all.
+    fn width(&self) -> usize {
+        match self.warehouses.len() {
+            0 => usize::MAX,
+            count => count,
+        }
     }
 }
 

@@ -1,0 +1,212 @@
+//! The lines of orders: their warehouses, and late payments.
+
+use macro_rules_attribute::apply;
+use stock::error::RepositoryError;
+use stock::hold::Held;
+use stock::operation::{Operation, StockKey};
+use stock::order::{OrderLine, OrderRequest, Verb};
+use stock::request::Change;
+use stock::unit_of_work::Answer;
+
+use super::{Order, keys_of, two_records};
+use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
+use crate::support::records::{
+    explained, fresh_key, levels_of, lock_lines, make_in_warehouses, quantity, seconds,
+};
+
+impl Order<'_> {
+    async fn place(&self, lines: &[OrderLine]) -> Answer {
+        let verb = Verb::Lock {
+            lines: lines.into(),
+            expires_in: Some(seconds(3_600)),
+        };
+        self.done(verb).await
+    }
+
+    fn request_with(&self, verb: Verb, lines: &[OrderLine]) -> OrderRequest {
+        let mut request = self.request(verb);
+        request.lines = Some(lines.into());
+        request
+    }
+}
+
+/// A line for the warehouses of these records of one variant.
+fn line_in(keys: &[StockKey], units: u64) -> OrderLine {
+    let warehouses = keys.iter().map(|key| key.warehouse_id);
+    OrderLine::new(keys[0], quantity(units)).warehouses(warehouses)
+}
+
+/// The first warehouse with the whole quantity gets the hold. A repeat is never decided again.
+#[apply(on_every_repository)]
+async fn a_line_goes_to_the_first_warehouse_that_has_it(subject: &Subject) {
+    let repository = subject.repository();
+    let [near, middle, far] = make_in_warehouses(repository, [2, 6, 9]).await;
+    let missing = StockKey::new(near.variant_id.get(), 77).expect("small");
+    let line = |units| {
+        let warehouses = [missing, near, middle, far].map(|key| key.warehouse_id);
+        OrderLine::new(near, quantity(units)).warehouses(warehouses)
+    };
+    let lines = |lines: &[OrderLine]| Verb::Lock {
+        lines: lines.into(),
+        expires_in: None,
+    };
+    let order = Order::new(subject);
+    let error = order.refused(lines(&[line(10)])).await;
+    assert_eq!(error.code(), "insufficient_stock", "lines are not split");
+    assert!(error.to_string().contains("more than 9"), "{error}");
+    let nowhere = OrderLine::new(fresh_key(), quantity(1)).warehouses(line(1).warehouse_ids);
+    assert_eq!(order.refused(lines(&[nowhere])).await.code(), "not_found");
+
+    let request = order.request(lines(&[line(4), line(3), line(1).keep(quantity(5))]));
+    let first = repository
+        .apply_order(request.clone())
+        .await
+        .expect("locked");
+    assert_eq!(keys_of(&first), [middle, far, far]);
+    assert_eq!(levels_of(&first)[2], (5, 4, 0));
+    let delivery = Change::new(near, Operation::Add, quantity(50));
+    repository.change(delivery).await.expect("added");
+    let again = repository
+        .apply_order(request.clone())
+        .await
+        .expect("answered");
+    assert_eq!((again.replayed, again.records), (true, first.records));
+
+    let reversed = line(4).warehouses([far, middle].map(|key| key.warehouse_id));
+    for other in [
+        [line(4), line(3), line(1)],
+        [reversed, line(3), line(1).keep(quantity(5))],
+    ] {
+        let other = order.request(lines(&other)).id(request.request_id.clone());
+        let error = repository
+            .apply_order(other)
+            .await
+            .expect_err("another request");
+        assert_eq!(error.code(), "request_conflict");
+    }
+    assert_eq!(explained(&subject.store, near).await.holds, Held::default());
+}
+
+/// `keep` sends the first line to its second warehouse. Its first one then has only the units of the other line.
+#[apply(on_every_repository)]
+async fn a_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subject) {
+    let repository = subject.repository();
+    let [near, far] = make_in_warehouses(repository, [3, 10]).await;
+    let order = Order::new(subject);
+    let lines = [
+        line_in(&[near, far], 2).keep(quantity(2)),
+        line_in(&[near], 2),
+    ];
+    assert_eq!(keys_of(&order.place(&lines).await), [far, near]);
+
+    let pay = order.request_with(Verb::Reserve, &lines);
+    let paid = repository.apply_order(pay.clone()).await.expect("paid");
+    assert_eq!(levels_of(&paid), [(1, 0, 2), (8, 0, 2)]);
+    let again = repository.apply_order(pay).await.expect("answered");
+    assert_eq!((again.replayed, again.records), (true, paid.records));
+
+    let anywhere = line_in(&[near], 2).warehouses([]);
+    let ship = order.request_with(Verb::Deduct, &[anywhere, line_in(&[near], 2)]);
+    let shipped = repository.apply_order(ship).await.expect("shipped");
+    assert_eq!(levels_of(&shipped), [(1, 0, 0), (8, 0, 0)]);
+    for key in [near, far] {
+        assert_eq!(explained(&subject.store, key).await.log.entries, 3);
+    }
+}
+
+/// After the expiry, the first warehouse has a unit for only one of the lines.
+#[apply(on_every_repository)]
+async fn a_late_line_leaves_the_units_that_a_narrower_line_needs(subject: &Subject) {
+    let repository = subject.repository();
+    let [near, far] = two_records(subject, 2).await;
+    let order = Order::new(subject);
+    let lines = [line_in(&[near, far], 1), line_in(&[near], 1)];
+    assert_eq!(keys_of(&order.place(&lines).await), [near, near]);
+    order.expire(near).await;
+    Order::new(subject).place(&[line_in(&[near], 1)]).await;
+
+    let pay = order.request_with(Verb::Reserve, &lines);
+    let paid = repository.apply_order(pay).await.expect("paid");
+    assert_eq!(keys_of(&paid), [near, near, far, far]);
+    for key in [near, far] {
+        explained(&subject.store, key).await;
+    }
+}
+
+/// If the line with fewer warehouses came first, it would take the unit of the other one.
+#[apply(on_every_repository)]
+async fn a_payment_repeats_the_choices_of_its_lock(subject: &Subject) {
+    let repository = subject.repository();
+    let [a, b, c, d] = make_in_warehouses(repository, [1; 4]).await;
+    let order = Order::new(subject);
+    let lines = [line_in(&[a, c, d], 1), line_in(&[a, b], 1)];
+    assert_eq!(keys_of(&order.place(&lines).await), [a, b]);
+    let pay = order.request_with(Verb::Reserve, &lines);
+    let paid = repository.apply_order(pay).await.expect("paid");
+    assert_eq!(keys_of(&paid), [a, b]);
+}
+
+/// A payment with lines locks what the order has lost, within the limit that the order keeps, and only once.
+#[apply(on_every_repository)]
+async fn a_late_payment_obeys_the_limit_and_its_units_are_shipped_and_returned(subject: &Subject) {
+    let [a, b] = two_records(subject, 10).await;
+    let [order, other] = [Order::new(subject), Order::new(subject)];
+    let place = async |order: &Order<'_>, key| {
+        let mut line = OrderLine::new(key, quantity(2));
+        line.limit = Some(quantity(3));
+        let mut request = order.request(Verb::Lock {
+            lines: vec![line],
+            expires_in: Some(seconds(3_600)),
+        });
+        request.customer = Some("ann".to_owned());
+        subject.repository().apply_order(request).await
+    };
+    let send = async |verb, units| {
+        let mut request = order.request(verb);
+        request.lines = Some(vec![OrderLine::new(a, quantity(units)).warehouses([])]);
+        subject.repository().apply_order(request).await
+    };
+    let is_limit = |error: RepositoryError| error.to_string().contains("the limit is 3");
+
+    place(&order, a).await.expect("locked");
+    assert!(place(&other, b).await.is_err_and(is_limit));
+    order.expire(a).await;
+    place(&other, b).await.expect("locked");
+    assert!(send(Verb::Reserve, 2).await.is_err_and(is_limit));
+    other.done(Verb::Unlock).await;
+    let paid = send(Verb::Reserve, 2).await.expect("paid");
+    assert_eq!(levels_of(&paid), [(8, 2, 0), (8, 0, 2)]);
+    let twice = send(Verb::Reserve, 2).await.expect_err("paid");
+    assert_eq!(twice.code(), "hold_exceeded");
+    assert!(is_limit(order.refused(lock_lines(&[(b, 2)])).await));
+
+    send(Verb::Deduct, 1).await.expect("shipped");
+    let returned = send(Verb::Return, 1).await.expect("returned");
+    assert_eq!(levels_of(&returned), [(9, 0, 1)]);
+    let twice = send(Verb::Return, 1).await.expect_err("returned");
+    assert_eq!(twice.code(), "hold_exceeded");
+    place(&other, b).await.expect("within the limit");
+    explained(&subject.store, a).await;
+}
+
+/// Each payment notice has its own id, and all come at once after the expiry.
+#[apply(on_concurrent_repositories)]
+async fn of_simultaneous_late_payments_only_one_takes_units(subject: &Subject) {
+    let keys = two_records(subject, 10).await;
+    let order = Order::new(subject);
+    order.done(lock_lines(&[(keys[0], 2)])).await;
+    order.expire(keys[0]).await;
+    let notices = subject.repositories.iter().cycle().zip(keys.iter().cycle());
+    let notices = notices.take(6).map(|(repository, key)| {
+        let mut request = order.request(Verb::Reserve);
+        request.lines = Some(vec![OrderLine::new(*key, quantity(2))]);
+        repository.apply_order(request)
+    });
+    let answers = futures_util::future::join_all(notices).await;
+    let mut refusals = answers.iter().filter_map(|answer| answer.as_ref().err());
+    assert_eq!(refusals.clone().count(), 5, "{answers:?}");
+    assert!(
+        refusals.all(|error| error.code().status() == 409),
+        "{answers:?}"
+    );
+}

@@ -1,0 +1,95 @@
+//! Retries of requests for whole orders.
+
+use macro_rules_attribute::apply;
+use stock::note::Reason;
+use stock::operation::Operation;
+use stock::order::{OrderLine, Verb};
+use stock::request::{Change, Request};
+
+use super::{Order, two_records};
+use crate::checks::repository::{Subject, on_concurrent_repositories, on_every_repository};
+use crate::support::records::{explained, lock_lines, make, quantity, seconds};
+
+/// A repeated request moves nothing, even if the order has changed since. Another request under the id is a conflict.
+#[apply(on_every_repository)]
+async fn a_repeated_verb_gets_its_first_answer(subject: &Subject) {
+    let repository = subject.repository();
+    let [a, b] = two_records(subject, 10).await;
+    let order = Order::new(subject);
+    order.done(lock_lines(&[(a, 2)])).await;
+    let pay = order.request(Verb::Reserve);
+    let first = repository.apply_order(pay.clone()).await.expect("paid");
+    for more in [None, Some(b), Some(a)] {
+        if let Some(key) = more {
+            order.done(lock_lines(&[(key, 1)])).await;
+        }
+        let again = repository.apply_order(pay.clone()).await.expect("answered");
+        assert_eq!((again.replayed, &again.records), (true, &first.records));
+    }
+
+    let mut with_reason = pay.clone();
+    with_reason.reason = Some(Reason::new("paid").expect("short"));
+    for other in [
+        with_reason,
+        order.request(Verb::Unlock),
+        order.request(Verb::Extend(seconds(60))),
+        Order::new(subject).request(Verb::Reserve),
+    ] {
+        let other = repository
+            .apply_order(other.id(pay.request_id.clone()))
+            .await;
+        assert_eq!(
+            other.expect_err("another request").code(),
+            "request_conflict"
+        );
+    }
+    let same_units = Change::new(a, Operation::Reserve, quantity(2)).order(order.id.clone());
+    let other = repository
+        .apply(Request::one(same_units).id(pay.request_id))
+        .await;
+    assert_eq!(
+        other.expect_err("another request").code(),
+        "request_conflict"
+    );
+    assert_eq!(explained(&subject.store, a).await.log.entries, 3);
+    assert_eq!(explained(&subject.store, b).await.log.entries, 1);
+}
+
+/// Several repositories get each request of an order at the same time. No twin is refused.
+#[apply(on_concurrent_repositories)]
+async fn a_verb_sent_at_once_is_carried_out_once(subject: &Subject) {
+    let (key, order) = (make(subject.repository(), 3).await, Order::new(subject));
+    let [a, b] = two_records(subject, 3).await;
+    let lines = vec![
+        OrderLine::new(key, quantity(3)),
+        OrderLine::new(a, quantity(3)).warehouses([a.warehouse_id, b.warehouse_id]),
+    ];
+    let place = Verb::Lock {
+        lines,
+        expires_in: None,
+    };
+    for verb in [
+        place,
+        Verb::Extend(seconds(600)),
+        Verb::Reserve,
+        Verb::Deduct,
+    ] {
+        let (request, mut senders) = (order.request(verb), tokio::task::JoinSet::new());
+        for repository in subject.repositories.iter().cycle().take(6) {
+            let (repository, request) = (repository.clone(), request.clone());
+            senders.spawn(async move { repository.apply_order(request).await.expect("answered") });
+        }
+        let answers = senders.join_all().await;
+        let first: Vec<_> = answers.iter().filter(|answer| !answer.replayed).collect();
+        assert_eq!(first.len(), 1, "{answers:?}");
+        assert!(
+            answers
+                .iter()
+                .all(|answer| answer.records == first[0].records),
+            "{answers:?}"
+        );
+    }
+    for (key, entries) in [(key, 4), (a, 4), (b, 0)] {
+        assert_eq!(explained(&subject.store, key).await.log.entries, entries);
+    }
+}

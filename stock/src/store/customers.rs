@@ -1,7 +1,10 @@
 //! The table `stock_customer_orders`: the customer of an order, and the checks of its limits.
 //!
-//! A check locks nothing. It adds a row with the customer's next turn, which the database refuses if another transaction
-//! has taken that turn. So checks also exclude each other on different nodes of a cluster.
+//! A check adds a row with the customer's next turn, which the database refuses if another transaction has taken that
+//! turn. So checks exclude each other, also on different nodes of a cluster.
+//!
+//! A transaction keeps shared locks on the rows that it has read, so that pruning waits for it. Otherwise an order could
+//! lose its first row and stop counting, or two checks could count on from different turns. SQLite has only one writer.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +15,14 @@ use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::request::{Customer, OrderId, Request};
 
-/// Makes a statement that finds rows by one column, from that column and its index.
+/// Makes a statement that finds and locks rows by one column, from that column and its index.
 macro_rules! select_by {
     ($column:literal, $index:literal) => {
         Sql {
             mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
                 FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
-                STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted")),
+                STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted"), "
+                LOCK IN SHARE MODE"),
             sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most
                 FROM json_each(?) CROSS JOIN stock_customer_orders ON ", $column, " = ", unhex!(sqlite, "value ->> 0")),
         }
@@ -84,9 +88,12 @@ impl<'a> CustomerSearch<'a> {
         statements
     }
 
-    /// Takes what was found. Returns true if it shows customers or limits that the requests have not named, and the
-    /// search must be repeated.
+    /// Takes what was found. Returns true if the search must be repeated: it shows customers or limits that the requests
+    /// have not named, or an order was pruned meanwhile.
     pub(super) fn widen(&mut self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
+        if self.has_pruned_order(holds, rows) {
+            return true;
+        }
         let size = self.orders.len() + self.limited.len();
         let with_customer = || holds.iter().filter(|row| row.customer.is_some());
         if with_customer().next().is_some() {
@@ -110,6 +117,15 @@ impl<'a> CustomerSearch<'a> {
             }
         }
         self.orders.len() + self.limited.len() > size
+    }
+
+    /// Whether an order had a customer when its holds were read, and none when its rows were read.
+    fn has_pruned_order(&self, holds: &[HoldRow], rows: &[CustomerRow]) -> bool {
+        let found: BTreeSet<&OrderId> = rows.iter().map(|row| &row.order_id).collect();
+        holds.iter().any(|row| {
+            let order_id = &row.hold.order_id;
+            row.customer.is_some() && self.orders.contains(order_id) && !found.contains(order_id)
+        })
     }
 }
 

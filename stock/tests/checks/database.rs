@@ -4,6 +4,8 @@ mod fences;
 mod inventory;
 mod order_model;
 mod orders;
+#[cfg(feature = "server-tests")]
+mod pruning_races;
 mod records;
 mod retention;
 mod schema;

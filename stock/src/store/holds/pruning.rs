@@ -89,12 +89,13 @@ impl Store {
             return Ok(0);
         }
         let mut transaction = self.begin().await?;
+        // NOTE: the customers' rows must come first. A request locks them before it writes holds.
+        let customers = customers::delete(orders.iter().copied());
+        transaction.session.execute(customers).await?;
         let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])
             .rows(orders.iter().map(|order_id| [Hex(order_id.as_str())]))
             .bind(before);
         let removed = transaction.session.execute(delete).await?;
-        let customers = customers::delete(orders.iter().copied());
-        transaction.session.execute(customers).await?;
         let used = transaction.find(in_use(orders, before), order_in_use);
         if used.await?.iter().any(Option::is_some) {
             transaction.rollback().await;

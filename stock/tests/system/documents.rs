@@ -11,7 +11,7 @@ use crate::support::program;
 /// Blocks other than `console`: the file, the language, and the test that runs them.
 const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("ARCHITECTURE.md", "", "none: drawings"),
-    ("redlock/README.md", "rust", "doc tests"),
+    ("redlock/README.md", "rust,no_run", "examples/quickstart"),
     ("redlock/README.md", "sql", "this file"),
     ("redlock/README.md", "toml", "examples/quickstart"),
     ("redlock/docs/command.md", "crontab", "redlock's tests"),

@@ -28,9 +28,11 @@ use crate::settings::{
     ServiceSettings, Settings, SettingsError, Tokens, without_unusable_variables,
 };
 
-/// The default log filter. sqlx would warn of every wait for a busy row, and the demo itself reports problems of lock
-/// nodes.
+/// The default log filter. sqlx would warn of every wait for a busy row.
 const LOG: &str = "warn,sqlx=error,redlock=error";
+
+/// The default log filter of the demo, which itself reports the failures of lock nodes and instances.
+const DEMO_LOG: &str = "warn,sqlx=error,redlock=error,stock::engine=error,stock::forwarding=error";
 
 /// The default log filter of a service. It leaves out single requests.
 const SERVICE_LOG: &str = "info,sqlx=error,redlock=warn,stock::service::layers=warn";
@@ -47,7 +49,7 @@ const NO_FILE: &str = "stock reads no configuration file. Give each of its setti
 const STATUSES: &str = "\
 Exit status:
   0  success
-  1  failure, or a failed check (demo: oversold with locks; health: not ready; reconcile: a record
+  1  failure, or a failed check (demo: the protected sale oversold; health: not ready; reconcile: a record
      disagrees; import: a row is invalid or refused)
   2  invalid settings";
 
@@ -161,7 +163,7 @@ pub async fn main() -> ExitCode {
     }
 }
 
-/// The variable or flag that names a configuration file, as release cbd55d1 had it. If it were
+/// The variable or flag that names a configuration file, as the first release had it. If it were
 /// ignored, the service would start on an empty database and without its token.
 fn configuration_file() -> Option<&'static str> {
     let is_flag = |word: &str| word == "--config" || word.starts_with("--config=");
@@ -218,14 +220,12 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
     if let Some(settings) = command.service_settings() {
         settings.accepted_tokens()?;
     }
-    logging::start(
-        &settings,
-        if matches!(command, Command::Serve(_)) {
-            SERVICE_LOG
-        } else {
-            LOG
-        },
-    )?;
+    let filter = match command {
+        Command::Serve(_) => SERVICE_LOG,
+        Command::Demo(_) => DEMO_LOG,
+        _ => LOG,
+    };
+    logging::start(&settings, filter)?;
     line_ends::warn();
     match command {
         Command::Serve(serve) => return serve::serve(&serve.settings).await,

@@ -34,7 +34,7 @@ pub(crate) use self::receiver::Receiver;
 use self::sender::Sender;
 pub(crate) use self::sender::Writer;
 pub(crate) use self::wire::{HELLO, JOBS, MAX_MESSAGE, PREFIX};
-use crate::instance::{Instance, LockSource};
+use crate::instance::{Instance, LockSource, Mode};
 use crate::repository::StockRepository;
 use crate::settings::RepositoryKind;
 use crate::store::Store;
@@ -71,9 +71,12 @@ impl Forwarding {
     /// Registers the instance in the background. `None` if it shares no leases with other instances, or has no key.
     pub(crate) fn start(instance: &Instance, advertised: Advertised) -> Option<Self> {
         let config = instance.config();
-        if config.repository != RepositoryKind::Redlock
-            || !matches!(config.locks, LockSource::Servers(_))
-        {
+        let shares_leases = match config.locks {
+            LockSource::Servers(_) => true,
+            LockSource::Caller(_) => config.mode == Mode::Demo,
+            LockSource::None | LockSource::InProcess => false,
+        };
+        if config.repository != RepositoryKind::Redlock || !shares_leases {
             return None;
         }
         let cache = instance.cache()?;

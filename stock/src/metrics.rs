@@ -1,4 +1,4 @@
-//! The metrics of the service. Prometheus reads them at `/metrics`. The page docs/operating.md of
+//! The metrics of the service. Prometheus reads them at `/metrics`. The page docs/monitoring.md of
 //! this package lists them.
 //!
 //! A program that uses the library installs a recorder ([`install`], or its own) before it creates repositories and caches.

@@ -22,17 +22,21 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
+use tokio::sync::broadcast;
 use tokio::task::JoinHandle;
 
 use self::app::{App, Shared};
+pub(crate) use self::control_room::InstanceCommand;
 pub use self::control_room::Requests;
 
 use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
 use self::server::listener::{self, Listener};
+use crate::domain::operation::StockKey;
 use crate::forwarding::Forwarding;
 use crate::forwarding::advertise::Advertised;
 use crate::instance::{Instance, Mode};
+use crate::inventory::Inventory;
 use crate::metrics;
 use crate::pinned_tls;
 use crate::settings::{Advertise, ServiceSettings, Settings, Token, Tokens};
@@ -167,6 +171,22 @@ impl Service {
     /// Reports requests that do not come over HTTP, so that the control room shows them too.
     pub fn requests(&self) -> &Arc<Requests> {
         &self.app.room.requests
+    }
+
+    /// The inventory that the handlers use.
+    pub(crate) fn inventory(&self) -> &Inventory {
+        &self.app.inventory
+    }
+
+    /// Whether requests for this record were forwarded to another instance in the last second.
+    pub(crate) fn forwards(&self, key: StockKey) -> bool {
+        let mut writers = self.app.forwarding.iter().flat_map(|it| it.writers());
+        writers.any(|writer| writer.key == key)
+    }
+
+    /// What visitors of the demo ask of its instances from now on.
+    pub(crate) fn instance_commands(&self) -> broadcast::Receiver<InstanceCommand> {
+        self.app.room.instance_commands.subscribe()
     }
 
     /// Shows the state of the demo in the control room. Returns when visitors can see it.

@@ -1,18 +1,16 @@
-use redlock::{Redlock, SimNode};
+use redlock::Redlock;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let redlock = match std::env::var("REDLOCK_NODES") {
-        Ok(urls) => Redlock::builder().nodes([urls]), // your servers, for example redis://localhost
-        Err(_) => Redlock::builder()
-            .node(SimNode::new("a"))
-            .node(SimNode::new("b"))
-            .node(SimNode::new("c")),
-    }
-    .build()?;
+    // One node is enough to try it. In production, list three or five.
+    let redlock = Redlock::builder().nodes([nodes()]).build()?;
 
-    let guard = redlock.lock("order:42").await?; // waits for its turn; the lock is renewed while the guard lives
+    let guard = redlock.lock("order:42").await?; // the lock is renewed while the guard lives
     println!("locked, with the fencing token {}", guard.fence());
-    guard.release().await?; // dropping the guard releases the lock too
+    guard.release().await?;
     Ok(())
+}
+
+fn nodes() -> String {
+    std::env::var("REDLOCK_NODES").unwrap_or_else(|_| "redis://localhost".to_owned())
 }

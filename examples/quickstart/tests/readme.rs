@@ -5,13 +5,11 @@ use std::process::Command;
 use testkit::RedisServer;
 use testkit::documents::Document;
 
-/// Runs the program, which must print a token.
-fn run(nodes: Option<String>) {
+#[tokio::test]
+async fn it_runs_on_a_new_server() {
+    let server = RedisServer::start().await.unwrap();
     let mut program = Command::new(env!("CARGO_BIN_EXE_quickstart"));
-    program
-        .env_remove("REDLOCK_NODES")
-        .envs(nodes.map(|nodes| ("REDLOCK_NODES", nodes)));
-    let output = program.output().unwrap();
+    let output = program.env("REDLOCK_NODES", server.url()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success() && said.starts_with("locked, with the fencing token "),
@@ -20,21 +18,12 @@ fn run(nodes: Option<String>) {
 }
 
 #[test]
-fn it_runs_with_nodes_of_its_own() {
-    run(None);
-}
-
-#[tokio::test]
-async fn it_runs_with_one_server() {
-    let server = RedisServer::start().await.unwrap();
-    run(Some(server.url()));
-}
-
-#[test]
 fn the_readme_shows_this_program_and_its_dependencies() {
     let readme = Document::read("redlock/README.md");
     let shown = |language| readme.in_language(language).next().unwrap().text.as_str();
-    assert_eq!(shown("rust"), include_str!("../src/main.rs"));
+    let program = shown("rust,no_run").replace(r#""redis://localhost""#, "nodes()");
+    let source = include_str!("../src/main.rs");
+    assert!(source.starts_with(&program), "{source}\nis not\n{program}");
     let manifest =
         include_str!("../Cargo.toml").replace("path = \"../../redlock\"", "git = \"<repository>\"");
     assert!(
@@ -42,4 +31,14 @@ fn the_readme_shows_this_program_and_its_dependencies() {
         "{manifest}\nhas other dependencies than\n{}",
         shown("toml")
     );
+}
+
+#[test]
+fn the_front_page_shows_lines_of_this_program() {
+    let readme = Document::read("README.md");
+    let shown = &readme.in_language("rust").next().unwrap().text;
+    let shown = shown.replace(r#""redis://localhost""#, "nodes()");
+    let source = include_str!("../src/main.rs").lines().map(str::trim);
+    let source: Vec<_> = source.filter(|line| !line.is_empty()).collect();
+    assert!(source.join("\n").contains(&shown), "{shown}");
 }

@@ -43,7 +43,7 @@ pub(crate) enum LockSource {
     InProcess,
     /// The Redis servers with these URLs, which may contain passwords.
     Servers(Vec<Secret>),
-    /// The lock manager of a program that uses this library.
+    /// The lock manager of a program that uses this library, or that of an instance of the demo.
     Caller(Redlock),
 }
 

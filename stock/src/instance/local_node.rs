@@ -11,6 +11,8 @@ pub struct LocalNode {
     node: SimNode,
     /// The connections to it, which the demo can break. `None` in a service.
     ways: Option<Mutex<Vec<SimLink>>>,
+    /// The network of these connections, and of new ones.
+    network: Mutex<SimNetwork>,
 }
 
 impl LocalNode {
@@ -19,6 +21,7 @@ impl LocalNode {
         Self {
             node: SimNode::new(format!("node-{number}")),
             ways,
+            network: Mutex::new(SimNetwork::new()),
         }
     }
 
@@ -28,7 +31,9 @@ impl LocalNode {
             return self.node.clone();
         };
         let mut ways = ways.lock();
-        let handle = self.node.over(SimNetwork::new(), ways.len() as u64);
+        let handle = self
+            .node
+            .over(self.network.lock().clone(), ways.len() as u64);
         ways.push(handle.link());
         handle
     }
@@ -63,6 +68,7 @@ impl LocalNode {
     }
 
     fn set_network(&self, network: &SimNetwork) {
+        *self.network.lock() = network.clone();
         self.ways().iter().for_each(|way| way.set(network.clone()));
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redlock::Redlock;
+use redlock::{Redlock, SimNode};
 use url::Url;
 
 use super::config::{Config, LockSource};
@@ -48,20 +48,25 @@ impl Locks {
         } else {
             LEASE
         };
-        let builder = Redlock::builder().ttl(lease).max_ttl(lease).nodes(&urls);
-        let builder = local
-            .iter()
-            .fold(builder, |builder, node| builder.node(node.handle()));
-        let builder = builder.restart_guard(config.restart_guard);
-        let redlock = builder
-            .build()
-            .map_err(|error| SettingsError::of_nodes(&urls, error))?;
+        let handles = local.iter().map(LocalNode::handle).collect();
         Ok(Self {
-            redlock,
+            redlock: manager(config, handles, lease)?,
             local,
             urls,
             lease,
         })
+    }
+
+    /// Makes a lock manager on the same nodes, for another instance of the demo. Also returns its connections to the
+    /// in-process nodes.
+    #[cfg(feature = "service")]
+    pub(crate) fn another_manager(
+        &self,
+        config: &Config,
+    ) -> Result<(Redlock, Vec<redlock::SimLink>), SettingsError> {
+        let handles: Vec<_> = self.local.iter().map(LocalNode::handle).collect();
+        let links = handles.iter().map(SimNode::link).collect();
+        Ok((manager(config, handles, self.lease)?, links))
     }
 
     /// The lock manager of a program that uses this library.
@@ -91,6 +96,23 @@ impl Locks {
             .filter_map(|builder| builder.build().ok())
             .collect()
     }
+}
+
+/// A lock manager on the configured servers, or on these in-process nodes.
+fn manager(
+    config: &Config,
+    local: Vec<SimNode>,
+    lease: Duration,
+) -> Result<Redlock, SettingsError> {
+    let urls = config.node_urls();
+    let mut builder = Redlock::builder().ttl(lease).max_ttl(lease).nodes(&urls);
+    for node in local {
+        builder = builder.node(node);
+    }
+    builder
+        .restart_guard(config.restart_guard)
+        .build()
+        .map_err(|error| SettingsError::of_nodes(&urls, error))
 }
 
 /// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they may differ.

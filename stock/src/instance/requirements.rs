@@ -26,7 +26,7 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         }
     };
     tables.with_context(|| format!("the tables of {database} cannot be used"))?;
-    // The demo has its own record.
+    // The demo has its own records.
     if config.mode == Mode::Demo {
         return Ok(());
     }

@@ -1,4 +1,4 @@
-//! The description of each metric, for the recorder and for the table in docs/operating.md.
+//! The description of each metric, for the recorder and for the table in docs/monitoring.md.
 
 struct Metric {
     name: &'static str,
@@ -228,5 +228,5 @@ fn generated_table_of_metrics_is_current() {
         ]
     });
     let metrics = table(["name", "kind", "labels", "what it measures"], rows);
-    assert_current("stock/docs/operating.md", "metrics", &metrics);
+    assert_current("stock/docs/monitoring.md", "metrics", &metrics);
 }

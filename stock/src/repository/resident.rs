@@ -123,7 +123,7 @@ impl Drop for Resident {
 
 impl Resident {
     /// A repository on this store, which writes under leases of these locks. First writes the
-    /// requests that release cbd55d1 has left in its journal.
+    /// requests that the first release has left in its journal.
     ///
     /// # Errors
     ///

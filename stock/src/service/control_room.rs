@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use metrics::gauge;
 use serde_json::Value;
-use tokio::sync::watch;
+use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 use self::nodes::NodeChecks;
@@ -46,12 +46,23 @@ const SHOWN: usize = 50;
 /// How many leases are counted at most.
 const COUNTED: usize = 100_000;
 
+/// How many commands of visitors may wait.
+const COMMANDS: usize = 16;
+
+/// What a visitor asks of the demo's instance with this index.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum InstanceCommand {
+    Kill(usize),
+    Restart(usize),
+}
+
 /// The latest snapshot.
 #[derive(Debug, Clone)]
 pub(super) struct ControlRoom {
     pub(super) snapshots: watch::Receiver<Arc<Snapshot>>,
     /// The state of the demo. A new value causes an update at once.
     pub(super) demo: watch::Sender<Value>,
+    pub(super) instance_commands: broadcast::Sender<InstanceCommand>,
     /// Collects the outcomes of requests.
     pub(super) requests: Arc<Requests>,
     records: Arc<PresentRecords>,
@@ -90,6 +101,7 @@ impl ControlRoom {
         Self {
             snapshots,
             demo,
+            instance_commands: broadcast::Sender::new(COMMANDS),
             requests,
             records: Arc::default(),
             instance,
@@ -102,6 +114,12 @@ impl ControlRoom {
             records: self.records.of(&snapshot.busiest, inventory).await,
             ..snapshot.clone()
         }
+    }
+
+    /// How many instances the demo shows.
+    pub(super) fn instances(&self) -> usize {
+        let demo = self.demo.borrow();
+        demo["instances"].as_array().map_or(0, Vec::len)
     }
 
     /// The in-process lock node with this number. The first one is 1.

@@ -11,14 +11,16 @@ use utoipa_swagger_ui::{Config, SwaggerUi};
 use super::app::App;
 
 /// The path of each file, and its text. They need no token: the page asks for it before it reads any data.
-pub(super) const FILES: [(&str, &str); 14] = [
+pub(super) const FILES: [(&str, &str); 16] = [
     ("/", include_str!("pages/room.html")),
     ("/room.css", include_str!("pages/room.css")),
     ("/room.js", include_str!("pages/room.js")),
     ("/room.svg", include_str!("pages/room.svg")),
     ("/views.css", include_str!("pages/views.css")),
     ("/js/api.js", include_str!("pages/js/api.js")),
+    ("/js/buttons.js", include_str!("pages/js/buttons.js")),
     ("/js/chart.js", include_str!("pages/js/chart.js")),
+    ("/js/demo.js", include_str!("pages/js/demo.js")),
     ("/js/dom.js", include_str!("pages/js/dom.js")),
     ("/js/order.js", include_str!("pages/js/order.js")),
     ("/js/parts.js", include_str!("pages/js/parts.js")),

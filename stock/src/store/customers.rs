@@ -16,11 +16,14 @@ use crate::domain::hold_row::HoldRow;
 use crate::domain::request::{Customer, OrderId, Request};
 
 /// Makes a statement that finds and locks rows by one column, from that column and its index.
+///
+/// NOTE: the list must be a derived table. MySQL rejects a locking read that joins `JSON_TABLE` directly.
 macro_rules! select_by {
     ($column:literal, $index:literal) => {
         Sql {
             mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
-                FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+                FROM (SELECT wanted FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
+                    ORDER BY wanted LIMIT 1000000) AS k
                 STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted"), "
                 LOCK IN SHARE MODE"),
             sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most

@@ -428,7 +428,7 @@ async fn compose_brings_up_a_system_that_works() {
     .await;
 
     let demo = project.demo().await;
-    assert!(demo.contains("With locks, nothing was oversold"), "{demo}");
+    assert!(demo.contains("Protected, nothing was oversold"), "{demo}");
 
     assert_eq!(
         project.docker(&["exec", &containers[0], "id", "-u"]).await,

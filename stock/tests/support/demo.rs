@@ -20,18 +20,42 @@ pub(crate) async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {
         .unwrap()
 }
 
-/// A row of the table: the sale without a lock, and the one with locks.
-pub(crate) fn figures(output: &Output, name: &str) -> [String; 2] {
+/// A row of the table.
+#[derive(Debug)]
+pub(crate) struct Article {
+    pub(crate) sku: String,
+    pub(crate) stock: u64,
+    pub(crate) sold: u64,
+    pub(crate) left: u64,
+    pub(crate) oversold: u64,
+}
+
+/// The rows of a sale: `Unprotected` or `Protected`.
+pub(crate) fn articles(output: &Output, sale: &str) -> Vec<Article> {
     let table = String::from_utf8_lossy(&output.stdout);
-    let row = table
+    let rows = table
         .lines()
-        .find(|line| line.starts_with(&format!("│ {name} ")));
-    let row = row.unwrap_or_else(|| panic!("no {name} in {}", everything(output)));
-    let cells: Vec<_> = row
-        .split(['│', '┆'])
-        .map(|cell| cell.trim().to_owned())
-        .collect();
-    [cells[2].clone(), cells[3].clone()]
+        .filter(|it| it.starts_with(&format!("│ {sale} ")));
+    let article = |row: &str| {
+        let cells: Vec<_> = row.split(['│', '┆']).map(str::trim).collect();
+        let number = |index: usize| cells[index].parse().unwrap();
+        Article {
+            sku: cells[2].to_owned(),
+            stock: number(3),
+            sold: number(4),
+            left: number(5),
+            oversold: number(6),
+        }
+    };
+    rows.map(article).collect()
+}
+
+/// A figure below the table.
+pub(crate) fn figure(output: &Output, name: &str) -> u64 {
+    let report = String::from_utf8_lossy(&output.stdout);
+    let number = |line: &str| line.trim().strip_prefix(name)?.trim().parse().ok();
+    let found = report.lines().find_map(number);
+    found.unwrap_or_else(|| panic!("no {name} in {}", everything(output)))
 }
 
 pub(crate) fn everything(output: &Output) -> String {
@@ -53,34 +77,25 @@ pub(crate) fn assert_says(output: &Output, parts: &[&str]) {
     }
 }
 
-/// Only the sale without a lock may oversell, and the figures of both must add up.
+/// Only the unprotected sale may oversell, all articles have the same stock, and their figures add up.
 pub(crate) fn assert_only_the_first_oversold(output: &Output) {
-    assert_eq!(output.status.code(), Some(0), "{}", everything(output));
+    let all = everything(output);
+    assert_eq!(output.status.code(), Some(0), "{all}");
     assert_says(
         output,
-        &["With locks, nothing was oversold", "The database agrees."],
+        &["Protected, nothing was oversold", "The database agrees."],
     );
-    let number = |name: &str| figures(output, name).map(|figure| figure.parse::<u64>().unwrap());
-    let [units, sold, shipped, orders] =
-        ["units", "sold", "  shipped", "  in unfinished orders"].map(number);
-    let [left, oversold] = [number("left"), number("oversold")];
-    assert!(
-        oversold[0] > 0 && oversold[1] == 0 && shipped[1] > 0,
-        "{}",
-        everything(output)
-    );
-    for sale in 0..2 {
+    let first = articles(output, "Unprotected").remove(0);
+    let others = articles(output, "Protected");
+    assert!(first.oversold > 0, "{all}");
+    assert!(others[0].sold > 0, "{all}");
+    assert!(others.iter().all(|it| it.oversold == 0), "{all}");
+    for article in others.iter().chain([&first]) {
+        assert_eq!(article.stock, first.stock, "{all}");
         assert_eq!(
-            units[sale] + oversold[sale],
-            sold[sale] + left[sale],
-            "{}",
-            everything(output)
-        );
-        assert_eq!(
-            sold[sale],
-            shipped[sale] + orders[sale],
-            "{}",
-            everything(output)
+            article.stock + article.oversold,
+            article.sold + article.left,
+            "{all}"
         );
     }
 }
@@ -127,6 +142,13 @@ impl Playing {
                 return rest.to_owned();
             }
         }
+    }
+
+    /// Keeps reading the output in the background, so that a full pipe cannot block the demo.
+    #[cfg(feature = "server-tests")]
+    pub(crate) fn unattended(mut self) -> tokio::process::Child {
+        tokio::spawn(async move { while let Ok(Some(_)) = self.lines.next_line().await {} });
+        self.child
     }
 
     /// Sends Ctrl-C.

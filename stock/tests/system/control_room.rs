@@ -1,19 +1,15 @@
 //! The control room in a real browser: it shows the state of the service, follows changes, loads
 //! nothing from other hosts, and logs no errors.
 
+mod demo;
 mod stub;
 mod views;
 
-use std::process::Stdio;
-use std::time::Duration;
-
 use serde_json::{Value, json};
 use stock::instance::Mode;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::support::browser::Browser;
 use crate::support::control_room::{DESKTOP, Running, SOON, node};
-use crate::support::program::STOCK;
 use crate::system::control_room::stub::Stub;
 
 const PHONE: (u32, u32) = (390, 844);
@@ -292,50 +288,5 @@ async fn the_page_to_try_the_service_works_under_its_policy_and_fits_on_a_phone(
                   .filter((name) => !name.startsWith('data:') && new URL(name).origin !== location.origin)";
     assert_eq!(browser.run(others).await, json!([]));
     assert_eq!(browser.complaints().await, Vec::<String>::new());
-    browser.close().await;
-}
-
-/// Makes the picture in README.md:
-/// `cargo test -p stock --features server-tests --test stock-tests -- --ignored picture`
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "draws a picture, and tests nothing"]
-async fn the_picture_of_the_front_page() {
-    let mut command = tokio::process::Command::new(STOCK);
-    command
-        .args(["demo", "--seconds", "3600", "--stock", "2000"])
-        .stderr(Stdio::piped())
-        .kill_on_drop(true);
-    let mut demo = command.env_clear().spawn().unwrap();
-    let mut lines = BufReader::new(demo.stderr.take().unwrap()).lines();
-    let url = loop {
-        let line = lines
-            .next_line()
-            .await
-            .unwrap()
-            .expect("it says where the control room is");
-        if let Some((_, url)) = line.split_once("Control room: ") {
-            break url.to_owned();
-        }
-    };
-    // A full pipe would block the demo, so its output is read.
-    tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
-    let browser = Browser::open(1_200, 835).await;
-    browser.page.goto(&url).await.unwrap();
-    // Waits until both sales are shown, and the charts have enough data.
-    browser
-        .becomes(
-            Duration::from_secs(120),
-            "document.querySelector('#throughput').dataset.seconds >= 60",
-        )
-        .await;
-    browser
-        .becomes(SOON, "document.querySelector('.node.down')")
-        .await;
-    let picture = browser.page.screenshot().await.unwrap();
-    std::fs::write(
-        concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png"),
-        picture,
-    )
-    .unwrap();
     browser.close().await;
 }

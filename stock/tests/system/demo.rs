@@ -2,9 +2,7 @@
 
 use testkit::{RedisServer, SqlServer};
 
-use crate::support::demo::{
-    assert_only_the_first_oversold, assert_says, demo, everything, figures,
-};
+use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, everything, figure};
 
 /// Freshly started lock nodes do not vote yet. The demo must say what it waits for.
 #[tokio::test]
@@ -22,12 +20,12 @@ async fn lock_nodes_that_were_just_started_are_waited_for_and_it_says_so() {
         &[
             "The lock nodes just started",
             "REDLOCK_RESTART_GUARD",
-            "The sale with locks starts in ",
+            "The protected sale starts in ",
         ],
     );
     assert_eq!(
-        figures(&output, "failed requests")[1],
-        "0",
+        figure(&output, "retried requests"),
+        0,
         "{}",
         everything(&output)
     );
@@ -40,7 +38,7 @@ async fn a_database_that_dies_and_returns_is_counted_and_nothing_is_oversold() {
     let variables = [("DATABASE_URL", &*url)];
     let selling = demo(&["--seconds", "20"], &variables);
     let outage = async {
-        let has_sold = "SELECT 1 FROM product_stock_logs WHERE action = 'deduct' LIMIT 1";
+        let has_sold = "SELECT 1 FROM product_stock_logs WHERE action = 'reserve' LIMIT 1";
         testkit::eventually(std::time::Duration::from_secs(60), async || {
             server
                 .query("test", has_sold)
@@ -56,5 +54,5 @@ async fn a_database_that_dies_and_returns_is_counted_and_nothing_is_oversold() {
     };
     let (output, ()) = tokio::join!(selling, outage);
     assert_only_the_first_oversold(&output);
-    assert_ne!(figures(&output, "failed requests")[1], "0");
+    assert_ne!(figure(&output, "retried requests"), 0);
 }

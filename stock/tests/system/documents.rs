@@ -11,6 +11,7 @@ use crate::support::program;
 /// Blocks other than `console`: the file, the language, and the test that runs them.
 const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("ARCHITECTURE.md", "", "none: drawings"),
+    ("README.md", "rust", "examples/quickstart"),
     ("redlock/README.md", "rust,no_run", "examples/quickstart"),
     ("redlock/README.md", "sql", "this file"),
     ("redlock/README.md", "toml", "examples/quickstart"),
@@ -60,6 +61,7 @@ fn shell_with_stock(port: &Port) -> String {
 #[test]
 fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
     for path in [
+        "README.md",
         "stock/README.md",
         "stock/docs/files.md",
         "stock/docs/orders.md",

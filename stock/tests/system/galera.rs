@@ -43,12 +43,15 @@ async fn the_feed_keeps_a_gap_open_for_a_minute() {
     let mut shop = Followed::open(backend).await;
     shop.under_way(1).await.rollback().await;
     shop.add(2).await;
-    assert_eq!(shop.next().await, [(2, 1)]);
-    assert_eq!(shop.path, "/v1/changes?after=4,3-3");
-    let later = "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 2 MINUTE";
+    shop.add(2).await;
+    assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
+    assert_eq!(shop.path, "/v1/changes?after=5,3-3");
+    // The newest entry stays. If it changed, the service would conclude that the database has gone back in time.
+    let later =
+        "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 2 MINUTE WHERE id < 5";
     shop.backend.by_hand(later).await;
     assert_eq!(shop.next().await, []);
-    assert_eq!(shop.path, "/v1/changes?after=4");
+    assert_eq!(shop.path, "/v1/changes?after=5");
 }
 
 /// A node aborts a transaction when another node commits a change of its rows. MariaDB can lose

@@ -57,9 +57,9 @@ async fn it_shows_what_the_service_says_and_follows_a_node_that_dies() {
         "variant_id",
         "warehouse_id",
         "",
-        "available_stock",
-        "locked_stock",
         "reserved_stock",
+        "locked_stock",
+        "available_stock",
         "stock",
         "version",
     ];

@@ -65,12 +65,19 @@ pub async fn gone(release: &Release, name: &str, program: &Path) -> anyhow::Resu
     Ok(gone)
 }
 
+/// Defaults that were raised on purpose, each with its present value. They only set the size of the demo's sale.
+const RAISED: [(&str, &str, &str); 2] = [
+    ("stock demo", "--buyers", "256"),
+    ("stock demo", "--stock", "10000"),
+];
+
 /// A hidden flag shows no default, so it is left out.
 fn changed_defaults(command: &str, recorded: &Offer, shown: &Offer) -> Vec<String> {
     let mut changed = Vec::new();
     for (flag, old) in &recorded.defaults {
         let new = shown.defaults.get(flag).map_or("", String::as_str);
-        if shown.flags.contains(flag) && !defaults::are_same(old, new) {
+        let is_kept = defaults::are_same(old, new) || RAISED.contains(&(command, flag, new));
+        if shown.flags.contains(flag) && !is_kept {
             changed.push(format!(
                 "the default of `{command} {flag}` is `{new}`, and was `{old}`"
             ));

@@ -198,8 +198,10 @@ impl Server {
         };
         let mut value = SHARED.to_owned();
         for (reader, rest) in others {
-            // Not in milliseconds as on a server, because nothing here is rounded.
-            let written = write!(value, "\n{reader}\n{}", (longest - rest).as_nanos());
+            // Milliseconds as on a server, but with six decimals, because nothing here is rounded.
+            let nanos = (longest - rest).as_nanos();
+            let (whole, decimals) = (nanos / 1_000_000, nanos % 1_000_000);
+            let written = write!(value, "\n{reader}\n{whole}.{decimals:06}");
             written.expect("a string takes any text");
         }
         self.keys.insert(key.to_owned(), (value, now + longest));
@@ -211,7 +213,8 @@ fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();
     while let Some(reader) = lines.next() {
-        let early = lines.next()?.parse().map(Duration::from_nanos).ok()?;
+        let nanos = lines.next()?.replace('.', "");
+        let early = nanos.parse().map(Duration::from_nanos).ok()?;
         readers.push((reader.to_owned(), left.saturating_sub(early)));
     }
     readers.retain(|(_, rest)| !rest.is_zero());

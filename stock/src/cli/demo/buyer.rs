@@ -1,121 +1,138 @@
-//! A buyer puts units into the basket, sometimes puts them back, and usually pays and receives them.
+//! A buyer orders and pays, at any instance. After a failure it retries with the same request id, as a shop does.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
 
-use super::tally::{Reply, Tally};
-use crate::domain::operation::{Operation, Quantity, StockKey};
-use crate::domain::request::{Change, Request};
-use crate::repository::StockRepository;
+use super::article::Article;
+use super::instances::Instances;
+use crate::domain::code::Code;
+use crate::domain::unit_of_work::Answer;
+use crate::inventory::{Error, ErrorKind, Inventory, Line};
 use crate::service::Requests;
 
-/// How many milliseconds a buyer thinks before each step.
-const THINKING: std::ops::Range<u64> = 200..1_200;
+/// The most units of an article that one customer may have.
+pub(super) const LIMIT: u64 = 2;
 
-/// One basket in this many is put back.
-const CHANGES_MIND: u32 = 8;
+/// The number of bots: customers that order again and again.
+const BOTS: u32 = 10;
 
-/// Most units in one basket.
-const BASKET: u64 = 3;
+/// One order in this many is from a bot.
+const BOT_ORDERS: u32 = 20;
 
-/// How long the shelf is empty before more units arrive.
-const EMPTY: Duration = Duration::from_secs(2);
+/// The time in which an order must be paid.
+const TIME_TO_PAY: Duration = Duration::from_secs(900);
 
-/// A buyer, and everything that buyers share.
+/// The pause before a retry.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// The number of units that a buyer wants.
+pub(super) fn basket() -> u64 {
+    rand::random_range(1..=LIMIT)
+}
+
+/// A buyer of one article.
 #[derive(Debug, Clone)]
 pub(super) struct Buyer {
-    pub(super) repository: Arc<dyn StockRepository>,
-    /// What the control room shows.
+    pub(super) instances: Arc<Instances>,
+    pub(super) article: Arc<Article>,
+    /// Counts the requests for the control room.
     pub(super) requests: Arc<Requests>,
-    pub(super) key: StockKey,
-    pub(super) tally: Arc<Tally>,
-    /// Becomes true at the end of the sale.
-    pub(super) closed: watch::Receiver<bool>,
-    /// Notified when a buyer finds nothing left.
-    pub(super) sold_out: Arc<Notify>,
+    /// Cancelled at the end of the sale.
+    pub(super) end: CancellationToken,
+}
+
+#[derive(Debug, Clone)]
+struct Order {
+    id: String,
+    customer: String,
+    line: Line,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    Lock,
+    Pay,
 }
 
 impl Buyer {
-    /// Buys again and again until the sale ends.
-    pub(super) async fn buy(mut self) {
-        loop {
-            self.think().await;
-            if self.is_closed() {
-                return;
-            }
-            let units = rand::random_range(1..=BASKET);
-            match self.ask(Operation::Lock, units).await {
-                Reply::Done => self.finish(units).await,
-                Reply::Refused if units == 1 => self.sold_out.notify_waiters(),
-                _ => {}
-            }
+    /// Buys until the article is sold out, or the sale ends.
+    pub(super) async fn run(self) {
+        while !self.end.is_cancelled() && !self.article.sold_out.is_cancelled() {
+            self.buy().await;
         }
     }
 
-    /// Brings more units whenever the article is sold out, until the sale ends.
-    pub(super) async fn deliver(mut self, units: u64) {
-        while !self.is_closed() {
-            let sold_out = self.sold_out.clone();
-            tokio::select! {
-                () = sold_out.notified() => {}
-                () = self.pause(Duration::MAX) => return,
-            }
-            self.pause(EMPTY).await;
-            self.insist(Operation::Add, units).await;
-        }
-    }
-
-    async fn finish(&mut self, units: u64) {
-        self.think().await;
-        if rand::random_ratio(1, CHANGES_MIND) {
-            self.insist(Operation::Unlock, units).await;
-        } else if self.insist(Operation::Reserve, units).await {
-            self.insist(Operation::Deduct, units).await;
-        }
-    }
-
-    /// Repeats an operation after a failure, but not if its outcome is unknown: it might be done twice.
-    async fn insist(&mut self, operation: Operation, units: u64) -> bool {
-        loop {
-            match self.ask(operation, units).await {
-                Reply::Done => return true,
-                Reply::Refused | Reply::Unknown(_) => return false,
-                Reply::Failed(_) if self.is_closed() => return false,
-                Reply::Failed(_) => self.think().await,
-            }
-        }
-    }
-
-    async fn ask(&self, operation: Operation, units: u64) -> Reply {
-        let Ok(quantity) = Quantity::new(units) else {
-            return Reply::Refused;
+    async fn buy(&self) {
+        let article = &self.article;
+        let units = basket();
+        let bot = rand::random_ratio(1, BOT_ORDERS).then(|| rand::random_range(1..=BOTS));
+        let id = article.next_order();
+        let order = Order {
+            customer: match bot {
+                Some(bot) => format!("{}:bot-{bot}", article.sku),
+                None => format!("{id}:customer"),
+            },
+            id,
+            line: Line::new(article.sku.as_str(), units).limit(LIMIT),
         };
-        self.tally.asked(operation, units);
-        let asked = Instant::now();
-        let answer = self
-            .repository
-            .apply(Request::one(Change::new(self.key, operation, quantity)))
-            .await;
-        self.requests.answered(&answer, asked.elapsed());
-        let outcome = answer.as_ref().map_or_else(Reply::from, |_| Reply::Done);
-        self.tally.answered(operation, units, outcome);
-        outcome
+        match self.send(&order, Step::Lock).await {
+            Some(Ok(_)) => self.pay(&order, units, bot).await,
+            Some(Err(error)) if matches!(error.kind(), ErrorKind::LimitExceeded { .. }) => {
+                article.tally().over_limit += 1;
+            }
+            Some(Err(error)) if error.code() == Code::InsufficientStock && units == 1 => {
+                article.sold_out.cancel();
+            }
+            Some(Err(_)) | None => {}
+        }
     }
 
-    async fn think(&mut self) {
-        self.pause(Duration::from_millis(rand::random_range(THINKING)))
-            .await;
+    async fn pay(&self, order: &Order, units: u64, bot: Option<u32>) {
+        self.article.tally().in_doubt += units;
+        let Some(response) = self.send(order, Step::Pay).await else {
+            return;
+        };
+        let mut tally = self.article.tally();
+        tally.in_doubt -= units;
+        if response.is_ok() {
+            tally.count_order(units, bot);
+        }
     }
 
-    /// Waits for this time, or until the sale ends.
-    async fn pause(&mut self, time: Duration) {
-        // An error means that the sale has ended, too.
-        let _ = tokio::time::timeout(time, self.closed.wait_for(|closed| *closed)).await;
+    /// Retries a request until it is applied or rejected. `None` if the sale ends first.
+    async fn send(&self, order: &Order, step: Step) -> Option<Result<Answer, Error>> {
+        loop {
+            let sent_at = Instant::now();
+            let request = |inventory| order.clone().send(inventory, step);
+            if let Some(response) = self.instances.run(request).await {
+                let outcome = response.as_ref().map_err(Error::kind);
+                self.requests.count(outcome, sent_at.elapsed());
+                if !response.as_ref().is_err_and(|it| it.code().status() >= 500) {
+                    return Some(response);
+                }
+            }
+            let pause = tokio::time::sleep(RETRY_PAUSE);
+            self.end.run_until_cancelled(pause).await?;
+            self.article.tally().retries += 1;
+        }
     }
+}
 
-    fn is_closed(&self) -> bool {
-        *self.closed.borrow()
+impl Order {
+    async fn send(self, inventory: Inventory, step: Step) -> Result<Answer, Error> {
+        let order = inventory.order(&self.id);
+        match step {
+            Step::Lock => {
+                let lock = order.lock([self.line]).customer(self.customer);
+                let lock = lock.expires_in(TIME_TO_PAY);
+                lock.request_id(format!("{}:lock", self.id)).await
+            }
+            Step::Pay => {
+                let payment = order.reserve().lines([self.line]);
+                payment.request_id(format!("{}:pay", self.id)).await
+            }
+        }
     }
 }

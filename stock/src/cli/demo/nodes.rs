@@ -1,4 +1,4 @@
-//! The lock nodes of the sale with locks: waits for them, makes them fail, and reports it.
+//! The lock nodes of the protected sale: waits for them, makes them fail, and reports it.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,7 @@ use crate::service::Service;
 const TICK: Duration = Duration::from_millis(100);
 
 /// How many milliseconds pass before a node fails, and before it is started again.
-const CALM: std::ops::Range<u64> = 1_000..3_000;
+const CALM: std::ops::Range<u64> = 2_000..4_000;
 
 /// One restarted node in this many has lost its data.
 const LOSES_DATA: u32 = 3;
@@ -72,7 +72,7 @@ impl<'a> Nodes<'a> {
             let why = "The lock nodes just started and do not vote yet (REDLOCK_RESTART_GUARD)";
             let sentence = |left: Duration| {
                 format!(
-                    "{why}. The sale with locks starts in {:.0} s.",
+                    "{why}. The protected sale starts in {:.0} s.",
                     left.as_secs_f64().ceil()
                 )
             };

@@ -1,188 +1,184 @@
-//! The report at the end of the demo: both sales in a table, and whether the second one was correct.
+//! The report at the end of the demo: all articles in a table, and whether the protected sale was correct.
 
 use std::fmt;
+use std::time::Duration;
 
 use comfy_table::presets::UTF8_FULL_CONDENSED;
 use comfy_table::{CellAlignment, Table};
 
-use super::sale::{GRACE, Sale};
-use super::tally::{Figures, Told};
+use super::article::Article;
+use super::buyer::LIMIT;
+use super::tally::{Figures, Tally};
 use crate::domain::log::Audit;
 use crate::instance::Instance;
-use crate::store::{self, StoreError};
+use crate::inventory::Inventory;
+use crate::store;
 
-/// The outcome of a sale.
+/// The titles of the two sales.
+pub(super) const UNPROTECTED: &str = "Unprotected";
+pub(super) const PROTECTED: &str = "Protected";
+
+/// How long the database may take to catch up with resident records.
+const SETTLING: Duration = Duration::from_secs(10);
+
+/// The result of the sale of one article.
 #[derive(Debug, Clone)]
-pub(super) struct SaleResult {
+pub(super) struct ArticleResult {
     pub(super) figures: Figures,
-    pub(super) told: Told,
+    tally: Tally,
+    /// How long it was on sale.
+    time: Duration,
     /// The state of the database after the sale, or the error of reading it.
     pub(super) audit: Result<Audit, String>,
 }
 
-/// The outcome of both sales. Shown, it is the table at the end of the demo.
+/// The result of both sales.
 #[derive(Debug, Clone)]
 pub(super) struct Report {
-    pub(super) without: SaleResult,
-    pub(super) with: SaleResult,
-    /// How often a lock node failed; `None` if the sale needed none.
-    pub(super) node_failures: Option<u64>,
+    pub(super) unprotected: ArticleResult,
+    pub(super) protected: Vec<ArticleResult>,
+    pub(super) killed_instances: u64,
+    pub(super) node_failures: u64,
 }
 
-impl SaleResult {
-    /// Reads the outcome from the database.
-    pub(super) async fn of(sale: &Sale, instance: &Instance) -> Self {
-        let told = sale.tally.told();
+impl ArticleResult {
+    /// Reads the result from the database.
+    pub(super) async fn of(
+        title: &'static str,
+        article: &Article,
+        time: Duration,
+        inventory: &Inventory,
+    ) -> Self {
+        let tally = article.tally().clone();
+        let audit = audit(article, inventory.instance()).await;
         Self {
-            figures: told.figures(sale.title),
-            told,
-            audit: audit(sale, instance).await,
+            figures: Figures::new(title, &article.sku, article.units, &tally),
+            tally,
+            time,
+            audit: audit.map_err(|error| format!("{error:#}")),
         }
     }
 
-    /// The result of the sale in a sentence.
+    /// What has gone wrong in the unprotected sale.
     pub(super) fn summary(&self) -> String {
-        let Figures {
-            title,
-            units,
-            sold,
-            shipped,
-            oversold,
-            ..
-        } = self.figures;
-        if oversold == 0 {
-            return format!("{title}, nothing was oversold: {sold} of {units} units were sold.");
+        let Figures { units, sold, .. } = self.figures;
+        let mut text = format!("Unprotected, {sold} of {units} units were sold");
+        if self.figures.oversold > 0 {
+            text += &format!(": {} too many", self.figures.oversold);
         }
-        let mut text = format!("{title}, {sold} of {units} units were sold: {oversold} too many.");
-        if let Ok(audit) = &self.audit {
-            let less = units.saturating_sub(audit.record.levels.stock());
-            text += &format!(
-                "\n{shipped} of them were shipped, but the stock only went down by {less}."
-            );
+        match &self.audit {
+            Ok(audit) => {
+                let counted = audit.record.levels.reserved();
+                format!("{text}. The database has counted {counted} of them.")
+            }
+            Err(_) => text + ".",
         }
-        text
     }
 
-    /// How the database contradicts its own log, or the answers that buyers got.
-    fn disagreement(&self) -> Option<String> {
+    /// What is wrong with a protected sale, if anything.
+    fn fault(&self) -> Option<String> {
+        let Figures { sku, sold, .. } = &self.figures;
+        if self.figures.oversold > 0 {
+            return Some(format!("{sku} was oversold."));
+        }
+        if self.tally.most_of_a_customer > LIMIT {
+            let most = self.tally.most_of_a_customer;
+            return Some(format!("A customer has bought {most} units of {sku}."));
+        }
         let audit = match &self.audit {
             Ok(audit) => audit,
             Err(reason) => return Some(format!("The database could not be queried: {reason}.")),
         };
-        let (least, most) = self.told.expected_stock();
-        let stock = audit.record.levels.stock();
-        if !(least..=most).contains(&stock) {
+        let paid = audit.record.levels.reserved();
+        if !(*sold..=sold + self.tally.in_doubt).contains(&paid) {
             return Some(format!(
-                "The database has {stock} units in stock, and should have {most}."
+                "The database has {paid} paid units of {sku}, and buyers have paid for {sold}."
             ));
         }
-        audit
-            .reconcile()
-            .err()
-            .map(|discrepancy| format!("The database disagrees with its log: {discrepancy}."))
+        let discrepancy = audit.reconcile().err()?;
+        Some(format!(
+            "The database disagrees with its log: {discrepancy}."
+        ))
     }
 }
 
 impl Report {
-    /// Whether the sale with locks oversold nothing, and the database confirms it.
+    /// Whether the protected sale kept stock and limit, and the database confirms it.
     pub(super) fn is_right(&self) -> bool {
-        self.with.figures.oversold == 0 && self.with.disagreement().is_none()
+        self.fault().is_none()
     }
 
-    /// The figures of both sales.
-    pub(super) fn sales(&self) -> [Figures; 2] {
-        [self.without.figures, self.with.figures]
-    }
-
-    /// The outcome of the sale with locks, in a sentence or two.
+    /// The result of the protected sale, in a sentence or two.
     pub(super) fn verdict(&self) -> String {
-        let mut text = self.with.summary();
-        if let Some(failures @ 1..) = self.node_failures {
-            text += &format!(" Failures of lock nodes meanwhile: {failures}.");
-        }
-        match self.with.disagreement() {
-            None => text + " The database agrees.",
-            Some(reason) => format!("{text} {reason}"),
-        }
+        self.fault().unwrap_or_else(|| {
+            format!(
+                "Protected, nothing was oversold, and no customer got more than {LIMIT} units. The database agrees."
+            )
+        })
     }
 
-    fn rows(&self) -> Vec<[String; 3]> {
-        let sales = [&self.without, &self.with];
-        let row = |name: &str, value: &dyn Fn(&SaleResult) -> String| {
-            [name.into(), value(sales[0]), value(sales[1])]
-        };
-        let mut rows = vec![
-            row("units", &|sale| sale.figures.units.to_string()),
-            row("sold", &|sale| sale.figures.sold.to_string()),
-            row("  shipped", &|sale| sale.figures.shipped.to_string()),
-            row("  in unfinished orders", &|sale| {
-                sale.figures.in_orders.to_string()
-            }),
-            row("left", &|sale| sale.figures.left.to_string()),
-            row("oversold", &|sale| sale.figures.oversold.to_string()),
-            row("refused requests", &|sale| sale.told.refused.to_string()),
-            row("failed requests", &failures),
-        ];
-        if let Some(failures) = self.node_failures {
-            rows.push([
-                "lock node failures".into(),
-                String::new(),
-                failures.to_string(),
-            ]);
+    /// The figures of the unprotected article, and of the last protected one.
+    pub(super) fn sales(&self) -> Vec<Figures> {
+        let results = std::iter::once(&self.unprotected).chain(self.protected.last());
+        results.map(|it| it.figures.clone()).collect()
+    }
+
+    fn fault(&self) -> Option<String> {
+        self.protected.iter().find_map(ArticleResult::fault)
+    }
+
+    fn sum(&self, figure: impl Fn(&Tally) -> u64) -> u64 {
+        self.protected.iter().map(|it| figure(&it.tally)).sum()
+    }
+
+    fn table(&self) -> Table {
+        let mut table = Table::new();
+        let header = ["sale", "article", "stock", "sold", "left", "oversold"];
+        table.load_style(UTF8_FULL_CONDENSED).set_header(header);
+        for result in std::iter::once(&self.unprotected).chain(&self.protected) {
+            let row = &result.figures;
+            let mut cells = vec![row.title.to_owned(), row.sku.clone()];
+            cells.extend([row.units, row.sold, row.left, row.oversold].map(|it| it.to_string()));
+            table.add_row(cells);
         }
-        rows
+        for column in table.column_iter_mut().skip(2) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
+        table
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut table = Table::new();
-        table.load_style(UTF8_FULL_CONDENSED).set_header([
-            "",
-            self.without.figures.title,
-            self.with.figures.title,
-        ]);
-        self.rows().into_iter().for_each(|row| {
-            table.add_row(row);
-        });
-        for column in table.column_iter_mut().skip(1) {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-        write!(f, "{table}\n{}\n{}", self.without.summary(), self.verdict())
+        let orders = self.sum(|it| it.orders);
+        let time = self.protected.iter().map(|it| it.time).sum();
+        writeln!(f, "{}", self.table())?;
+        writeln!(f, "{}", self.unprotected.summary())?;
+        writeln!(f, "{}", self.verdict())?;
+        let figures = [
+            ("paid orders", orders),
+            ("paid orders a second", per_second(orders, time)),
+            ("orders over the limit", self.sum(|it| it.over_limit)),
+            ("killed instances", self.killed_instances),
+            ("failed lock nodes", self.node_failures),
+            ("retried requests", self.sum(|it| it.retries)),
+        ];
+        let lines = figures.map(|(name, figure)| format!("  {name:<22}{figure:>8}"));
+        write!(f, "{}", lines.join("\n"))
     }
 }
 
-/// How many requests failed, and why.
-fn failures(sale: &SaleResult) -> String {
-    let reasons: Vec<_> = sale
-        .told
-        .failed
-        .iter()
-        .map(|(code, count)| format!("{count} {code}"))
-        .collect();
-    if reasons.is_empty() {
-        "0".into()
-    } else {
-        reasons.join(", ")
-    }
+/// A rate, rounded down.
+pub(super) fn per_second(count: u64, time: Duration) -> u64 {
+    let rate = u128::from(count) * 1_000 / time.as_millis().max(1);
+    u64::try_from(rate).unwrap_or(u64::MAX)
 }
 
 /// Reads the record and its log from the database.
-async fn audit(sale: &Sale, instance: &Instance) -> Result<Audit, String> {
+async fn audit(article: &Article, instance: &Instance) -> anyhow::Result<Audit> {
     if let Some(resident) = instance.resident() {
-        resident
-            .settle(GRACE)
-            .await
-            .map_err(|error| error.to_string())?;
+        resident.settle(SETTLING).await?;
     }
-    match store::audit(instance.store().as_ref(), sale.key).await {
-        Ok(Some(audit)) => Ok(audit),
-        Ok(None) => Err("the record is gone".into()),
-        Err(error) => Err(explain(error)),
-    }
-}
-
-/// An error and what led to it, on one line.
-fn explain(error: StoreError) -> String {
-    format!("{:#}", anyhow::Error::from(error))
+    let audit = store::audit(instance.store().as_ref(), article.key).await?;
+    audit.ok_or_else(|| anyhow::anyhow!("the record is gone"))
 }

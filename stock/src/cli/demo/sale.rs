@@ -1,90 +1,115 @@
-//! One article on sale: its record, its buyers, and their answers.
+//! The protected sale: one article after another, each with the same stock.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{Notify, watch};
+use parking_lot::Mutex;
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
+use super::article::Article;
 use super::buyer::Buyer;
-use super::tally::{Figures, Tally};
-use crate::domain::operation::{Id, Quantity, StockKey};
-use crate::repository::StockRepository;
+use super::instances::{INSTANCES, Instances, State};
+use super::report::{ArticleResult, PROTECTED};
+use super::screen::Screen;
+use crate::inventory::Inventory;
 use crate::service::Requests;
 
-/// How long to wait for requests in flight at the end. After that their outcome counts as unknown.
-pub(super) const GRACE: Duration = Duration::from_secs(10);
+/// How long requests in flight are awaited at the end. After that their outcome counts as unknown.
+const GRACE: Duration = Duration::from_secs(10);
 
-/// An article on sale.
+/// The pause between two articles, and before a retry while the database is down.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The sale.
 #[derive(Debug)]
 pub(super) struct Sale {
-    /// How the sale is protected, as shown to users.
-    pub(super) title: &'static str,
-    pub(super) key: StockKey,
-    pub(super) tally: Arc<Tally>,
-    repository: Arc<dyn StockRepository>,
-    sold_out: Arc<Notify>,
+    /// Creates and checks the records. Buyers use `instances`.
+    pub(super) inventory: Inventory,
+    pub(super) instances: Arc<Instances>,
+    pub(super) requests: Arc<Requests>,
+    pub(super) buyers: u64,
+    /// The article on sale, or the latest one.
+    pub(super) article: Mutex<Arc<Article>>,
+    /// Ends the sale.
+    pub(super) end: CancellationToken,
 }
 
 impl Sale {
-    /// Creates a record with this many units.
-    pub(super) async fn open(
-        title: &'static str,
-        repository: Arc<dyn StockRepository>,
-        units: u64,
-    ) -> anyhow::Result<Self> {
-        // The variant is random, because the database may have real records.
-        let number = rand::random_range(1 << 40..1 << 53);
-        let key = StockKey::new(number, 0)?;
-        repository
-            .create(Id::new(number)?, key, Quantity::new(units)?)
-            .await?;
-        Ok(Self {
-            title,
-            key,
-            tally: Arc::new(Tally::new(units)),
-            repository,
-            sold_out: Arc::default(),
-        })
-    }
-
-    /// Lets buyers buy until `end` resolves, and then finish their orders. Whenever the article is sold out, `delivery`
-    /// units arrive.
-    pub(super) async fn hold(
+    /// Sells the first article, and then those with these SKUs. Returns at the end of the sale.
+    pub(super) async fn run(
         &self,
-        buyers: u64,
-        delivery: Option<u64>,
-        requests: &Arc<Requests>,
-        end: impl Future<Output = ()>,
-    ) {
-        let (close, closed) = watch::channel(false);
+        mut skus: impl Iterator<Item = String>,
+        screen: &Screen,
+    ) -> Vec<ArticleResult> {
+        let mut results = Vec::new();
+        loop {
+            let result = self.sell().await;
+            screen.say(&result.figures.to_string());
+            results.push(result);
+            let Some(sku) = skus.next() else {
+                screen.say("All articles are sold out.");
+                self.end.cancelled().await;
+                return results;
+            };
+            match self.end.run_until_cancelled(self.create(&sku)).await {
+                Some(article) => *self.article.lock() = Arc::new(article),
+                None => return results,
+            }
+        }
+    }
+
+    pub(super) fn article(&self) -> Arc<Article> {
+        self.article.lock().clone()
+    }
+
+    pub(super) fn is_selling(&self) -> bool {
+        !self.article().sold_out.is_cancelled() && !self.end.is_cancelled()
+    }
+
+    /// What each instance does with orders of the article on sale.
+    pub(super) fn states(&self) -> [State; INSTANCES] {
+        self.instances.states(self.article().key)
+    }
+
+    /// Sells the article until it is sold out or the sale ends, and compares the result with the database.
+    async fn sell(&self) -> ArticleResult {
+        let article = self.article();
         let buyer = Buyer {
-            repository: self.repository.clone(),
-            requests: requests.clone(),
-            key: self.key,
-            tally: self.tally.clone(),
-            closed,
-            sold_out: self.sold_out.clone(),
+            instances: self.instances.clone(),
+            article: article.clone(),
+            requests: self.requests.clone(),
+            end: self.end.clone(),
         };
-        let mut tasks: JoinSet<()> = (0..buyers).map(|_| buyer.clone().buy()).collect();
-        if let Some(units) = delivery {
-            tasks.spawn(buyer.deliver(units));
+        let mut buyers: JoinSet<()> = (0..self.buyers).map(|_| buyer.clone().run()).collect();
+        self.end.run_until_cancelled(finish(&mut buyers)).await;
+        if timeout(GRACE, finish(&mut buyers)).await.is_err() {
+            buyers.shutdown().await;
         }
-        end.await;
-        close.send_replace(true);
-        let leave = async { while tasks.join_next().await.is_some() {} };
-        if tokio::time::timeout(GRACE, leave).await.is_err() {
-            tasks.shutdown().await;
+        let time = article.age();
+        loop {
+            let is_last_try = self.end.is_cancelled();
+            let result = ArticleResult::of(PROTECTED, &article, time, &self.inventory).await;
+            if result.audit.is_ok() || is_last_try {
+                return result;
+            }
+            self.end.run_until_cancelled(sleep(PAUSE)).await;
         }
     }
 
-    /// Resolves when a buyer finds nothing left.
-    pub(super) async fn sold_out(&self) {
-        self.sold_out.notified().await;
+    async fn create(&self, sku: &str) -> Article {
+        let units = self.article().units;
+        loop {
+            sleep(PAUSE).await;
+            match Article::create(&self.inventory, sku, units).await {
+                Ok(article) => return article,
+                Err(error) => tracing::warn!(%error, "cannot create the next article"),
+            }
+        }
     }
+}
 
-    /// The current figures.
-    pub(super) fn figures(&self) -> Figures {
-        self.tally.told().figures(self.title)
-    }
+async fn finish(buyers: &mut JoinSet<()>) {
+    while buyers.join_next().await.is_some() {}
 }

@@ -1,12 +1,16 @@
 //! Prints the events of a sale. On a terminal, the last line shows the current figures.
 
 use std::io::{IsTerminal as _, Write as _};
-use std::time::Instant;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
 /// Erases the line that shows the figures.
 const ERASE: &str = "\r\x1b[2K";
+
+/// How many seconds visitors have to open the control room.
+const OPENING: u64 = 5;
 
 /// Writes to standard error.
 #[derive(Debug)]
@@ -30,6 +34,29 @@ impl Screen {
     /// Whether a person can see the output and press keys.
     pub(super) fn is_terminal(&self) -> bool {
         self.is_terminal
+    }
+
+    /// Prints the address of the control room. Gives visitors time to open it, if there is a terminal.
+    pub(super) async fn announce(&self, url: &str, opens_browser: bool) {
+        if opens_browser && let Err(error) = browse(url) {
+            self.say(&format!("No browser could be opened: {error}"));
+        }
+        self.say(&format!("Control room: {url}"));
+        if !self.is_terminal {
+            return;
+        }
+        let countdown = async {
+            for left in (1..=OPENING).rev() {
+                self.show(&format!(
+                    "Open it now; the sale starts in {left} s (Enter: at once)"
+                ));
+                tokio::time::sleep(Duration::from_secs(1)).await;
+            }
+        };
+        tokio::select! {
+            () = countdown => {}
+            () = enter() => {}
+        }
     }
 
     /// Prints a line that stays, with minutes and seconds since the start.
@@ -58,15 +85,8 @@ impl Screen {
     }
 }
 
-impl Drop for Screen {
-    /// Leaves the cursor at the start of an empty line.
-    fn drop(&mut self) {
-        self.show("");
-    }
-}
-
 /// Resolves when Enter is pressed.
-pub(super) async fn enter() {
+async fn enter() {
     let (pressed, is_pressed) = tokio::sync::oneshot::channel();
     // A tokio task that reads would block the end of the program until the next Enter.
     std::thread::spawn(move || {
@@ -77,4 +97,23 @@ pub(super) async fn enter() {
     if is_pressed.await.is_err() {
         std::future::pending::<()>().await;
     }
+}
+
+/// Opens a page in the default browser.
+fn browse(url: &str) -> std::io::Result<()> {
+    let program = if cfg!(target_os = "macos") {
+        "open"
+    } else if cfg!(windows) {
+        "explorer"
+    } else {
+        "xdg-open"
+    };
+    let mut command = Command::new(program);
+    command
+        .arg(url)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()
+        .map(drop)
 }

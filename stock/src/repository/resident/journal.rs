@@ -1,4 +1,4 @@
-//! Carries the journal of release cbd55d1 into the database, when the repository is opened.
+//! Carries the journal of the first release into the database, when the repository is opened.
 //!
 //! That release carried out all operations in Redis, and wrote them to the database from a journal.
 //! Its requests keep their ids and their order here, so each is written once, even if several

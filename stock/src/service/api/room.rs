@@ -1,4 +1,4 @@
-//! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for lock nodes.
+//! The control room over HTTP: a snapshot, a stream of snapshots, and in the demo the buttons for lock nodes and instances.
 //!
 //! NOTE: an `operation_id` must not change, because generated clients name their methods after it.
 
@@ -14,7 +14,7 @@ use utoipa_axum::routes;
 
 use crate::instance::Mode;
 use crate::service::app::App;
-use crate::service::control_room::Snapshot;
+use crate::service::control_room::{InstanceCommand, Snapshot};
 use crate::service::problem::{Code, Problem};
 
 pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
@@ -22,7 +22,9 @@ pub(super) fn router(mode: Mode) -> OpenApiRouter<App> {
         .routes(routes!(read_room))
         .routes(routes!(watch));
     if mode == Mode::Demo {
-        router.routes(routes!(control_node))
+        router
+            .routes(routes!(control_node))
+            .routes(routes!(control_instance))
     } else {
         router
     }
@@ -97,5 +99,31 @@ async fn control_node(
         }
     }
     app.room.demo.send_modify(|_| ());
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Kill an instance, or start it again
+///
+/// In the demo only, during its protected sale. `kill`: the instance ends, as if its machine had failed. `restart`: it
+/// starts again, unless it runs.
+#[utoipa::path(post, path = "/v1/room/instances/{number}/{action}", operation_id = "control_instance", tag = "room",
+    params(("number" = usize, Path, minimum = 1, example = 1),
+        ("action" = String, Path, pattern = "^(kill|restart)$", example = "kill")),
+    responses((status = 204, description = "The demo has the command")))]
+async fn control_instance(
+    State(app): State<App>,
+    Path((number, action)): Path<(String, String)>,
+) -> Result<StatusCode, Problem> {
+    let no_instance = || Problem::new(Code::NOT_FOUND, "no such instance");
+    let numbers = 1..=app.room.instances();
+    let number = number.parse().ok().filter(|it| numbers.contains(it));
+    let index = number.ok_or_else(no_instance)? - 1;
+    let command = match action.as_str() {
+        "kill" => InstanceCommand::Kill(index),
+        "restart" => InstanceCommand::Restart(index),
+        _ => return Err(Problem::invalid("unknown action; use kill or restart")),
+    };
+    let sent = app.room.instance_commands.send(command);
+    sent.map_err(|_| no_instance())?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -48,7 +48,7 @@ impl Requests {
     }
 
     /// Like [`answered`](Self::answered), for requests to the inventory.
-    pub(in crate::service) fn count(&self, answer: Result<&Answer, &ErrorKind>, took: Duration) {
+    pub(crate) fn count(&self, answer: Result<&Answer, &ErrorKind>, took: Duration) {
         self.seconds.record(took.as_secs_f64());
         let outcome = match answer {
             Ok(_) => &self.done,

@@ -2,11 +2,14 @@
 // send a token.
 
 import { TOKEN, authorization, parse } from "./js/api.js";
-import { el, set, svg } from "./js/dom.js";
+import { actionButton, offer } from "./js/buttons.js";
+import { drawDemo } from "./js/demo.js";
+import { el, set, show, svg } from "./js/dom.js";
 import { nameOf, recordAddress } from "./js/parts.js";
 
 const SECONDS = 30; // the shortest time that the charts show
 const STALE = 3_500; // after this many milliseconds without an event, the figures count as old
+const DEMO_RECORDS = 3; // the demo shows only its latest articles
 const THEME = "stock-theme";
 const LEVELS = { local: "--green", redis: "--blue", database: "--gold" };
 const WORDS = { up: "votes", hung: "no answer", down: "no connection", not_voting: "does not vote" };
@@ -25,12 +28,6 @@ let follower = 0; // only the latest call of follow() continues
 let connection = new AbortController();
 
 // ---- small tools ------------------------------------------------------------------------------------------------
-
-/** Replaces the children of an element, unless they are equal. So the focus stays where it is. */
-function show(element, ...children) {
-  const next = el("div", {}, ...children);
-  if (next.innerHTML !== element.innerHTML) element.replaceChildren(...next.childNodes);
-}
 
 function number(value) {
   if (value === 0) return "0";
@@ -64,7 +61,7 @@ function draw(room) {
   tiles(room);
   charts(room.history);
   cache(room.cache);
-  records(room.records);
+  records(room.demo ? room.records.slice(0, DEMO_RECORDS) : room.records);
   leases(room);
 }
 
@@ -98,7 +95,7 @@ function card(node, index, hurtable) {
   let item = $("nodes").children[index];
   if (!item) {
     item = el("li", {}, el("h3"), el("span", { class: "state" }), el("span", { class: "more" }));
-    if (hurtable) item.append(el("div", { class: "hurt" }, hurt(node.number), hurt(node.number)));
+    if (hurtable) item.append(el("div", { class: "hurt" }, actionButton(`nodes/${node.number}`), actionButton(`nodes/${node.number}`)));
     $("nodes").append(item);
   }
   item.className = `node ${node.state}`;
@@ -112,65 +109,29 @@ function card(node, index, hurtable) {
   more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}: ${reason}` : reason;
   if (!buttons) return;
   const isDown = node.state === "down";
-  offer(buttons.firstChild, node.state === "hung" ? "unfreeze" : "freeze", node.name).hidden = isDown;
-  offer(buttons.lastChild, isDown ? "restart" : "kill", node.name);
+  const offered = (action) => ({ action, name: node.name, title: ACTIONS[action] });
+  offer(buttons.firstChild, offered(node.state === "hung" ? "unfreeze" : "freeze"));
+  offer(buttons.lastChild, offered(isDown ? "restart" : "kill"));
+  buttons.firstChild.hidden = isDown;
 }
 
-function offer(button, action, name) {
-  button.textContent = action;
-  set(button, { "aria-label": `${action} ${name}`, title: ACTIONS[action] });
-  return button;
+function demo(room) {
+  const [voting, , needed] = votes(room);
+  isOver = room.demo?.is_over ?? false;
+  drawDemo(room.demo, voting < needed && room.repository === "redlock");
+  // The instance behind this page sells nothing in the demo, so it has no locks.
+  $("held-locks").hidden = Boolean(room.demo);
 }
 
-function hurt(node) {
-  const button = el("button", { type: "button" });
-  button.addEventListener("click", async () => {
-    const action = button.textContent;
-    let trouble = "";
-    try {
-      const answer = await fetch(`/v1/room/nodes/${node}/${action}`, { method: "POST", headers: authorization() });
-      if (!answer.ok) trouble = `node ${node}: ${action} was refused (${answer.status})`;
-    } catch {
-      trouble = `node ${node}: the service did not get "${action}"`;
-    }
-    $("trouble").textContent = trouble;
-  });
-  return button;
-}
-
-function demo({ demo: seen, ...room }) {
-  $("demo").hidden = !seen;
-  if (!seen) return;
-  isOver = seen.is_over;
-  const [voting, all, needed] = votes(room);
-  // The first sale needs no locks.
-  const hasStopped = !isOver && seen.sales.length > 1 && voting < needed && room.repository === "redlock";
-  $("story").textContent = hasStopped ? `Selling has stopped: only ${voting} of ${all} lock nodes vote, ${needed} are needed.` : seen.text;
-  $("story").className = hasStopped ? "bad" : "";
-  show($("sales"), ...seen.sales.map(sale));
-}
-
-function sale({ title, units, sold, shipped, in_orders, left, oversold }) {
-  const parts = [["sold", sold - oversold], ["left", left], ["over", oversold]];
-  const all = Math.max(1, units + oversold);
-  const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((value / all) * 100).toFixed(2) }));
-  const details = [[shipped, "shipped"], [in_orders, "in unfinished orders"], [left, "left"]];
-  const legend = details.map(([value, name]) => el("li", {}, `${number(value)} ${name}`));
-  return el("div", { class: "sale" }, el("h3", {}, title),
-    el("p", {}, el("span", {}, `sold ${number(sold)} of ${number(units)}`),
-      el("span", { class: oversold > 0 ? "bad" : "good" }, `oversold ${number(oversold)}`)),
-    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, ...legend));
-}
-
-function tiles({ operations, batches, leases_held }) {
+function tiles({ operations, batches, leases_held, demo: sale }) {
   const all = [
-    ["operations/s", number(operations.per_second), "large"],
+    ["requests/s", number(operations.per_second), "large"],
     ["p99", millis(operations.p99_ms), "large"],
     ["median", millis(operations.p50_ms)],
-    ["refused/s", number(operations.refused_per_second)],
+    ["rejected/s", number(operations.refused_per_second)],
     ["failed/s", number(operations.failed_per_second), operations.failed_per_second > 0 ? "alert" : ""],
     ["reads/s", number(operations.reads_per_second)],
-    ["locks held", number(leases_held)],
+    sale ? ["transactions/s", number(batches?.transactions_per_second ?? operations.per_second)] : ["locks held", number(leases_held)],
     ["requests per transaction", number(batches?.requests_per_transaction ?? 1)],
   ];
   const tile = ([name, value, kind = ""]) => el("div", { class: kind }, el("dt", {}, name), el("dd", {}, value));
@@ -179,7 +140,7 @@ function tiles({ operations, batches, leases_held }) {
 
 function charts(history) {
   const line = (column, hue, name) => ({ values: history.map((second) => second[column]), hue, name });
-  chart($("throughput"), [line(0, "--blue", "carried out"), line(1, "--gold", "refused"), line(2, "--red", "failed")]);
+  chart($("throughput"), [line(0, "--blue", "applied"), line(1, "--gold", "rejected"), line(2, "--red", "failed")]);
   chart($("latency"), [line(3, "--green", "median"), line(4, "--violet", "p99")]);
 }
 
@@ -234,10 +195,10 @@ function records(seen) {
   const row = (record) => {
     const whole = Math.max(1, record.stock);
     const part = (value, hue) => el("i", { hue, "width%": ((value / whole) * 100).toFixed(2) });
-    const stack = el("div", { class: "stack", title: "available, locked, reserved" },
-      part(record.available_stock, "--green"), part(record.locked_stock, "--gold"), part(record.reserved_stock, "--violet"));
-    const figures = [record.available_stock, record.locked_stock, record.reserved_stock, record.stock, record.version];
-    const names = ["available", "locked", "reserved", "in stock", "version"];
+    const stack = el("div", { class: "stack", title: "sold, unpaid, left" },
+      part(record.reserved_stock, "--violet"), part(record.locked_stock, "--gold"), part(record.available_stock, "--green"));
+    const figures = [record.reserved_stock, record.locked_stock, record.available_stock, record.stock, record.version];
+    const names = ["sold", "unpaid", "left", "in stock", "version"];
     return el("tr", {}, el("td", { class: "text whole" }, el("a", { href: recordAddress(record) }, nameOf(record))),
       el("td", { "data-name": "warehouse" }, String(record.warehouse_id)), el("td", { class: "whole" }, stack),
       ...figures.map((figure, index) => el("td", { class: "number", "data-name": names[index] }, number(figure))));

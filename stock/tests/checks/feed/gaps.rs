@@ -38,10 +38,13 @@ async fn more_changes_than_fit_into_one_answer_may_be_committed_late(mut shop: F
 async fn a_change_is_delivered_however_long_its_transaction_takes(mut shop: Followed) {
     let late = shop.under_way(1).await;
     shop.add(2).await;
+    // The service must have seen a newer entry. A change of its newest one means that the database has gone back in time.
+    shop.add(2).await;
+    shop.newest().await;
     let an_hour_later =
         "UPDATE product_stock_logs SET created_at = created_at - INTERVAL 1 HOUR WHERE id = 4";
     shop.backend.by_hand(an_hour_later).await;
-    assert_eq!(shop.next().await, [(2, 1)]);
+    assert_eq!(shop.next().await, [(2, 1), (2, 2)]);
     late.commit().await.unwrap();
     assert_eq!(shop.next().await, [(1, 1)]);
 }

@@ -16,7 +16,7 @@ async fn five_redis_servers_and_mariadb_sell_everything_once() {
     ];
     let output = demo(&["--seconds", "3"], &variables).await;
     assert_only_the_first_oversold(&output);
-    assert_says(&output, &["locks on 5 nodes"]);
+    assert_says(&output, &["A lock on 5 nodes", "DEMO-"]);
 }
 
 #[tokio::test]

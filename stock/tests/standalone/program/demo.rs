@@ -1,27 +1,89 @@
 //! `stock demo` as a process: its output, its exit status, and its table.
 
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
 use crate::support::demo::{
-    Playing, assert_only_the_first_oversold, assert_says, demo, everything, figures,
+    Playing, articles, assert_only_the_first_oversold, assert_says, demo, everything, figure,
 };
 use crate::support::http::http_client;
 
+const SOON: Duration = Duration::from_secs(60);
+
+async fn get(url: &str) -> Value {
+    let response = http_client().get(url).send().await.unwrap();
+    response.json().await.unwrap()
+}
+
 #[tokio::test]
-async fn with_nothing_installed_locks_keep_from_overselling_although_nodes_fail() {
-    let output = demo(&["--stock", "50", "--seconds", "12"], &[]).await;
+async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
+    let mut playing = Playing::with(&["--stock", "20000"], &[]);
+    let url = playing.says("Control room: ").await + "/v1/room";
+    playing.says("the writer, was killed").await;
+    playing.says("is the writer").await;
+    let sale = async || get(&url).await["demo"]["sales"][1].clone();
+    let before = sale().await;
+    testkit::eventually(SOON, async || sale().await != before).await;
+    playing.says("was killed; 4 of 5 vote").await;
+    let output = playing.end().await;
     assert_only_the_first_oversold(&output);
-    assert_says(
-        &output,
-        &[
-            "was killed; 4 of 5 vote; selling goes on",
-            "Sold out. More units have arrived.",
-        ],
+    assert_ne!(figure(&output, "killed instances"), 0);
+    assert_ne!(figure(&output, "failed lock nodes"), 0);
+}
+
+#[tokio::test]
+async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
+    let mut playing = Playing::with(&["--stock", "1000"], &[]);
+    playing.says("SNEAKER-GREEN: ").await;
+    let output = playing.end().await;
+    assert_only_the_first_oversold(&output);
+    let sold = articles(&output, "Protected");
+    let sold: Vec<_> = sold.iter().map(|it| (&*it.sku, it.sold)).collect();
+    assert_eq!(
+        sold[..2],
+        [("SNEAKER-BLUE", 1_000), ("SNEAKER-GREEN", 1_000)]
     );
-    assert_ne!(figures(&output, "lock node failures")[1], "0");
+    assert_ne!(figure(&output, "orders over the limit"), 0);
+}
+
+#[tokio::test]
+async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
+    let mut playing = Playing::with(&["--stock", "1000"], &[]);
+    let url = playing.says("Control room: ").await + "/v1/room";
+    let state = async || get(&url).await["demo"].clone();
+    let ask = async |path: &str| {
+        let request = http_client().post(format!("{url}/instances/{path}"));
+        request.send().await.unwrap().status()
+    };
+    let forwards = async || {
+        state().await["instances"]
+            .to_string()
+            .contains("forwarding")
+    };
+    testkit::eventually(SOON, forwards).await;
+    for (path, status) in [("0/kill", 404), ("4/kill", 404), ("1/freeze", 422)] {
+        assert_eq!(ask(path).await, status, "{path}");
+    }
+    // An instance that the demo has killed itself comes back once.
+    let all_are_down = async || {
+        for path in ["1/kill", "2/kill", "3/kill"] {
+            assert_eq!(ask(path).await, 204);
+        }
+        state().await["instances"] == json!(["down", "down", "down"])
+    };
+    testkit::eventually(SOON, all_are_down).await;
+    let before = state().await["sales"][1].clone();
+    assert_eq!(ask("2/restart").await, 204);
+    let sells = async || state().await["sales"][1]["sold"] != before["sold"];
+    testkit::eventually(SOON, sells).await;
+    assert_only_the_first_oversold(&playing.end().await);
 }
 
 #[tokio::test]
 async fn row_locks_keep_from_overselling_too() {
-    let output = demo(&["--seconds", "3", "--repository", "row-lock"], &[]).await;
+    let args = ["--seconds", "5", "--buyers", "16", "--stock", "500"];
+    let output = demo(&[&args[..], &["--repository", "row-lock"]].concat(), &[]).await;
     assert_only_the_first_oversold(&output);
     assert_says(&output, &["row locks"]);
 }
@@ -36,20 +98,10 @@ async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again
         page.contains("<title>stock · control room</title>"),
         "{page}"
     );
-    playing.says("The second sale has locks on 5 nodes").await;
-    let look = async || -> serde_json::Value {
-        client
-            .get(format!("{url}/v1/room"))
-            .send()
-            .await
-            .unwrap()
-            .json()
-            .await
-            .unwrap()
-    };
+    playing.says("A lock on 5 nodes elects one writer").await;
+    let look = async || get(&format!("{url}/v1/room")).await;
     let sells = async || look().await["operations"]["per_second"].as_f64().unwrap() > 0.0;
-    let soon = std::time::Duration::from_secs(30);
-    testkit::eventually(soon, sells).await;
+    testkit::eventually(SOON, sells).await;
     let act = async |action: &str| {
         for node in 1..=3 {
             let answer = client
@@ -66,32 +118,26 @@ async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again
     };
     act("freeze").await;
     playing.says("selling goes on under row locks").await;
-    let figure = async |name: &str| -> f64 {
+    let metric = async |name: &str| -> f64 {
         let page = client.get(format!("{url}/metrics")).send().await.unwrap();
         let page = page.text().await.unwrap();
         let value = page.lines().find_map(|line| line.strip_prefix(name));
         value.unwrap().trim().parse().unwrap()
     };
-    let has_no_lease = async || are("hung").await && figure("redlock_leases ").await == 0.0;
-    testkit::eventually(soon, has_no_lease).await;
-    let done = async || figure(r#"stock_requests_total{outcome="done"}"#).await;
+    let has_writer = async || {
+        look().await["demo"]["instances"]
+            .to_string()
+            .contains("writer")
+    };
+    let has_no_lease = async || are("hung").await && !has_writer().await;
+    testkit::eventually(SOON, has_no_lease).await;
+    let done = async || metric(r#"stock_requests_total{outcome="done"}"#).await;
     let before = done().await;
-    testkit::eventually(soon, async || done().await > before + 100.0).await;
+    testkit::eventually(SOON, async || done().await > before + 100.0).await;
     act("unfreeze").await;
-    testkit::eventually(soon, async || are("up").await && sells().await).await;
+    testkit::eventually(SOON, async || are("up").await && sells().await).await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
-}
-
-#[tokio::test]
-async fn the_sale_with_locks_has_as_few_units_as_the_first_and_sells_out() {
-    let mut playing = Playing::start();
-    playing.says("Sold out. More units have arrived.").await;
-    let output = playing.end().await;
-    assert_only_the_first_oversold(&output);
-    let [first, second] = figures(&output, "units").map(|units| units.parse::<u64>().unwrap());
-    assert_eq!(second % first, 0, "{}", everything(&output));
-    assert_ne!(figures(&output, "refused requests")[1], "0");
 }
 
 #[tokio::test]
@@ -112,20 +158,12 @@ async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
 }
 
 #[tokio::test]
-async fn ctrl_c_ends_the_sale_with_a_table() {
+async fn ctrl_c_before_the_protected_sale_is_no_success() {
     let mut playing = Playing::start();
-    playing.says("The second sale").await;
-    playing.says("was killed").await;
-    assert_only_the_first_oversold(&playing.end().await);
-}
-
-#[tokio::test]
-async fn ctrl_c_before_the_sale_with_locks_is_no_success() {
-    let mut playing = Playing::start();
-    playing.says("First without a lock").await;
+    playing.says("First unprotected").await;
     let output = playing.end().await;
     assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
-    assert_says(&output, &["stopped before the sale with locks began"]);
+    assert_says(&output, &["stopped before the protected sale began"]);
 }
 
 #[tokio::test]

@@ -67,6 +67,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("POST /v1/stocks", ADMIN),
     ("POST /v1/skus/rename", ADMIN),
     ("POST /v1/room/nodes/1/unfreeze", ADMIN),
+    ("POST /v1/room/instances/1/restart", ADMIN),
 ];
 
 /// Whether a request of the table is for this route of the description.

@@ -152,6 +152,22 @@ async fn an_article_is_found_by_each_of_its_names_and_leads_to_its_orders() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_chart_of_levels_is_spaced_by_time() {
+    let running = shop().await;
+    let browser = Browser::open(DESKTOP.0, DESKTOP.1).await;
+    browser.page.goto(&running.url("/")).await.unwrap();
+    let draw = "return import('/js/chart.js').then(({ levelChart }) => {
+        const after = { stock: 1, available_stock: 1, locked_stock: 0, reserved_stock: 0 };
+        const entries = ['01', '02', '11'].map((day) => ({ after, created_at: `2026-01-${day}T00:00:00Z` }));
+        const path = levelChart(entries, 1_019)[0].querySelector('.level').getAttribute('d');
+        return [...path.matchAll(/[MH]([0-9.]+)/g)].map((found) => Math.round(found[1]));
+    })";
+    // One day, nine days, and the present levels.
+    assert_eq!(browser.run(draw).await, json!([19, 109, 919, 1_019]));
+    browser.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_finished_order_shows_what_became_of_its_units() {
     let running = shop().await;
     let post = async |verb: &str, body: Value| {

@@ -84,7 +84,7 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             *versions.get_mut(stored.0)? += 1;
             let version = before[stored.0];
             let mut change = change(key, stored)?;
-            // Release 171aedf may have changed the row since. A late count would undo that.
+            // A later release may have changed the row since. A late count would undo that.
             change.version = (change.operation == Operation::Reset).then_some(version);
             changes.push(change);
         }

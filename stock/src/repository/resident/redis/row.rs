@@ -34,7 +34,7 @@ impl CachedRow {
         };
         let number = |value| redis::from_redis_value_ref(value).ok();
         let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
-        // Release cbd55d1 stored records without `pending`. They have to be loaded again.
+        // The first release stored records without `pending`. They have to be loaded again.
         let counts_pending = *pending != Value::Nil;
         Self {
             epoch: number(epoch),

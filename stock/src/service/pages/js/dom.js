@@ -43,6 +43,17 @@ export function set(element, attributes) {
 }
 
 /**
+ * Replaces the children of an element, unless they are equal. So the focus stays where it is.
+ * @param {HTMLElement} element
+ * @param {Child[]} children
+ */
+export function show(element, ...children) {
+  const next = element.cloneNode();
+  for (const child of children) next.appendChild(typeof child === "string" ? new Text(child) : child);
+  if (!next.isEqualNode(element)) element.replaceChildren(...next.childNodes);
+}
+
+/**
  * The element with this id, which room.html must have.
  * @param {string} id
  * @returns {HTMLElement}

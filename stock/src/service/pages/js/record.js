@@ -60,7 +60,7 @@ export async function recordView(variant, warehouse) {
   const parts = [
     identity(record),
     tiles([...levels, { name: "in stock", value: figure(record.stock) }]),
-    panel("Levels", "after each change of the history below", chart),
+    panel("Levels", "during the history below", chart),
     panel("Open holds", "", table(holds, HOLDS_OF_RECORD, { label: "Open holds", empty: "No order holds units." })),
     panel("History", "newest first", table(log, HISTORY, { label: "History", empty: "The log has no entry.", grown: draw })),
   ];

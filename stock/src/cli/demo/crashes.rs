@@ -1,0 +1,111 @@
+//! Kills instances and starts them again: from time to time, and when a visitor asks for it.
+
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::sync::broadcast::Receiver;
+use tokio::time::sleep;
+
+use super::instances::{INSTANCES, Instances, State};
+use super::sale::Sale;
+use super::screen::Screen;
+use crate::service::InstanceCommand;
+
+/// The time until the first crash.
+const FIRST_CALM: Duration = Duration::from_secs(3);
+
+/// The time between a restart and the next crash.
+const CALM: Duration = Duration::from_secs(8);
+
+/// How long a killed instance stays down.
+const DOWN: Duration = Duration::from_secs(3);
+
+/// How often the demo checks whether there is a writer to kill.
+const TICK: Duration = Duration::from_millis(100);
+
+/// The crashes of a sale.
+pub(super) struct Crashes<'a> {
+    instances: &'a Instances,
+    sale: &'a Sale,
+    screen: &'a Screen,
+    count: AtomicU64,
+}
+
+impl<'a> Crashes<'a> {
+    pub(super) fn new(instances: &'a Instances, sale: &'a Sale, screen: &'a Screen) -> Self {
+        Self {
+            instances,
+            sale,
+            screen,
+            count: AtomicU64::new(0),
+        }
+    }
+
+    /// How many instances were killed.
+    pub(super) fn count(&self) -> u64 {
+        self.count.load(Ordering::Relaxed)
+    }
+
+    /// Kills the writer again and again. Pauses while a visitor keeps an instance down.
+    pub(super) async fn kill_writers(&self) -> Infallible {
+        sleep(FIRST_CALM).await;
+        loop {
+            sleep(TICK).await;
+            let states = self.sale.states();
+            let Some(writer) = states.iter().position(|it| *it == State::Writer) else {
+                continue;
+            };
+            if states.contains(&State::Down) || !self.sale.is_selling() {
+                continue;
+            }
+            self.kill(writer);
+            sleep(DOWN).await;
+            while !self.restart(writer).await {
+                sleep(DOWN).await;
+            }
+            sleep(CALM).await;
+        }
+    }
+
+    /// Carries out the clicks of visitors.
+    pub(super) async fn obey(&self, mut commands: Receiver<InstanceCommand>) -> Infallible {
+        loop {
+            match commands.recv().await {
+                Ok(InstanceCommand::Kill(index)) if index < INSTANCES => self.kill(index),
+                Ok(InstanceCommand::Restart(index)) if index < INSTANCES => {
+                    self.restart(index).await;
+                }
+                // Clicks were lost, because too many came at once.
+                _ => sleep(TICK).await,
+            }
+        }
+    }
+
+    fn kill(&self, index: usize) {
+        let role = match self.sale.states()[index] {
+            State::Writer => ", the writer,",
+            _ => "",
+        };
+        if self.instances.kill(index) {
+            self.count.fetch_add(1, Ordering::Relaxed);
+            let number = index + 1;
+            self.screen
+                .say(&format!("instance-{number}{role} was killed"));
+        }
+    }
+
+    /// Returns whether the instance runs.
+    async fn restart(&self, index: usize) -> bool {
+        if self.instances.is_up(index) {
+            return true;
+        }
+        let started = self.instances.start(index).await;
+        let number = index + 1;
+        self.screen.say(&match &started {
+            Ok(()) => format!("instance-{number} runs again"),
+            Err(error) => format!("instance-{number} cannot start: {error:#}"),
+        });
+        started.is_ok()
+    }
+}

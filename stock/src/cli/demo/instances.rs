@@ -1,0 +1,118 @@
+//! The instances that sell: which of them run, and which one is the writer.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use rand::seq::IteratorRandom as _;
+use serde::Serialize;
+
+use super::seller::Seller;
+use crate::domain::operation::StockKey;
+use crate::instance::Instance;
+use crate::inventory::Inventory;
+use crate::settings::Settings;
+
+/// The number of instances that sell.
+pub(super) const INSTANCES: usize = 3;
+
+/// How long a writer without a lease still counts as one. It has none for a moment between two leases.
+const BETWEEN_LEASES: Duration = Duration::from_secs(1);
+
+/// What an instance does with orders of the article on sale.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum State {
+    /// It has the lease, and commits the orders of all instances.
+    Writer,
+    /// It sends its orders to the writer.
+    Forwarding,
+    /// It runs, and commits its own orders if it has any.
+    Up,
+    Down,
+}
+
+/// The instances, each at an index below [`INSTANCES`].
+#[derive(Debug)]
+pub(super) struct Instances {
+    settings: Settings,
+    /// The instance of the control room, which never fails. The others use its database and its lock nodes.
+    first: Arc<Instance>,
+    sellers: Mutex<[Option<Seller>; INSTANCES]>,
+    /// The latest instance that was seen with the lease, and when.
+    writer: Mutex<Option<(usize, Instant)>>,
+}
+
+impl Instances {
+    /// Starts all instances.
+    pub(super) async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<Self> {
+        let instances = Self {
+            settings,
+            first,
+            sellers: Mutex::default(),
+            writer: Mutex::default(),
+        };
+        for index in 0..INSTANCES {
+            instances.start(index).await?;
+        }
+        Ok(instances)
+    }
+
+    /// Starts an instance, unless it runs.
+    pub(super) async fn start(&self, index: usize) -> anyhow::Result<()> {
+        if !self.is_up(index) {
+            let seller = Seller::start(&self.settings, self.first.clone()).await?;
+            self.sellers.lock()[index].get_or_insert(seller);
+        }
+        Ok(())
+    }
+
+    /// Kills an instance. Returns false if it was down.
+    pub(super) fn kill(&self, index: usize) -> bool {
+        let seller = self.sellers.lock()[index].take();
+        self.writer.lock().take_if(|(writer, _)| *writer == index);
+        seller.is_some()
+    }
+
+    pub(super) fn is_up(&self, index: usize) -> bool {
+        self.sellers.lock()[index].is_some()
+    }
+
+    /// Runs a request at any instance that is up, as a load balancer would. `None` if all are down, or if the instance is
+    /// killed first.
+    pub(super) async fn run<F>(&self, request: impl FnOnce(Inventory) -> F) -> Option<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let task = {
+            let sellers = self.sellers.lock();
+            let seller = sellers.iter().flatten().choose(&mut rand::rng())?;
+            seller.runtime().spawn(request(seller.inventory().clone()))
+        };
+        task.await.ok()
+    }
+
+    /// What each instance does with orders of this record.
+    pub(super) fn states(&self, key: StockKey) -> [State; INSTANCES] {
+        let sellers = self.sellers.lock();
+        let has_lease = |seller: &Option<Seller>| seller.iter().any(|it| it.has_lease(key));
+        let mut writer = self.writer.lock();
+        if let Some(index) = sellers.iter().position(has_lease) {
+            *writer = Some((index, Instant::now()));
+        }
+        writer.take_if(|(_, seen_at)| seen_at.elapsed() > BETWEEN_LEASES);
+        std::array::from_fn(|index| match &sellers[index] {
+            None => State::Down,
+            Some(_) if writer.is_some_and(|(writer, _)| writer == index) => State::Writer,
+            Some(seller) if seller.forwards(key) => State::Forwarding,
+            Some(_) => State::Up,
+        })
+    }
+
+    /// Shuts all instances down.
+    pub(super) async fn close(&self) {
+        let sellers = std::mem::take(&mut *self.sellers.lock());
+        join_all(sellers.into_iter().flatten().map(Seller::close)).await;
+    }
+}

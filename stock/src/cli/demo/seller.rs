@@ -1,0 +1,116 @@
+//! An instance of the demo that can be killed: it has its own runtime, database connections, lock manager and port.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use redlock::{SimLink, SimNetwork};
+use tokio::runtime::{Builder, Handle, Runtime};
+
+use crate::domain::operation::StockKey;
+use crate::domain::request::RequestId;
+use crate::instance::{Config, Instance, LockSource, Mode};
+use crate::inventory::Inventory;
+use crate::service::{BoundListener, Service};
+use crate::settings::Settings;
+
+/// A running instance. Dropping it kills it: its requests get no response, and its open transaction is rolled back.
+#[derive(Debug)]
+pub(super) struct Seller {
+    /// NOTE: this must be the first field, so that it is dropped first.
+    process: Process,
+    service: Service,
+}
+
+/// What a crash ends.
+#[derive(Debug)]
+struct Process {
+    handle: Handle,
+    /// `None` only while it is dropped.
+    runtime: Option<Runtime>,
+    /// Its connections to the simulated lock nodes.
+    links: Vec<SimLink>,
+}
+
+impl Seller {
+    /// Starts an instance on the database and the lock nodes of `first`.
+    pub(super) async fn start(settings: &Settings, first: Arc<Instance>) -> anyhow::Result<Self> {
+        let runtime = Builder::new_multi_thread()
+            .worker_threads(1)
+            .enable_all()
+            .build()?;
+        let mut process = Process {
+            handle: runtime.handle().clone(),
+            runtime: Some(runtime),
+            links: Vec::new(),
+        };
+        let opening = process.handle.spawn(open(settings.clone(), first));
+        let (service, links) = opening.await.context("an instance cannot start")??;
+        process.links = links;
+        Ok(Self { process, service })
+    }
+
+    pub(super) fn runtime(&self) -> &Handle {
+        &self.process.handle
+    }
+
+    pub(super) fn inventory(&self) -> &Inventory {
+        self.service.inventory()
+    }
+
+    /// Whether it has the lease of this record.
+    pub(super) fn has_lease(&self, key: StockKey) -> bool {
+        let redlock = &self.inventory().instance().locks().redlock;
+        let leases = redlock.leases(usize::MAX);
+        leases.iter().any(|it| it.keys.contains(&key.lock_key()))
+    }
+
+    /// Whether it forwards the requests for this record to another instance.
+    pub(super) fn forwards(&self, key: StockKey) -> bool {
+        self.service.forwards(key)
+    }
+
+    /// Shuts the instance down gracefully.
+    pub(super) async fn close(self) {
+        let inventory = self.inventory().clone();
+        let closing = async move {
+            self.service.close().await;
+            inventory.close().await;
+        };
+        // The demo has its result already, so a failure changes nothing.
+        let _ = self.process.handle.spawn(closing).await;
+    }
+}
+
+async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Service, Vec<SimLink>)> {
+    // The port is for the other instances alone, which need no token. So no one knows this one.
+    let settings = Settings {
+        bind: ([127, 0, 0, 1], 0).into(),
+        api_token: Some(RequestId::make().to_string().into()),
+        hosts: Vec::new(),
+        tls_cert: None,
+        tls_key: None,
+        ..settings
+    };
+    let listener = BoundListener::take(&settings).await?;
+    let (redlock, links) = first.locks().another_manager(first.config())?;
+    let config = Config {
+        locks: LockSource::Caller(redlock),
+        migrates: false,
+        has_background_jobs: false,
+        ..first.config().clone()
+    };
+    let instance = Arc::new(Instance::open_with(&config).await?);
+    Ok((listener.open(instance, Mode::Demo), links))
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // A killed process cannot release its leases.
+        for link in &self.links {
+            link.set(SimNetwork::new().loss(1.0));
+        }
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! The sale without protection: each instance reads the stock, sells from it, and overwrites it.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::future::try_join_all;
+use tokio_util::sync::CancellationToken;
+
+use super::article::Article;
+use super::buyer::basket;
+use super::instances::INSTANCES;
+use crate::domain::levels::StockLevels;
+use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::record::{RowWrite, StockRecord, StockRow};
+use crate::store::Store;
+
+/// How long an instance serves buyers between its read and its write.
+const WORK: Duration = Duration::from_millis(50);
+
+/// Sells until the database shows no units, or until `end`.
+pub(super) async fn sell(
+    store: &Store,
+    article: &Article,
+    buyers: u64,
+    end: &CancellationToken,
+) -> anyhow::Result<()> {
+    let buyers = buyers.div_ceil(INSTANCES as u64);
+    let instances = (0..INSTANCES).map(|_| run_instance(store, article, buyers, end));
+    try_join_all(instances).await.map(drop)
+}
+
+async fn run_instance(
+    store: &Store,
+    article: &Article,
+    buyers: u64,
+    end: &CancellationToken,
+) -> anyhow::Result<()> {
+    while !end.is_cancelled() {
+        let row = store.read(article.key).await?;
+        let mut levels = row.context("the record is gone")?.record.levels;
+        if levels.available() == 0 {
+            break;
+        }
+        for _ in 0..buyers {
+            let units = basket();
+            let quantity = Quantity::new(units)?;
+            if let Ok(locked) = levels.apply(Operation::Lock, quantity) {
+                levels = locked.apply(Operation::Reserve, quantity)?;
+                article.tally().count_order(units, None);
+            }
+        }
+        tokio::time::sleep(WORK).await;
+        overwrite(store, article.key, levels).await?;
+    }
+    Ok(())
+}
+
+/// Writes the levels, whatever other instances have written since they were read.
+async fn overwrite(store: &Store, key: StockKey, levels: StockLevels) -> anyhow::Result<()> {
+    let mut transaction = store.begin().await?;
+    for row in transaction.lock_rows(&[key]).await? {
+        let record = StockRecord {
+            levels,
+            version: row.record.version + 1,
+            ..row.record
+        };
+        let write = RowWrite::new(&row, StockRow { record, ..row });
+        transaction.write(&[write]).await?;
+    }
+    Ok(transaction.commit().await?)
+}

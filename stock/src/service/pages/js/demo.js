@@ -1,0 +1,90 @@
+// The parts of the page that only the demo has: its two sales, and its instances.
+
+import { actionButton, offer } from "./buttons.js";
+import { byId, el, show } from "./dom.js";
+import { figure } from "./parts.js";
+
+/**
+ * @typedef {{title: string, sku: string, units: number, sold: number, left: number, oversold: number, orders: number,
+ *   over_limit: number}} Sale
+ */
+/** @typedef {"writer" | "forwarding" | "up" | "down"} State */
+/** @typedef {{text: string, is_over: boolean, sales: Sale[], orders_per_second?: number, instances?: State[]}} Demo */
+
+/** @type {Record<State, string>} */
+const WORDS = { writer: "the writer", forwarding: "forwards", up: "runs", down: "killed" };
+
+/** @type {Record<State, string>} */
+const DETAILS = {
+  writer: "has the lock, commits all orders",
+  forwarding: "sends its orders to the writer",
+  up: "commits its own orders",
+  down: "its buyers retry elsewhere",
+};
+
+/**
+ * @param {Demo | null} demo Null in a service.
+ * @param {boolean} lacksQuorum Whether too few lock nodes vote.
+ */
+export function drawDemo(demo, lacksQuorum) {
+  const states = demo?.instances ?? [];
+  byId("demo").hidden = !demo;
+  byId("fleet").hidden = states.length === 0;
+  if (!demo) return;
+  const trouble = troubleOf(states, lacksQuorum);
+  byId("story").textContent = trouble || demo.text;
+  byId("story").className = trouble ? "bad" : "";
+  show(byId("sales"), ...demo.sales.map((it, index) => sale(it, index > 0 ? demo.orders_per_second : undefined)));
+  states.forEach(instance);
+}
+
+/**
+ * @param {State[]} states
+ * @param {boolean} lacksQuorum
+ */
+function troubleOf(states, lacksQuorum) {
+  if (states.length === 0) return "";
+  if (states.every((state) => state === "down")) return "All instances are killed. Restart one, and the sale goes on.";
+  if (lacksQuorum) return "Too few lock nodes vote to elect a writer. The sale goes on under row locks, and nothing is oversold.";
+  return "";
+}
+
+/**
+ * @param {Sale} figures
+ * @param {number | undefined} rate Orders a second.
+ */
+function sale({ title, sku, units, sold, left, oversold, over_limit: overLimit }, rate) {
+  const all = Math.max(1, units + oversold);
+  const parts = Object.entries({ sold: sold - oversold, left, over: oversold });
+  const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((value / all) * 100).toFixed(2) }));
+  const details = [left > 0 ? `${figure(left)} left` : "sold out"];
+  if (rate !== undefined) details.push(`${figure(rate)} paid orders a second`);
+  if (overLimit > 0) details.push(`${figure(overLimit)} orders of bots rejected`);
+  return el("div", { class: "sale" }, el("h3", {}, `${title} · ${sku}`),
+    el("p", {}, el("span", {}, `sold ${figure(sold)} of ${figure(units)}`),
+      el("span", { class: oversold > 0 ? "bad" : "good" }, `oversold ${figure(oversold)}`)),
+    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, ...details.map((text) => el("li", {}, text))));
+}
+
+/**
+ * Shows an instance. Its element is made once and then only changed, so that its button keeps the focus.
+ * @param {State} state
+ * @param {number} index
+ */
+function instance(state, index) {
+  const number = index + 1;
+  const name = `instance-${number}`;
+  const list = byId("instances");
+  if (!list.children[index]) {
+    list.append(el("li", { "data-instance": number }, el("h3", {}, name), el("span", { class: "state" }),
+      el("span", { class: "more" }), el("div", { class: "hurt" }, actionButton(`instances/${number}`))));
+  }
+  const item = list.children[index];
+  item.className = `node ${state}`;
+  item.children[1].textContent = WORDS[state];
+  item.children[2].textContent = DETAILS[state];
+  const offered = state === "down"
+    ? { action: "restart", title: "The instance starts again" }
+    : { action: "kill", title: "The instance ends, as if its machine had failed" };
+  item.querySelectorAll("button").forEach((button) => offer(button, { ...offered, name }));
+}

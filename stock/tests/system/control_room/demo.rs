@@ -1,0 +1,69 @@
+//! The page during `stock demo`.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::process::Child;
+
+use crate::support::browser::Browser;
+use crate::support::control_room::DESKTOP;
+use crate::support::demo::Playing;
+
+/// The time in which the demo reaches any of its states.
+const IN_THE_DEMO: Duration = Duration::from_secs(120);
+
+/// Starts the demo, and opens its page in a window of this size.
+async fn open(args: &[&str], (width, height): (u32, u32)) -> (Child, Browser) {
+    let browser = Browser::open(width, height).await;
+    let mut playing = Playing::with(args, &[]);
+    let url = playing.says("Control room: ").await;
+    browser.page.goto(&url).await.unwrap();
+    (playing.unattended(), browser)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
+    for size in [DESKTOP, super::PHONE] {
+        let (_demo, browser) = open(&["--stock", "2000"], size).await;
+        let shows = async |selector: &str| {
+            let found = format!("document.querySelector('{selector}')");
+            browser.becomes(IN_THE_DEMO, &found).await;
+        };
+        shows("#instances .writer").await;
+        shows("#records a").await;
+        let verdicts = "return [...document.querySelectorAll('.sale p :last-child')].map((it) => it.className)";
+        assert_eq!(browser.run(verdicts).await, json!(["bad", "good"]));
+        let order = "return ['#sales', '#records', '#instances', '#nodes'].map((id) => \
+                     document.querySelector(id).getBoundingClientRect().top).every((top, at, all) => at === 0 || top >= all[at - 1])";
+        assert_eq!(browser.run(order).await, json!(true));
+        let overflow =
+            "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
+        assert_eq!(browser.run(overflow).await, json!(0));
+        browser.picture(&format!("sale-{}", size.0)).await;
+
+        // The demo itself never has more than one instance down.
+        let click = "document.querySelectorAll('#instances button[aria-label^=kill]').forEach((it) => it.click()); return null";
+        browser.run(click).await;
+        let two_are_down = "document.querySelectorAll('#instances .down').length >= 2";
+        browser.becomes(IN_THE_DEMO, two_are_down).await;
+        browser.run(&click.replace("kill", "restart")).await;
+        shows("#instances .forwarding").await;
+        assert_eq!(browser.complaints().await, Vec::<String>::new());
+        browser.close().await;
+    }
+}
+
+/// Makes the picture in README.md:
+/// `cargo test -p stock --features server-tests --test stock-tests -- --ignored picture`
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "draws a picture, and tests nothing"]
+async fn the_picture_of_the_front_page() {
+    let (_demo, browser) = open(&[], (1_200, 835)).await;
+    let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
+                    .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20";
+    browser.becomes(IN_THE_DEMO, failures).await;
+    let picture = browser.page.screenshot().await.unwrap();
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png");
+    std::fs::write(path, picture).unwrap();
+    browser.close().await;
+}

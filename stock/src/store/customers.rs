@@ -5,6 +5,7 @@
 //!
 //! A transaction keeps shared locks on the rows that it has read, so that pruning waits for it. Otherwise an order could
 //! lose its first row and stop counting, or two checks could count on from different turns. SQLite has only one writer.
+//! Galera does not replicate these locks, so there both must use the same node.
 
 use std::collections::BTreeSet;
 
@@ -17,14 +18,17 @@ use crate::domain::request::{Customer, OrderId, Request};
 
 /// Makes a statement that finds and locks rows by one column, from that column and its index.
 ///
-/// NOTE: the list must be a derived table. MySQL rejects a locking read that joins `JSON_TABLE` directly.
+/// NOTE: the inner query locks nothing, and so sees only committed rows. A locking search would wait for a row that a
+/// frozen instance has inserted, and delay all requests of its transaction.
 macro_rules! select_by {
     ($column:literal, $index:literal) => {
         Sql {
             mysql: concat!("SELECT order_id, position, customer, turn, product_id, most
-                FROM (SELECT wanted FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS listed
-                    ORDER BY wanted LIMIT 1000000) AS k
-                STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted"), "
+                FROM (SELECT order_id AS o, position AS p
+                    FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS k
+                    STRAIGHT_JOIN stock_customer_orders FORCE INDEX (", $index, ") ON ", $column, " = ", unhex!(ascii, "wanted"), "
+                    ORDER BY o, p LIMIT 1000000000) AS seen
+                STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY) ON order_id = seen.o AND position = seen.p
                 LOCK IN SHARE MODE"),
             sqlite: concat!("SELECT order_id, position, customer, turn, product_id, most
                 FROM json_each(?) CROSS JOIN stock_customer_orders ON ", $column, " = ", unhex!(sqlite, "value ->> 0")),

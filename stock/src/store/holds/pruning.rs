@@ -67,7 +67,11 @@ impl Store {
                 let in_use = self.find(in_use(&orders, before), order_in_use).await?;
                 kept.extend(in_use.into_iter().flatten());
                 orders.retain(|order_id| !kept.contains(*order_id));
-                removed += self.delete_orders(&orders, before).await?;
+                match self.delete_orders(&orders, before).await {
+                    // A request is using one of the orders. They are left to the next pass.
+                    Err(StoreError::Conflict(_)) => {}
+                    deleted => removed += deleted?,
+                }
             }
             match ages.last() {
                 Some(newest) if ages.iter().any(|age| age.is_old || age.is_over) => {

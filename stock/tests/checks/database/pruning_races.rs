@@ -89,6 +89,47 @@ mod a_lock_that_waits_for_pruning_begins_a_new_order {
     );
 }
 
+/// The open transaction stands for a frozen instance, which has placed another order of the customer.
+async fn a_check_does_not_wait_for_an_uncommitted_order(backend: &Backend) {
+    let (_, key) = cancelled_order(backend).await;
+    let mut frozen = MySqlConnection::connect(&backend.url).await.unwrap();
+    let insert = "BEGIN; INSERT INTO stock_customer_orders (order_id, position, customer) VALUES ('open', 0, 'ann')";
+    frozen.execute(insert).await.unwrap();
+    lock_one(backend, &fresh_order(), key).await.unwrap();
+    frozen.close().await.unwrap();
+}
+
+mod a_check_does_not_wait_for_an_uncommitted_order {
+    super::on_every_database!(
+        a_check_does_not_wait_for_an_uncommitted_order,
+        servers,
+        mariadb
+    );
+    super::on_every_database!(
+        a_check_does_not_wait_for_an_uncommitted_order,
+        containers,
+        mysql9
+    );
+}
+
+async fn pruning_leaves_an_order_that_stays_locked_to_the_next_pass(backend: &Backend) {
+    cancelled_order(backend).await;
+    let mut frozen = MySqlConnection::connect(&backend.url).await.unwrap();
+    let read = "BEGIN; SELECT * FROM stock_customer_orders LOCK IN SHARE MODE";
+    frozen.execute(read).await.unwrap();
+    assert_eq!(prune(backend).await, 0);
+    frozen.execute("ROLLBACK").await.unwrap();
+    assert_eq!(prune(backend).await, 1);
+}
+
+mod pruning_leaves_an_order_that_stays_locked_to_the_next_pass {
+    super::on_every_database!(
+        pruning_leaves_an_order_that_stays_locked_to_the_next_pass,
+        servers,
+        mariadb
+    );
+}
+
 /// Returns an order of the customer with one closed hold, and another record of the same product.
 async fn cancelled_order(backend: &Backend) -> (OrderId, StockKey) {
     let repository = backend.row_lock();

@@ -77,28 +77,25 @@ impl Buyer {
             id,
             line: Line::new(article.sku.as_str(), units).limit(LIMIT),
         };
-        match self.send(&order, Step::Lock).await {
-            Some(Ok(_)) => self.pay(&order, units, bot).await,
-            Some(Err(error)) if matches!(error.kind(), ErrorKind::LimitExceeded { .. }) => {
-                article.tally().over_limit += 1;
-            }
-            Some(Err(error)) if error.code() == Code::InsufficientStock && units == 1 => {
-                article.sold_out.cancel();
-            }
-            Some(Err(_)) | None => {}
-        }
-    }
-
-    async fn pay(&self, order: &Order, units: u64, bot: Option<u32>) {
-        self.article.tally().in_doubt += units;
-        let Some(response) = self.send(order, Step::Pay).await else {
+        article.tally().in_doubt += units;
+        let Some(lock) = self.send(&order, Step::Lock).await else {
             return;
         };
-        let mut tally = self.article.tally();
-        tally.in_doubt -= units;
-        if response.is_ok() {
-            tally.count_order(units, bot);
+        match lock {
+            Ok(_) => match self.send(&order, Step::Pay).await {
+                Some(Ok(_)) => article.tally().count_order(units, bot),
+                Some(Err(_)) => article.tally().rejected_payments += 1,
+                None => return,
+            },
+            Err(error) if matches!(error.kind(), ErrorKind::LimitExceeded { .. }) => {
+                article.tally().over_limit += 1;
+            }
+            Err(error) if error.code() == Code::InsufficientStock && units == 1 => {
+                article.sold_out.cancel();
+            }
+            Err(_) => {}
         }
+        article.tally().in_doubt -= units;
     }
 
     /// Retries a request until it is applied or rejected. `None` if the sale ends first.

@@ -85,6 +85,10 @@ impl ArticleResult {
             let most = self.tally.most_of_a_customer;
             return Some(format!("A customer has bought {most} units of {sku}."));
         }
+        if self.tally.rejected_payments > 0 {
+            let count = self.tally.rejected_payments;
+            return Some(format!("{count} payments for {sku} were rejected."));
+        }
         let audit = match &self.audit {
             Ok(audit) => audit,
             Err(reason) => return Some(format!("The database could not be queried: {reason}.")),
@@ -93,6 +97,12 @@ impl ArticleResult {
         if !(*sold..=sold + self.tally.in_doubt).contains(&paid) {
             return Some(format!(
                 "The database has {paid} paid units of {sku}, and buyers have paid for {sold}."
+            ));
+        }
+        let locked = audit.record.levels.locked();
+        if locked > self.tally.in_doubt {
+            return Some(format!(
+                "The database has {locked} locked units of {sku}, which no buyer waits for."
             ));
         }
         let discrepancy = audit.reconcile().err()?;
@@ -110,11 +120,13 @@ impl Report {
 
     /// The result of the protected sale, in a sentence or two.
     pub(super) fn verdict(&self) -> String {
-        self.fault().unwrap_or_else(|| {
-            format!(
+        match self.fault() {
+            Some(fault) => fault,
+            None if self.sum(|it| it.orders) == 0 => "Protected, nothing was sold.".to_owned(),
+            None => format!(
                 "Protected, nothing was oversold, and no customer got more than {LIMIT} units. The database agrees."
-            )
-        })
+            ),
+        }
     }
 
     /// The figures of the unprotected article, and of the last protected one.

@@ -12,8 +12,10 @@ pub(super) struct Tally {
     pub(super) orders: u64,
     /// The units of these orders.
     pub(super) sold: u64,
-    /// The units of payments that have no response yet. The database may have them.
+    /// The units of orders that wait for a response. The database may have them as locked, or as paid.
     pub(super) in_doubt: u64,
+    /// Payments that were rejected, although their units had been locked.
+    pub(super) rejected_payments: u64,
     /// Orders that were rejected because of the limit.
     pub(super) over_limit: u64,
     /// Requests that had to be sent again.

@@ -81,6 +81,26 @@ async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
 }
 
 #[tokio::test]
+async fn locked_units_that_no_buyer_knows_of_fail_the_demo() {
+    let folder = tempfile::tempdir().unwrap();
+    let database = format!("sqlite:{}/stock.db", folder.path().display());
+    let args = ["--buyers", "3", "--stock", "1000000"];
+    let mut playing = Playing::with(&args, &[("DATABASE_URL", &database)]);
+    let url = playing.says("Control room: ").await + "/v1/room";
+    playing.says("Now protected").await;
+    let sku = async || get(&url).await["demo"]["sales"][1]["sku"].clone();
+    testkit::eventually(SOON, async || sku().await.is_string()).await;
+    let sku = sku().await;
+    let inventory = stock::Inventory::builder(&database).open().await.unwrap();
+    let order = inventory.order("stray");
+    let lock = order.lock([(sku.as_str().unwrap(), 100)]);
+    lock.request_id("stray").await.unwrap();
+    let output = playing.end().await;
+    assert_eq!(output.status.code(), Some(1), "{}", everything(&output));
+    assert_says(&output, &["locked units of DEMO-", "no buyer waits for"]);
+}
+
+#[tokio::test]
 async fn row_locks_keep_from_overselling_too() {
     let args = ["--seconds", "5", "--buyers", "16", "--stock", "500"];
     let output = demo(&[&args[..], &["--repository", "row-lock"]].concat(), &[]).await;

@@ -170,7 +170,7 @@ impl fmt::Display for Report {
         let figures = [
             ("paid orders", orders),
             ("paid orders a second", per_second(orders, time)),
-            ("orders over the limit", self.sum(|it| it.over_limit)),
+            ("rejected by the limit", self.sum(|it| it.over_limit)),
             ("killed instances", self.killed_instances),
             ("failed lock nodes", self.node_failures),
             ("retried requests", self.sum(|it| it.retries)),

@@ -119,7 +119,9 @@ impl Stage<'_> {
         };
         let unattended = (!std::io::stdin().is_terminal()).then_some(UNATTENDED);
         let seconds = self.demo.seconds.or(unattended);
-        self.screen.say(&self.explanation());
+        for sentence in self.explanation().split_inclusive(". ") {
+            self.screen.say(sentence.trim_end());
+        }
         self.screen.say(&match seconds {
             Some(seconds) => format!("The sale ends after {seconds} s."),
             None => "Ctrl-C ends the sale.".to_owned(),

@@ -106,7 +106,9 @@ function card(node, index, hurtable) {
   name.textContent = node.name.replace(/^rediss?:\/\//, "");
   state.textContent = WORDS[node.state] ?? node.state;
   const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((.*)\)$/, "$1") ?? `answers in ${millis(node.round_ms)}`;
-  more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}: ${reason}` : reason;
+  // The state already says that the connection is missing.
+  const why = reason === "connection" ? "" : `: ${reason}`;
+  more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}${why}` : reason;
   if (!buttons) return;
   const isDown = node.state === "down";
   const offered = (action) => ({ action, name: node.name, title: ACTIONS[action] });

@@ -44,7 +44,7 @@ async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
         sold[..2],
         [("SNEAKER-BLUE", 1_000), ("SNEAKER-GREEN", 1_000)]
     );
-    assert_ne!(figure(&output, "orders over the limit"), 0);
+    assert_ne!(figure(&output, "rejected by the limit"), 0);
 }
 
 #[tokio::test]

@@ -58,7 +58,7 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "draws a picture, and tests nothing"]
 async fn the_picture_of_the_front_page() {
-    let (_demo, browser) = open(&[], (1_200, 835)).await;
+    let (_demo, browser) = open(&[], (1_200, 890)).await;
     let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
                     .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20";
     browser.becomes(IN_THE_DEMO, failures).await;

@@ -105,10 +105,8 @@ function card(node, index, hurtable) {
   name.title = node.name;
   name.textContent = node.name.replace(/^rediss?:\/\//, "");
   state.textContent = WORDS[node.state] ?? node.state;
-  const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((.*)\)$/, "$1") ?? `answers in ${millis(node.round_ms)}`;
-  // The state already says that the connection is missing.
-  const why = reason === "connection" ? "" : `: ${reason}`;
-  more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}${why}` : reason;
+  const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((?:connection )?(.*)\)$/, "$1") ?? `answers in ${millis(node.round_ms)}`;
+  more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}: ${reason}` : reason;
   if (!buttons) return;
   const isDown = node.state === "down";
   const offered = (action) => ({ action, name: node.name, title: ACTIONS[action] });

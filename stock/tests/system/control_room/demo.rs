@@ -58,9 +58,10 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "draws a picture, and tests nothing"]
 async fn the_picture_of_the_front_page() {
-    let (_demo, browser) = open(&[], (1_200, 890)).await;
+    let (_demo, browser) = open(&[], (1_280, 875)).await;
     let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
-                    .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20";
+                    .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20\
+                    && parseFloat(document.querySelector('.sale:last-child .sold').style.width) > 30";
     browser.becomes(IN_THE_DEMO, failures).await;
     let picture = browser.page.screenshot().await.unwrap();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png");

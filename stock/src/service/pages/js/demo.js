@@ -16,7 +16,7 @@ const WORDS = { writer: "the writer", forwarding: "forwards", up: "runs", down: 
 
 /** @type {Record<State, string>} */
 const DETAILS = {
-  writer: "has the lock, commits all orders",
+  writer: "commits all orders",
   forwarding: "sends its orders to the writer",
   up: "commits its own orders",
   down: "its buyers retry elsewhere",

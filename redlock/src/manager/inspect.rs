@@ -206,8 +206,8 @@ impl Redlock {
 fn readers(value: &[u8], remaining: Duration) -> Vec<String> {
     let lines: Vec<_> = value.split(|byte| *byte == b'\n').skip(1).collect();
     let owner = |reader: &[&[u8]]| {
-        let early: f64 = str::from_utf8(reader[1]).ok()?.parse().ok()?;
-        (early / 1_000.0 < remaining.as_secs_f64()).then(|| owner_of(reader[0]))
+        let early = str::from_utf8(reader[1]).ok()?.parse().ok()?;
+        (Duration::from_millis(early) < remaining).then(|| owner_of(reader[0]))
     };
     lines.chunks_exact(2).filter_map(owner).collect()
 }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::error::{Cause, NodeError};
-use crate::node::{KeyState, NodeInfo, Reply, Request};
+use crate::node::{NodeInfo, Reply, Request};
 use crate::protocol::fencing::{FencingToken, counter_key, granted, raised};
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::Claim;
@@ -419,16 +419,6 @@ impl Server {
             if stored.map_or(0, FencingToken::get) < token.get() {
                 self.counters.insert(key.clone(), raised(stored, token));
             }
-        }
-    }
-
-    fn inspect(&self, key: &str, now: Duration) -> KeyState {
-        match self.keys.get(key) {
-            None => KeyState::Free,
-            Some((value, expires)) => KeyState::Held {
-                value: value.clone().into_bytes(),
-                remaining: Some(*expires - now),
-            },
         }
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::server::Server;
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::node::{Reply, Request};
+use crate::node::{KeyState, Reply, Request};
 use crate::protocol::fencing::{FencingToken, granted, raised};
 use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
@@ -61,6 +61,25 @@ struct Lock<'a> {
 }
 
 impl Server {
+    /// Returns a key as a server shows it, with the times of readers in milliseconds.
+    pub(super) fn inspect(&self, key: &str, now: Duration) -> KeyState {
+        let Some((value, expires)) = self.keys.get(key) else {
+            return KeyState::Free;
+        };
+        let left = *expires - now;
+        let lines = |(reader, rest): (String, Duration)| {
+            format!("\n{reader}\n{}", (left - rest).as_millis())
+        };
+        let value = match readers(value, left) {
+            Some(readers) => SHARED.to_owned() + &String::from_iter(readers.into_iter().map(lines)),
+            None => value.clone(),
+        };
+        KeyState::Held {
+            value: value.into_bytes(),
+            remaining: Some(left),
+        }
+    }
+
     /// Carries out `request` at the node's time `now`, if a reader makes it. The waiter `own` does
     /// not count as a subscriber.
     pub(super) fn answer_reader(
@@ -198,10 +217,8 @@ impl Server {
         };
         let mut value = SHARED.to_owned();
         for (reader, rest) in others {
-            // Milliseconds as on a server, but with six decimals, because nothing here is rounded.
-            let nanos = (longest - rest).as_nanos();
-            let (whole, decimals) = (nanos / 1_000_000, nanos % 1_000_000);
-            let written = write!(value, "\n{reader}\n{whole}.{decimals:06}");
+            // Not in milliseconds as on a server, because nothing here is rounded.
+            let written = write!(value, "\n{reader}\n{}", (longest - rest).as_nanos());
             written.expect("a string takes any text");
         }
         self.keys.insert(key.to_owned(), (value, now + longest));
@@ -213,8 +230,7 @@ fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();
     while let Some(reader) = lines.next() {
-        let nanos = lines.next()?.replace('.', "");
-        let early = nanos.parse().map(Duration::from_nanos).ok()?;
+        let early = lines.next()?.parse().map(Duration::from_nanos).ok()?;
         readers.push((reader.to_owned(), left.saturating_sub(early)));
     }
     readers.retain(|(_, rest)| !rest.is_zero());

@@ -68,7 +68,7 @@ impl<'a> Crashes<'a> {
         }
     }
 
-    /// Carries out the clicks of visitors.
+    /// Kills and restarts instances when visitors click their buttons.
     pub(super) async fn obey(&self, mut commands: Receiver<InstanceCommand>) -> Infallible {
         loop {
             match commands.recv().await {

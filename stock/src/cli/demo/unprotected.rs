@@ -55,7 +55,7 @@ async fn run_instance(
     Ok(())
 }
 
-/// Writes the levels, whatever other instances have written since they were read.
+/// Writes the levels, and so undoes the changes that other instances have made since the read.
 async fn overwrite(store: &Store, key: StockKey, levels: StockLevels) -> anyhow::Result<()> {
     let mut transaction = store.begin().await?;
     for row in transaction.lock_rows(&[key]).await? {

@@ -1,5 +1,6 @@
 //! Records what a release of `stock` stores and answers, and replays it.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
@@ -13,6 +14,9 @@ use crate::site::{Instance, Servers, Site};
 use crate::{PATIENCE, Release, script};
 
 const OPENAPI: &str = "openapi.json";
+
+/// The names that a generated client has. Releases before e679729 have not promised them.
+const OPENAPI_NAMES: &str = "openapi-names.txt";
 
 /// The file that `stock backup` has made of the SQLite database. Releases before 94fae6b have none.
 const BACKUP: &str = "backup.db";
@@ -133,6 +137,11 @@ async fn no_longer_described(
     let recorded = OpenApi(release.json(OPENAPI)?);
     let mut gone = &recorded.promises() - &present.promises();
     gone.remove(WAIVED);
+    if release.path(OPENAPI_NAMES).exists() {
+        let names = release.text(OPENAPI_NAMES)?;
+        let names: BTreeSet<_> = names.lines().map(str::to_owned).collect();
+        gone.extend(&names - &present.names());
+    }
     Ok(gone.iter().map(|it| format!("{it} is gone")).collect())
 }
 
@@ -176,7 +185,12 @@ pub async fn record(release: &Release, servers: Servers, stock: &Path) -> anyhow
             lines.push(Line::Exchange { request, answer });
         }
         let openapi = instance.expect(&script::get("/openapi.json")).await?;
-        release.write_lines(OPENAPI, &[openapi])?;
+        release.write_lines(OPENAPI, &[&openapi])?;
+        let names = OpenApi(openapi).names().into_iter();
+        release.write(
+            OPENAPI_NAMES,
+            &String::from_iter(names.map(|name| name + "\n")),
+        )?;
     }
     release.write_lines(&file(servers), &lines)
 }

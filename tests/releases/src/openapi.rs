@@ -40,6 +40,46 @@ impl OpenApi {
         found
     }
 
+    /// What a program on a generated client relies on: the names of methods, types and fields, and the order of parameters.
+    pub(crate) fn names(&self) -> BTreeSet<String> {
+        let mut found = BTreeSet::new();
+        for route in self.routes() {
+            let operation = route.operation;
+            let mut facts = vec![format!(
+                "is {}.{}",
+                text(&operation["tags"][0]),
+                text(&operation["operationId"])
+            )];
+            let mut required = Vec::new();
+            for (index, parameter) in items(&operation["parameters"]).enumerate() {
+                let name = text(&parameter["name"]);
+                facts.push(format!(
+                    "has parameter {index}: {name}, {}",
+                    type_name(&parameter["schema"])
+                ));
+                required.extend((parameter["required"] == true).then_some(name));
+            }
+            facts.push(format!("requires {required:?}"));
+            facts.push(format!(
+                "takes {}",
+                type_name(json_schema(&operation["requestBody"]))
+            ));
+            for (status, response) in entries(&operation["responses"]) {
+                facts.push(format!(
+                    "returns {status}: {}",
+                    type_name(json_schema(response))
+                ));
+            }
+            found.extend(facts.iter().map(|fact| format!("{} {fact}", route.name())));
+        }
+        for (name, schema) in entries(&self.0["components"]["schemas"]) {
+            found.insert(format!("schema {name}"));
+            let fields = self.fields(name, name, schema).into_iter();
+            found.extend(fields.map(|field| format!("field {}", field.name)));
+        }
+        found
+    }
+
     /// The routes and inputs that no successful request has, and the fields that no response has.
     pub(crate) fn unused(&self, exchanges: &[(Value, Value)]) -> BTreeSet<String> {
         let mut described = BTreeSet::new();
@@ -184,6 +224,15 @@ fn schema_name(schema: &Value) -> &str {
     text(&schema["$ref"]).rsplit('/').next().unwrap_or_default()
 }
 
+/// The name of the type that a client gets for a schema.
+fn type_name(schema: &Value) -> String {
+    match (schema_name(schema), schema.get("items")) {
+        ("", Some(items)) => format!("list of {}", type_name(items)),
+        ("", None) => schema["type"].to_string().replace('"', ""),
+        (name, _) => name.to_owned(),
+    }
+}
+
 fn entries(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
     object.as_object().into_iter().flatten()
 }
@@ -217,6 +266,36 @@ mod tests {
             "Done": {"allOf": [{"properties": {"replayed": {}}}]},
         });
         OpenApi(json!({"paths": {"/o/{id}": {"post": lock}}, "components": {"schemas": schemas}}))
+    }
+
+    #[test]
+    fn a_client_survives_a_new_last_parameter_but_no_other_name_or_order() {
+        let breaks = |change: fn(&mut Value)| {
+            let mut changed = description();
+            change(&mut changed.0);
+            !description().names().is_subset(&changed.names())
+        };
+        fn parameters(api: &mut Value) -> &mut Vec<Value> {
+            api["paths"]["/o/{id}"]["post"]["parameters"]
+                .as_array_mut()
+                .unwrap()
+        }
+        assert!(!breaks(|api| parameters(api).push(json!({"name": "new"}))));
+        assert!(breaks(
+            |api| parameters(api).insert(0, json!({"name": "new"}))
+        ));
+        assert!(breaks(
+            |api| parameters(api).push(json!({"name": "new", "required": true}))
+        ));
+        assert!(breaks(
+            |api| parameters(api)[1]["schema"] = json!({"items": {}})
+        ));
+        assert!(breaks(
+            |api| api["paths"]["/o/{id}"]["post"]["operationId"] = json!("other")
+        ));
+        assert!(breaks(|api| {
+            *api = serde_json::from_str(&api.to_string().replace("Done", "Finished")).unwrap();
+        }));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use anyhow::Context;
 use clap::{Parser, ValueEnum};
 use testkit::{RedisServer, SqlServer};
 
+use super::baskets::{History, Shape};
 use super::contender::Contender;
 use super::copy::{self, Copied};
 use super::feed;
@@ -37,28 +38,29 @@ struct Arguments {
     /// The contenders.
     #[arg(long, value_delimiter = ',', default_values_t = Contender::value_variants().to_vec())]
     repository: Vec<Contender>,
-    /// Another program `stock`, such as the build of a release. Over HTTP it gets a turn after each one of redlock and
-    /// whole-orders. A relative path begins in the folder `stock`.
+    /// Another program `stock`, such as the build of a release. It takes part in the scenes over HTTP. A relative path
+    /// begins in the folder `stock`.
     #[arg(long, value_name = "PROGRAM", value_parser = existing_path)]
     baseline: Option<PathBuf>,
-    /// The scenes. A deployed shop, with every server 1 ms away and 256 buyers over HTTP: shop-hot (orders of one
-    /// article), shop-mixed (of that and a cold one), shop-paid (with their payments), shop-limited (with a limit
-    /// for each customer), shop-cold (of one of 10,000 articles), shop-far (the database is 5 ms away), shop-alone (the
-    /// round trips of one buyer).
+    /// The order history for the scene shop-history: one order on each line, as the numbers of its articles with spaces
+    /// between them. Without it, that scene is left out. A relative path begins in the folder `stock`.
+    #[arg(long, value_name = "FILE", value_parser = |path: &str| History::read(path))]
+    orders: Option<History>,
+    /// The scenes. In a shop, every server is 1 ms away, and 256 buyers lock and pay orders by SKU: shop-hot (one
+    /// article), shop-limited (the same with a limit for each customer), shop-sizes (one of 24 articles), shop-cold (one
+    /// of 5,000), shop-web (1 to 6 lines of 5,000 articles, by Zipf's law), shop-steady (200 such orders a second),
+    /// shop-history (the orders of --orders, 64 buyers), shop-alone (the round trips of one buyer).
     ///
     /// On the loopback: hot (one record), hot-512 (the same, 512 clients), many (200 records), hot-4 (one record, four
     /// instances), alone (one client), burst (redlock and resident), burst-behind (the same, written back afterwards),
-    /// http (one record, 256 clients over HTTP), http-sold-out, http-reads, baskets (three records a request, one of them
-    /// in all), baskets-http (the same over HTTP), orders-http (the same with holds, by ids against whole orders by SKU),
-    /// baskets-cold (three of 10,000 records), arrivals-50 and arrivals-90 (one record, a fixed rate, in percent of what
-    /// is possible).
+    /// http (one record, 256 clients over HTTP), http-sold-out, http-reads.
     #[arg(long, value_name = "NAME", value_delimiter = ',', default_values = Scene::ALL.map(|(name, _)| name))]
     scene: Vec<Scene>,
-    /// The numbers of instances in the scenes of a shop, each 1 to 12. row-lock runs only with the largest.
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 2, 4, 8], value_parser = clap::value_parser!(u16).range(1..=12))]
+    /// The numbers of instances in the scenes of a shop, each 1 to 12.
+    #[arg(long, value_delimiter = ',', default_values_t = [4], value_parser = clap::value_parser!(u16).range(1..=12))]
     instances: Vec<u16>,
     /// Measures only the change feed, in under a minute for each database. A run of all scenes includes it.
-    #[arg(long, conflicts_with_all = ["scene", "repository", "baseline", "instances", "clients", "rounds", "seconds", "json"])]
+    #[arg(long, conflicts_with_all = ["scene", "repository", "baseline", "orders", "instances", "clients", "rounds", "seconds", "json"])]
     feed: bool,
     /// The number of clients over all instances, 1 to 4096, instead of the scenes' own.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=4096))]
@@ -182,6 +184,12 @@ impl Arguments {
         if self.feed {
             return Ok(None);
         }
+        let history = self.orders.clone().unwrap_or_default();
+        let mut scenes = self.scene.clone();
+        if history.is_empty() && scenes.iter().any(|it| it.shape == Shape::History) {
+            eprintln!("shop-history is not measured: it needs --orders FILE");
+            scenes.retain(|scene| scene.shape != Shape::History);
+        }
         let plan = Plan {
             database,
             nodes: nodes.to_vec(),
@@ -189,7 +197,8 @@ impl Arguments {
             contenders: self.repository.clone(),
             baseline: self.baseline.clone(),
             instances: self.instances.iter().copied().map(usize::from).collect(),
-            scenes: self.scene.clone(),
+            history,
+            scenes,
             clients: self.clients.map(usize::from),
             rounds: self.rounds.into(),
             measured: Duration::from_secs(self.seconds),
@@ -201,7 +210,8 @@ impl Arguments {
     }
 }
 
-/// Starts a server with enough memory for the bench. Returns the URL of its database.
+/// Starts a server with enough memory for the bench. MySQL has its binary log and TLS, as by default.
+/// Returns the URL of its database.
 async fn start(engine: Engine) -> anyhow::Result<(SqlServer, String)> {
     let builder = SqlServer::builder().arg("--innodb-buffer-pool-size=1G");
     match engine {
@@ -213,6 +223,7 @@ async fn start(engine: Engine) -> anyhow::Result<(SqlServer, String)> {
         Engine::Mysql9 => {
             let server = builder
                 .arg("--innodb-redo-log-capacity=1G")
+                .arg("--log-bin=binlog")
                 .start_container()
                 .await?;
             let url = server.direct_url("test").await?;

@@ -19,38 +19,21 @@ pub(crate) enum Contender {
     ConditionalUpdate,
     /// One row for each unit, claimed with `SKIP LOCKED`.
     UnitRows,
-    /// `redlock` with `/v1/orders/{id}/lock` and SKUs instead of baskets by ids.
-    WholeOrders,
+    /// `redlock` without `REDLOCK_NODES`: each instance shares transactions among its own requests.
+    WithoutLockNodes,
+    /// `redlock` without TLS to the database. It takes part only if the others use TLS.
+    WithoutTls,
     /// The floor of HTTP: axum reads and writes the same JSON, and does nothing else.
     BareAxum,
     /// `redlock` in the program of `--baseline`.
     #[value(skip)]
     Baseline,
-    /// `whole-orders` in the program of `--baseline`.
-    #[value(skip)]
-    BaselineWholeOrders,
-}
-
-impl Contender {
-    /// The contender that does the same in the program of `--baseline`.
-    pub(super) fn baseline(self) -> Option<Self> {
-        match self {
-            Self::Redlock => Some(Self::Baseline),
-            Self::WholeOrders => Some(Self::BaselineWholeOrders),
-            _ => None,
-        }
-    }
-
-    pub(super) fn is_baseline(self) -> bool {
-        matches!(self, Self::Baseline | Self::BaselineWholeOrders)
-    }
 }
 
 impl fmt::Display for Contender {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Baseline => f.write_str("baseline"),
-            Self::BaselineWholeOrders => f.write_str("baseline-whole-orders"),
             _ => f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name()),
         }
     }

@@ -54,10 +54,10 @@ impl Database {
         Ok(MySqlConnection::connect_with(&self.url.options).await?)
     }
 
-    /// The version of the server. Refuses a server that answers commits before they are on disk.
+    /// Describes the server. Refuses a server that answers commits before they are on disk.
     pub(super) async fn check_durable(&self) -> anyhow::Result<String> {
         let mut connection = self.connect().await?;
-        let question = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), VERSION()";
+        let question = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), VERSION(), CAST(@@log_bin AS SIGNED)";
         let row = sqlx::query(question).fetch_one(&mut connection).await?;
         let (flush, version): (i64, String) = (row.try_get(0)?, row.try_get(1)?);
         connection.close().await?;
@@ -70,7 +70,18 @@ impl Database {
         } else {
             "MySQL "
         };
-        Ok(format!("{name}{version}"))
+        let has_binary_log = row.try_get::<i64, _>(2)? != 0;
+        let binary_log = if has_binary_log { "a" } else { "no" };
+        Ok(format!(
+            "{name}{version}, durable commits, {binary_log} binary log"
+        ))
+    }
+
+    /// Whether connections with the settings of the URL are encrypted.
+    pub(super) async fn has_tls(&self) -> anyhow::Result<bool> {
+        let question = sqlx::query("SHOW SESSION STATUS LIKE 'Ssl_cipher'");
+        let row = question.fetch_one(&mut self.connect().await?).await?;
+        Ok(!row.try_get_unchecked::<String, _>(1)?.is_empty())
     }
 
     /// Refuses the database of a service, because the bench stores and removes lock nodes of its own.

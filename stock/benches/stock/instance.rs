@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use rand::seq::IndexedRandom as _;
 use tokio::net::TcpListener;
-use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
@@ -22,9 +22,6 @@ use stock::operation::{Operation, Quantity, StockKey};
 use stock::repository::StockRepository;
 use stock::request::{Change, Request};
 use stock::unit_of_work::Answer;
-
-/// The shortest pause of the thread that sends requests.
-const PAUSE: Duration = Duration::from_micros(200);
 
 /// Reads orders from standard input, carries them out, and writes the result to standard output. The process ends when
 /// its standard input is closed, so that no instance outlives the bench.
@@ -79,9 +76,6 @@ async fn rush(repository: Arc<dyn StockRepository>, orders: Orders) -> anyhow::R
         period: orders.period(),
         orders: orders.clone(),
     };
-    if orders.arrivals > 0 {
-        return arrive(client, orders.arrivals).await;
-    }
     let mut clients: JoinSet<_> = (0..orders.clients).map(|_| client.clone().rush()).collect();
     let mut all = Record::new();
     while let Some(one) = clients.join_next().await {
@@ -90,39 +84,9 @@ async fn rush(repository: Arc<dyn StockRepository>, orders: Orders) -> anyhow::R
     Ok(all)
 }
 
-/// Sends this many requests a second, without waiting for earlier answers. A thread does that, because the timers of
-/// tokio have steps of a millisecond.
-async fn arrive(client: Client, per_second: u64) -> anyhow::Result<Record> {
-    let runtime = Handle::current();
-    let send = move || -> anyhow::Result<Record> {
-        let (began, mut record, mut requests) = (Instant::now(), Record::new(), JoinSet::new());
-        for number in 0.. {
-            let planned = began + Duration::from_nanos(number * 1_000_000_000 / per_second);
-            if planned >= client.period.end {
-                break;
-            }
-            let early = planned.saturating_duration_since(Instant::now());
-            if !early.is_zero() {
-                std::thread::sleep(early.max(PAUSE));
-            }
-            let sender = client.clone();
-            requests.spawn_on(async move { sender.ask(planned).await }, &runtime);
-            while let Some(answered) = requests.try_join_next() {
-                client.note(answered?, &mut record);
-            }
-        }
-        while let Some(answered) = runtime.block_on(requests.join_next()) {
-            client.note(answered?, &mut record);
-        }
-        Ok(record)
-    };
-    tokio::task::spawn_blocking(send).await?
-}
-
 /// An answered request.
 struct Answered {
-    /// When the client sent the request, or should have sent it.
-    planned: Instant,
+    sent: Instant,
     took: Duration,
     answer: Result<Answer, RepositoryError>,
 }
@@ -139,7 +103,7 @@ impl Client {
     async fn rush(self) -> Record {
         let mut record = Record::new();
         while Instant::now() < self.period.end {
-            let answered = self.ask(Instant::now()).await;
+            let answered = self.ask().await;
             if !self.note(answered, &mut record) {
                 // Without a pause, refused clients would retry a million times a second.
                 tokio::time::sleep(Duration::from_millis(1)).await;
@@ -148,12 +112,12 @@ impl Client {
         record
     }
 
-    /// Sends one request. Its latency counts from `planned`.
-    async fn ask(&self, planned: Instant) -> Answered {
+    async fn ask(&self) -> Answered {
+        let sent = Instant::now();
         let answer = self.repository.apply(self.request()).await;
         Answered {
-            planned,
-            took: planned.elapsed(),
+            sent,
+            took: sent.elapsed(),
             answer,
         }
     }
@@ -163,7 +127,7 @@ impl Client {
         match answered.answer {
             Ok(_) => {
                 record.done += 1;
-                if answered.planned >= self.period.start {
+                if answered.sent >= self.period.start {
                     record.times.record(answered.took);
                 }
                 true
@@ -179,11 +143,11 @@ impl Client {
         }
     }
 
-    /// Locks a unit of each of some random records.
+    /// Locks a unit of a random record.
     fn request(&self) -> Request {
         let one = Quantity::new(1).expect("small");
-        let key = |variant| StockKey::new(variant, 0).expect("the record exists");
-        let lock = |variant| Change::new(key(variant), Operation::Lock, one);
-        Request::batch(self.orders.choose().map(lock).collect())
+        let variant = self.orders.variants.choose(&mut rand::rng());
+        let key = StockKey::new(*variant.expect("a scene has records"), 0);
+        Request::one(Change::new(key.expect("it exists"), Operation::Lock, one))
     }
 }

@@ -3,17 +3,18 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use stock::request::RequestId;
 use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 
+use super::baskets::Baskets;
 use super::connection::Connection;
 use super::network::Network;
 use super::orders::{Orders, Record};
-use super::request;
+use super::request::{self, Checkout};
 use super::scene::Asks;
 use super::server::Server;
 use super::usage::Usage;
@@ -30,7 +31,7 @@ pub(super) async fn measure(orders: &Orders) -> anyhow::Result<Vec<Record>> {
 }
 
 async fn measure_servers(servers: Vec<Server>, orders: &Orders) -> anyhow::Result<Vec<Record>> {
-    let orders = Arc::new(orders.clone());
+    let orders = orders.clone();
     let (servers, mut records) = tokio::task::spawn_blocking(move || {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_all().build()?;
@@ -47,28 +48,42 @@ async fn measure_servers(servers: Vec<Server>, orders: &Orders) -> anyhow::Resul
 }
 
 /// Connects all clients before the warm-up begins. A late first request would count as a measured one.
-async fn rush(servers: &[Server], orders: &Arc<Orders>) -> anyhow::Result<Vec<Record>> {
+async fn rush(servers: &[Server], orders: &Orders) -> anyhow::Result<Vec<Record>> {
     let mut groups = Vec::new();
     for server in servers {
-        let clients = (0..orders.clients).map(|_| Client::connect(server, orders));
-        groups.push(try_join_all(clients).await?);
+        let connections = (0..orders.clients).map(|_| Connection::open(server.address));
+        groups.push(try_join_all(connections).await?);
     }
-    let period = orders.period();
+    let load = Arc::new(Load {
+        baskets: Baskets::new(orders.scene.shape, orders.variants.len(), &orders.history)?,
+        began: Instant::now(),
+        period: orders.period(),
+        arrivals: AtomicU32::new(0),
+        orders: orders.clone(),
+    });
     let groups = servers.iter().zip(groups);
-    try_join_all(groups.map(|(server, clients)| run_clients(server, clients, &period))).await
+    try_join_all(groups.map(|(server, connections)| run_clients(server, connections, &load))).await
 }
 
 /// Runs the clients of one instance.
 async fn run_clients(
     server: &Server,
-    clients: Vec<Client>,
-    period: &Range<Instant>,
+    connections: Vec<Connection>,
+    load: &Arc<Load>,
 ) -> anyhow::Result<Record> {
-    let clients = clients.into_iter().map(|client| client.run(period.clone()));
-    let clients: JoinSet<_> = clients.collect();
-    sleep_until(period.start.into()).await;
+    let client = |connection| Client {
+        connection,
+        load: load.clone(),
+        record: Record::new(),
+    };
+    let clients: JoinSet<_> = connections
+        .into_iter()
+        .map(client)
+        .map(Client::run)
+        .collect();
+    sleep_until(load.period.start.into()).await;
     let before = Usage::of(server.id);
-    sleep_until(period.end.into()).await;
+    sleep_until(load.period.end.into()).await;
     let after = Usage::of(server.id);
     let mut all = Record::new();
     all.usage = after.zip(before).map(|(after, before)| after.since(before));
@@ -78,68 +93,93 @@ async fn run_clients(
     Ok(all)
 }
 
+/// What all clients share.
+struct Load {
+    orders: Orders,
+    baskets: Baskets,
+    /// The beginning of the warm-up.
+    began: Instant,
+    period: Range<Instant>,
+    /// How many arrivals of a steady rate were given to clients.
+    arrivals: AtomicU32,
+}
+
+impl Load {
+    /// When the next order is due. At a steady rate that may be in the past, and the delay counts as latency.
+    fn next_arrival(&self) -> Instant {
+        match self.orders.scene.arrivals {
+            0 => Instant::now(),
+            rate => {
+                let number = self.arrivals.fetch_add(1, Ordering::Relaxed);
+                self.began + Duration::from_secs(1) * number / rate
+            }
+        }
+    }
+}
+
 struct Client {
     connection: Connection,
-    orders: Arc<Orders>,
+    load: Arc<Load>,
     record: Record,
 }
 
-/// A request that got the expected status.
-struct Answered {
-    sent: Instant,
-    latency: Duration,
-}
-
 impl Client {
-    async fn connect(server: &Server, orders: &Arc<Orders>) -> anyhow::Result<Self> {
-        Ok(Self {
-            connection: Connection::open(server.address).await?,
-            orders: orders.clone(),
-            record: Record::new(),
-        })
-    }
-
-    /// Sends the next request as soon as the last one is answered.
-    async fn run(mut self, period: Range<Instant>) -> anyhow::Result<Record> {
-        let pays = self.orders.scene.asks == Asks::PaidOrders;
-        while Instant::now() < period.end {
-            let id = RequestId::make();
-            let Some(order) = self.send(&request::next(&self.orders, &id)).await? else {
-                continue;
+    async fn run(mut self) -> anyhow::Result<Record> {
+        let load = self.load.clone();
+        let is_steady = load.orders.scene.arrivals > 0;
+        loop {
+            let due = load.next_arrival();
+            if due >= load.period.end {
+                return Ok(self.record);
+            }
+            if is_steady {
+                sleep_until(due.into()).await;
+            }
+            let has_succeeded = if load.orders.scene.is_shop() {
+                self.buy().await?
+            } else {
+                let entries = u64::from(load.orders.scene.asks == Asks::Units);
+                self.send(&request::single(&load.orders), entries).await?
             };
-            if order.sent >= period.start {
-                self.record.times.record(order.latency);
-            }
-            if !pays || Instant::now() >= period.end {
-                continue;
-            }
-            if let Some(payment) = self.send(&request::payment(&id)).await?
-                && payment.sent >= period.start
-            {
-                self.record.payments.record(payment.latency);
+            // At a steady rate, every order that was due counts, however late it ends.
+            let counted_at = if is_steady { due } else { Instant::now() };
+            if has_succeeded && load.period.contains(&counted_at) {
+                self.record.times.record(due.elapsed());
             }
         }
-        Ok(self.record)
     }
 
-    /// Sends a request, and counts its outcome. `None` if it has failed.
-    async fn send(&mut self, request: &str) -> anyhow::Result<Option<Answered>> {
-        let asks = self.orders.scene.asks;
-        let expected = if asks == Asks::SoldOut { 409 } else { 200 };
-        let sent = Instant::now();
-        let (status, body) = self.connection.ask(request).await?;
-        if status != expected {
-            let body = String::from_utf8_lossy(body);
-            self.record.unknown += u64::from(body.contains("outcome_unknown"));
-            self.record.failed += 1;
-            self.record.error.get_or_insert_with(|| body.into_owned());
-            return Ok(None);
+    /// Locks an order and pays it. Returns whether both requests have succeeded.
+    async fn buy(&mut self) -> anyhow::Result<bool> {
+        let articles = self.load.baskets.next();
+        let checkout = Checkout::new(&self.load.orders, &articles);
+        let entries = articles.len() as u64;
+        if !self.send(&checkout.lock, entries).await? {
+            return Ok(false);
         }
-        self.record.done += u64::from(matches!(
-            asks,
-            Asks::Orders | Asks::PaidOrders | Asks::LimitedOrders
-        ));
-        let latency = sent.elapsed();
-        Ok(Some(Answered { sent, latency }))
+        let sent = Instant::now();
+        let is_paid = self.send(&checkout.payment, entries).await?;
+        if is_paid && self.load.period.contains(&sent) {
+            self.record.payments.record(sent.elapsed());
+        }
+        Ok(is_paid)
+    }
+
+    /// Sends a request that adds so many entries to the log. Returns whether it got the expected status.
+    async fn send(&mut self, request: &str, entries: u64) -> anyhow::Result<bool> {
+        let is_sold_out = self.load.orders.scene.asks == Asks::SoldOut;
+        let expected = if is_sold_out { 409 } else { 200 };
+        let (status, body) = self.connection.ask(request).await?;
+        if status == expected {
+            self.record.done += entries;
+            return Ok(true);
+        }
+        let body = String::from_utf8_lossy(body);
+        if body.contains("outcome_unknown") {
+            self.record.unknown += entries;
+        }
+        self.record.failed += 1;
+        self.record.error.get_or_insert_with(|| body.into_owned());
+        Ok(false)
     }
 }

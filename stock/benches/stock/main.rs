@@ -2,7 +2,7 @@
 //!
 //! `cargo bench -p stock` starts its own servers: MariaDB, MySQL 9 if containers are available, and five Redis servers
 //! as lock nodes. `--database URL` uses another database. Choose scenes with
-//! `cargo bench -p stock -- --scene hot --rounds 3`. `--help` lists all options.
+//! `cargo bench -p stock -- --scene shop-web --rounds 3`. `--help` lists all options.
 //!
 //! `docs/benchmarks.md` describes the method. Reading order: `scene` and `contender`, `run` and `turn`, then `instance`
 //! for scenes that call the library, and `server` and `load` for those over HTTP. `network` puts the servers
@@ -19,6 +19,7 @@
 
 mod arguments;
 mod bare_axum;
+mod baskets;
 mod child;
 mod conditional;
 mod connection;
@@ -47,6 +48,7 @@ mod turn;
 mod unit_rows;
 mod usage;
 
+pub(crate) use self::baskets::History;
 pub(crate) use self::child::INSTANCE;
 pub(crate) use self::contender::Contender;
 pub(crate) use self::copy::Copied;

@@ -11,7 +11,7 @@ use super::times::Times;
 /// The result of a turn.
 #[derive(Debug, Clone, serde::Serialize)]
 pub(super) struct Measured {
-    /// Answered requests a second, over all instances.
+    /// Answered requests a second, over all instances. A shop counts an order and its payment as one.
     pub(super) rate: f64,
     /// Half of the requests took no longer, in milliseconds.
     pub(super) p50: f64,
@@ -21,7 +21,7 @@ pub(super) struct Measured {
     pub(super) least_share: f64,
     /// How long the database needed afterwards to get all orders, in seconds.
     pub(super) drained: f64,
-    /// Requests a second, from the beginning until the database had all of them.
+    /// Log entries a second, from the beginning until the database had all of them.
     pub(super) sustained: f64,
     /// The processor time of all instances for a request, in microseconds. Only over HTTP.
     pub(super) processor: Option<f64>,
@@ -45,11 +45,13 @@ pub(super) struct RoundTrips {
 impl RoundTrips {
     fn new(records: &[Record], scene: Scene) -> Option<Self> {
         let distance = scene.distance.filter(|_| scene.clients == 1)?;
-        let round_trip_ms = distance.database.as_secs_f64() * 1e3;
+        let round_trip_ms = distance.as_secs_f64() * 1e3;
         let record = records.first()?;
+        let both = record.times.percentile(50.0) / round_trip_ms;
+        let payment = record.payments.percentile(50.0) / round_trip_ms;
         Some(Self {
-            order: record.times.percentile(50.0) / round_trip_ms,
-            payment: record.payments.percentile(50.0) / round_trip_ms,
+            order: both - payment,
+            payment,
         })
     }
 }
@@ -59,7 +61,6 @@ impl Measured {
         let mut times = Times::new();
         for record in records {
             times.add(&record.times);
-            times.add(&record.payments);
         }
         let least = records
             .iter()

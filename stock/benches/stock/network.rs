@@ -9,7 +9,6 @@ use url::Url;
 
 use super::link::Link;
 use super::orders::Orders;
-use super::scene::Distance;
 
 /// The number of lock nodes of a shop.
 const LOCK_NODES: usize = 3;
@@ -32,20 +31,20 @@ pub(super) struct Host {
 
 impl Network {
     /// Starts proxies for the database, the lock nodes, the Redis of the cache, and the instances.
-    pub(super) async fn start(orders: &Orders, distance: Distance) -> anyhow::Result<Self> {
+    pub(super) async fn start(orders: &Orders, distance: Duration) -> anyhow::Result<Self> {
         // A used Redis would know the database by the address of an earlier proxy.
         let cache = RedisServer::start().await?;
         let mut orders = orders.clone();
         orders.redis = cache.url();
         orders.nodes.truncate(LOCK_NODES);
-        let mut links = vec![reroute(&mut orders.database, 3306, distance.database).await?];
+        let mut links = vec![reroute(&mut orders.database, 3306, distance).await?];
         for url in orders.nodes.iter_mut().chain([&mut orders.redis]) {
-            links.push(reroute(url, 6379, distance.others).await?);
+            links.push(reroute(url, 6379, distance).await?);
         }
         let mut hosts = Vec::new();
         for _ in 0..orders.scene.instances {
             let port = Port::draw()?;
-            let link = Link::start(port.addr().to_string(), distance.others).await?;
+            let link = Link::start(port.addr().to_string(), distance).await?;
             hosts.push(Host { port, link });
         }
         Ok(Self {

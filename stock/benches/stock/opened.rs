@@ -58,10 +58,10 @@ impl Opened {
                 let resident = Resident::open(store, locks(orders).await?, config).await?;
                 Self::Resident(Arc::new(resident))
             }
-            Contender::WholeOrders
+            Contender::WithoutLockNodes
+            | Contender::WithoutTls
             | Contender::BareAxum
-            | Contender::Baseline
-            | Contender::BaselineWholeOrders => {
+            | Contender::Baseline => {
                 bail!("{} is measured only over HTTP", orders.contender)
             }
         })

@@ -4,9 +4,9 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use rand::seq::IndexedRandom as _;
 use serde::{Deserialize, Serialize};
 
+use super::baskets::History;
 use super::contender::Contender;
 use super::scene::Scene;
 use super::times::Times;
@@ -27,21 +27,17 @@ pub(super) struct Orders {
     pub(super) lag_ms: u64,
     /// The variants, all in warehouse 0.
     pub(super) variants: Vec<u64>,
-    /// The number of requests a second. 0 if clients wait for answers.
-    pub(super) arrivals: u64,
+    /// Only for the buyers of a shop, which run in the bench's own process.
+    #[serde(skip)]
+    pub(super) history: History,
+    /// `STOCK_DATABASE_CONNECTIONS`, unless the instances use the default.
+    pub(super) connections: Option<u32>,
     pub(super) clients: usize,
     pub(super) warm_up_ms: u64,
     pub(super) measured_ms: u64,
 }
 
 impl Orders {
-    /// Chooses the variants of a request.
-    pub(super) fn choose(&self) -> impl Iterator<Item = u64> {
-        let (hot, others) = self.variants.split_at(usize::from(self.scene.has_hot));
-        let others = others.sample(&mut rand::rng(), self.scene.lines - hot.len());
-        hot.iter().chain(others).copied()
-    }
-
     /// The beginning and the end of a measurement whose warm-up begins now.
     pub(super) fn period(&self) -> Range<Instant> {
         let from = Instant::now() + Duration::from_millis(self.warm_up_ms);
@@ -52,13 +48,14 @@ impl Orders {
 /// The last line that an instance writes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// The latencies of the requests that were answered during the measurement, except payments.
+    /// The latencies of the requests that were answered during the measurement. In a shop, each is that of an order and
+    /// its payment together.
     pub(super) times: Times,
-    /// The latencies of the payments.
+    /// The latencies of the payments alone.
     pub(super) payments: Times,
-    /// Requests that were carried out, including those before and after the measurement.
+    /// The log entries that the responses stand for, including those before and after the measurement.
     pub(super) done: u64,
-    /// Requests with an unknown outcome.
+    /// The log entries of requests with an unknown outcome.
     pub(super) unknown: u64,
     /// Failed requests, and the error of the first one.
     pub(super) failed: u64,
@@ -85,7 +82,7 @@ impl Record {
 
     /// The number of requests that were answered during the measurement.
     pub(super) fn measured(&self) -> u64 {
-        self.times.count() + self.payments.count()
+        self.times.count()
     }
 
     /// Adds the figures of another client.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::baskets::History;
 use super::contender::Contender;
 use super::scene::Scene;
 
@@ -17,7 +18,7 @@ pub(super) const DRAIN: Duration = Duration::from_secs(120);
 
 /// The warm-up before each turn of this scene.
 pub(super) fn warm_up(scene: Scene) -> Duration {
-    if scene.distance.is_some() {
+    if scene.is_shop() {
         SHOP_WARM_UP
     } else {
         WARM_UP
@@ -37,6 +38,8 @@ pub(crate) struct Plan {
     pub(crate) contenders: Vec<Contender>,
     /// Another program `stock`, which takes part in the scenes over HTTP.
     pub(crate) baseline: Option<PathBuf>,
+    /// The orders of the scene `shop-history`.
+    pub(crate) history: History,
     /// The numbers of instances of a shop.
     pub(crate) instances: Vec<usize>,
     /// The scenes.
@@ -53,33 +56,20 @@ pub(crate) struct Plan {
 
 impl Plan {
     /// The turns of one round. Those of a shop differ in their number of instances too.
-    pub(super) fn round(&self, scene: Scene) -> Vec<(Scene, Contender)> {
+    pub(super) fn round(&self, scene: Scene, has_tls: bool) -> Vec<(Scene, Contender)> {
         let mut sizes = vec![scene.instances];
         if scene.scales() {
             sizes.clone_from(&self.instances);
         }
+        let mut contenders = self.contenders.clone();
+        contenders.extend(self.baseline.as_ref().map(|_| Contender::Baseline));
+        contenders.retain(|it| scene.has(*it) && (has_tls || *it != Contender::WithoutTls));
         let mut turns = Vec::new();
-        for &instances in &sizes {
-            // `row-lock` is there for comparison, so its turn with the most instances is enough.
-            let is_largest = sizes.iter().all(|other| *other <= instances);
-            for contender in self.contenders_with_baselines() {
-                if scene.has(contender) && (is_largest || contender != Contender::RowLock) {
-                    turns.push((Scene { instances, ..scene }, contender));
-                }
-            }
+        for instances in sizes {
+            let scene = Scene { instances, ..scene };
+            turns.extend(contenders.iter().map(|contender| (scene, *contender)));
         }
         turns
-    }
-
-    fn contenders_with_baselines(&self) -> Vec<Contender> {
-        let mut contenders = Vec::new();
-        for &contender in &self.contenders {
-            contenders.push(contender);
-            if self.baseline.is_some() {
-                contenders.extend(contender.baseline());
-            }
-        }
-        contenders
     }
 
     /// The length of a turn in this scene.

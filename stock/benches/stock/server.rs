@@ -72,10 +72,16 @@ impl Server {
 
 fn command(orders: &Orders, host: Option<&Host>) -> anyhow::Result<Command> {
     let mut command = Command::new(&orders.program);
+    let mut database = Url::parse(&orders.database)?;
+    if orders.contender == Contender::WithoutTls {
+        database
+            .query_pairs_mut()
+            .append_pair("ssl-mode", "DISABLED");
+    }
     command
         .arg("serve")
         .env_clear()
-        .env("DATABASE_URL", &orders.database)
+        .env("DATABASE_URL", database.as_str())
         .env("REDLOCK_NODES", orders.nodes.join(","))
         .env("REDLOCK_RESTART_GUARD", "off")
         .env("STOCK_BIND", "127.0.0.1:0")
@@ -83,6 +89,12 @@ fn command(orders: &Orders, host: Option<&Host>) -> anyhow::Result<Command> {
         .env("RUST_LOG", "warn,sqlx=error")
         .stdout(Stdio::piped())
         .kill_on_drop(true);
+    if let Some(connections) = orders.connections {
+        command.env("STOCK_DATABASE_CONNECTIONS", connections.to_string());
+    }
+    if orders.contender == Contender::WithoutLockNodes {
+        command.env_remove("REDLOCK_NODES");
+    }
     if orders.contender == Contender::RowLock {
         command.env("STOCK_REPOSITORY", "row-lock");
     }

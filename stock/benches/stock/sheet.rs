@@ -70,12 +70,12 @@ impl Sheet {
         let mut table = table([
             "",
             "",
-            "requests/s",
+            "a second",
             "p50 ms",
             "p99 ms",
             "least share",
             "drained s",
-            "sustained/s",
+            "log entries/s",
             "processor µs",
             "memory MB",
             "failed",
@@ -112,8 +112,8 @@ impl Sheet {
     fn ratios(&self) -> Table {
         let mut table = table([
             "",
-            "ratio",
-            "requests/s",
+            "compared",
+            "a second",
             "in the rounds",
             "p99",
             "processor",
@@ -163,8 +163,7 @@ impl Sheet {
 fn compared(contender: Contender) -> Option<[Contender; 2]> {
     match contender {
         Contender::Redlock => None,
-        Contender::WholeOrders | Contender::Resident => Some([contender, Contender::Redlock]),
-        Contender::BaselineWholeOrders => Some([Contender::WholeOrders, contender]),
+        Contender::Resident => Some([contender, Contender::Redlock]),
         _ => Some([Contender::Redlock, contender]),
     }
 }
@@ -200,8 +199,9 @@ impl fmt::Display for Sheet {
         });
         writeln!(
             f,
-            "{server}, innodb_flush_log_at_trx_commit = 1; {clients}, {rounds} interleaved rounds, each turn \
-             {measured:?} after {WARM_UP:?} to warm up ({SHOP_WARM_UP:?} in a shop); medians over the rounds.\n"
+            "{server}; {clients}, {rounds} interleaved rounds, each turn \
+             {measured:?} after {WARM_UP:?} to warm up ({SHOP_WARM_UP:?} in a shop); medians over the rounds. A shop \
+             counts an order and its payment as one.\n"
         )?;
         for table in [self.figures(), self.ratios(), self.round_trips()] {
             if !table.is_empty() {

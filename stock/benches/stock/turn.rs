@@ -3,6 +3,7 @@
 use anyhow::Context;
 use futures_util::future::try_join_all;
 
+use super::baskets::Shape;
 use super::child::Instance;
 use super::contender::Contender;
 use super::database::{Database, PLENTY, new_articles};
@@ -17,33 +18,14 @@ pub(super) struct Turn<'a> {
     pub(super) plan: &'a Plan,
     pub(super) scene: Scene,
     pub(super) contender: Contender,
+    /// The size of each instance's pool, unless it is the default.
+    pub(super) connections: Option<u32>,
 }
 
 impl Turn<'_> {
     /// Runs the turn, and compares the answers with the database.
     pub(super) async fn run(&self, database: &Database) -> anyhow::Result<Measured> {
-        let orders = self.orders(database).await?;
-        let measured = self.rush(database, &orders).await?;
-        if self.scene.load == 0 {
-            return Ok(measured);
-        }
-        #[allow(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "a rate is small and not negative"
-        )]
-        let arrivals = measured.rate as u64 * self.scene.load / 100 / self.scene.instances as u64;
-        self.rush(
-            database,
-            &Orders {
-                arrivals,
-                ..self.orders(database).await?
-            },
-        )
-        .await
-    }
-
-    async fn rush(&self, database: &Database, orders: &Orders) -> anyhow::Result<Measured> {
+        let orders = &self.orders(database).await?;
         let place = || format!("{} in scene `{}`", self.contender, self.scene);
         let records = if self.scene.http {
             let records = load::measure(orders).await;
@@ -77,7 +59,10 @@ impl Turn<'_> {
 
     /// Creates the records. Returns their variants.
     async fn new_records(&self, database: &Database) -> anyhow::Result<Vec<u64>> {
-        if self.scene.has_whole_orders(self.contender) {
+        if self.scene.shape == Shape::History {
+            return new_articles(&self.plan.database, self.plan.history.articles()).await;
+        }
+        if self.scene.is_shop() {
             return new_articles(&self.plan.database, self.scene.records).await;
         }
         let units = if self.scene.asks == Asks::SoldOut {
@@ -101,7 +86,7 @@ impl Turn<'_> {
     async fn orders(&self, database: &Database) -> anyhow::Result<Orders> {
         let variants = self.new_records(database).await?;
         let program = match &self.plan.baseline {
-            Some(baseline) if self.contender.is_baseline() => baseline.clone(),
+            Some(baseline) if self.contender == Contender::Baseline => baseline.clone(),
             _ => STOCK.into(),
         };
         let millis =
@@ -119,7 +104,8 @@ impl Turn<'_> {
                 0
             },
             variants,
-            arrivals: 0,
+            history: self.plan.history.clone(),
+            connections: self.connections,
             clients: self.scene.clients_in_each(self.plan.clients),
             warm_up_ms: millis(warm_up(self.scene)),
             measured_ms: millis(self.plan.length(self.scene)),

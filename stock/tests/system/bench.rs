@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::support::backends::Backend;
 use crate::support::program::STOCK;
-use program::{Contender, Copied, INSTANCE, Imported, Plan, Scene};
+use program::{Contender, Copied, History, INSTANCE, Imported, Plan, Scene};
 
 #[path = "../../benches/stock/main.rs"]
 pub(crate) mod program;
@@ -23,7 +23,8 @@ fn plan(database: &str, scenes: &[&str]) -> Plan {
         redis: String::new(),
         contenders: Contender::value_variants().to_vec(),
         baseline: None,
-        instances: vec![1, 2],
+        history: History::default(),
+        instances: vec![2],
         scenes: scenes
             .iter()
             .map(|name| name.parse::<Scene>().unwrap())
@@ -92,9 +93,9 @@ async fn measure_with(scenes: &[&str], rows: usize, change: impl FnOnce(&mut Pla
 async fn every_contender_is_measured_and_counted() {
     let said = measure(&["hot", "many", "hot-4"], 5 + 2 * 4).await;
     for part in [
-        "| one record",
-        "| 200 records",
-        "4 instances",
+        "| hot ",
+        "| many ",
+        "| hot-4 ",
         "row-lock",
         "redlock",
         "redlock / row-lock",
@@ -110,7 +111,7 @@ async fn every_contender_is_measured_and_counted() {
 async fn scenes_of_some_contenders_are_measured_too() {
     // Four contenders in `alone`, and two in the bursts.
     let said = measure(&["alone", "burst", "burst-behind"], 4 + 2 + 2).await;
-    for part in ["one client", "a burst", "written back afterwards"] {
+    for part in ["| alone ", "| burst ", "| burst-behind "] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
 }
@@ -118,34 +119,12 @@ async fn scenes_of_some_contenders_are_measured_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_service_is_measured_beside_its_floor() {
     let said = measure(&["http", "http-sold-out", "http-reads"], 4 + 2 + 2).await;
-    for part in ["sold out", "reads", "resident / redlock"] {
+    for part in ["http-sold-out", "http-reads", "resident / redlock"] {
         assert!(said.contains(part), "{part} is missing in {said}");
     }
     let floor = said.lines().find(|it| it.contains("redlock / bare-axum"));
     let processor = floor.unwrap().split('|').nth(6).unwrap();
     assert!(processor.trim().parse::<f64>().unwrap() > 0.0, "{said}");
-}
-
-/// Scenes with 10,000 records take too long for a test.
-#[tokio::test(flavor = "multi_thread")]
-async fn baskets_and_arrivals_are_measured() {
-    let said = measure(
-        &["baskets", "baskets-http", "orders-http", "arrivals-50"],
-        4 * 2,
-    )
-    .await;
-    for part in [
-        "baskets of 3, one record in all of them, 200 others",
-        "arrivals at 50 %",
-        "whole-orders / redlock",
-    ] {
-        assert!(said.contains(part), "{part} is missing in {said}");
-    }
-    assert_eq!(
-        Scene::ALL.len(),
-        3 + 3 + 3 + 7 + 7,
-        "a new scene needs a test"
-    );
 }
 
 /// The cells behind this one in a printed row, as numbers.
@@ -158,37 +137,38 @@ fn figures_after(said: &str, cell: &str) -> Vec<f64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_is_measured_with_each_number_of_instances() {
-    // `redlock` in one and in two instances, and `row-lock` in two.
-    let said = measure(&["shop-hot", "shop-mixed", "shop-paid", "shop-far"], 4 * 3).await;
-    for part in [
-        "servers 1ms away",
-        "database 5ms away",
-        "orders of 2",
-        "with payments",
+async fn a_shop_is_measured_beside_the_simpler_setups_with_each_number_of_instances() {
+    let both_sizes = |plan: &mut Plan| plan.instances = vec![1, 2];
+    let said = measure_with(&["shop-sizes"], 2 * 3, both_sizes).await;
+    for ratio in [
+        "redlock: 2 instances / 1",
+        "redlock / row-lock",
+        "redlock / without-lock-nodes",
     ] {
-        assert!(said.contains(part), "{part} is missing in {said}");
-    }
-    for ratio in ["redlock: 2 instances / 1", "redlock / row-lock"] {
-        assert_eq!(said.matches(ratio).count(), 4, "{said}");
         assert!(figures_after(&said, ratio)[0] > 0.0, "{said}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_with_a_limit_are_measured() {
-    let said = measure(&["shop-limited"], 3).await;
-    assert!(
-        figures_after(&said, "redlock / row-lock")[0] > 0.0,
-        "{said}"
-    );
+async fn each_shape_of_orders_is_sold_and_counted() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "0 5 2\n5\n1 1 3\n").unwrap();
+    let scenes = ["shop-limited", "shop-web", "shop-steady", "shop-history"];
+    let said = measure_with(&scenes, scenes.len(), |plan| {
+        plan.contenders = vec![Contender::Redlock];
+        plan.history = History::read(&file).unwrap();
+    });
+    let said = said.await;
+    // The bench counts the orders that were due, however slowly they were served.
+    let steady = figures_after(&said, "shop-steady, 2 instances")[0];
+    assert!((190.0..=210.0).contains(&steady), "{said}");
 }
 
 /// A change needs at least a round trip to read, and one to commit.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_round_trips_of_a_lone_buyer_are_reported() {
     let long_enough = |plan: &mut Plan| plan.measured = Duration::from_secs(3);
-    let said = measure_with(&["shop-alone"], 2, long_enough).await;
+    let said = measure_with(&["shop-alone"], 3, long_enough).await;
     let (_, table) = said.split_once("round trips of an order").unwrap();
     let [order, payment] = figures_after(table, "redlock")[..] else {
         panic!("{said}");
@@ -204,20 +184,15 @@ async fn another_program_takes_turns_with_this_one() {
     std::fs::write(&baseline, script).unwrap();
     std::fs::set_permissions(&baseline, std::fs::Permissions::from_mode(0o755)).unwrap();
 
-    let scenes = ["http", "baskets-http", "orders-http", "shop-hot"];
-    let said = measure_with(&scenes, 2 + 2 + 4 + 4, |plan| {
-        plan.contenders = vec![Contender::Redlock, Contender::WholeOrders];
+    let said = measure_with(&["http", "shop-hot"], 2 + 2, |plan| {
+        plan.contenders = vec![Contender::Redlock];
         plan.baseline = Some(baseline);
     });
     let said = said.await;
-    assert_eq!(said.matches("redlock / baseline").count(), 5, "{said}");
-    assert!(
-        said.contains("whole-orders / baseline-whole-orders"),
-        "{said}"
-    );
-    // Seven processes in each run. A busy machine needs a second run.
+    assert_eq!(said.matches("redlock / baseline").count(), 2, "{said}");
+    // Three processes in each run. A busy machine needs a second run.
     let starts = std::fs::read(folder.path().join("stock.starts")).unwrap();
-    assert!([7, 14].contains(&starts.len()), "{} starts", starts.len());
+    assert!([3, 6].contains(&starts.len()), "{} starts", starts.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,150 @@
+//! What buyers put into their orders.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use anyhow::{Context as _, ensure};
+use rand::distr::Distribution as _;
+use rand::distr::weighted::WeightedIndex;
+use serde::{Deserialize, Serialize};
+
+/// The sizes of a web shop's orders, each with its share in percent.
+const WEB_SIZES: [(usize, u32); 5] = [(1, 50), (2, 25), (3, 12), (4, 8), (6, 5)];
+
+/// The exponent of Zipf's law: the article of rank `n` sells `1 / n^0.9` times as often as the first.
+const WEB_SKEW: f64 = 0.9;
+
+/// The largest article number of a history. The bench creates all articles up to the largest one.
+const LAST_ARTICLE: usize = 99_999;
+
+/// How the articles of an order are chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Shape {
+    /// One line. All articles sell equally well.
+    OneArticle,
+    /// One to six lines. A few articles sell far better than the rest.
+    Web,
+    /// The orders of a [`History`], one after another.
+    History,
+}
+
+/// The orders of a real shop, each as the numbers of its articles.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct History(Arc<[Vec<usize>]>);
+
+impl History {
+    /// Reads a file with one order on each line.
+    pub(crate) fn read(path: impl AsRef<Path>) -> anyhow::Result<Self> {
+        let mut orders = Vec::new();
+        for (index, line) in std::fs::read_to_string(path)?.lines().enumerate() {
+            let articles: anyhow::Result<Vec<_>> = line.split_whitespace().map(article).collect();
+            let articles =
+                articles.map_err(|error| anyhow::anyhow!("line {}: {error}", index + 1))?;
+            if !articles.is_empty() {
+                orders.push(articles);
+            }
+        }
+        ensure!(!orders.is_empty(), "the file has no order");
+        Ok(Self(orders.into()))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// How many articles the shop needs.
+    pub(super) fn articles(&self) -> u64 {
+        let last = self.0.iter().flatten().max();
+        last.map_or(0, |last| *last as u64 + 1)
+    }
+}
+
+fn article(word: &str) -> anyhow::Result<usize> {
+    let number = word.parse().ok().filter(|number| *number <= LAST_ARTICLE);
+    number.with_context(|| format!("`{word}` is no article number from 0 to {LAST_ARTICLE}"))
+}
+
+/// The source of orders that all buyers of a measurement share.
+pub(super) enum Baskets {
+    OneArticle {
+        articles: usize,
+    },
+    Web {
+        sizes: WeightedIndex<u32>,
+        articles: WeightedIndex<f64>,
+    },
+    /// The history begins again after its last order.
+    History {
+        history: History,
+        next: AtomicUsize,
+    },
+}
+
+impl Baskets {
+    pub(super) fn new(shape: Shape, articles: usize, history: &History) -> anyhow::Result<Self> {
+        let sales = |rank: u32| f64::from(rank).powf(-WEB_SKEW);
+        Ok(match shape {
+            Shape::OneArticle => Self::OneArticle { articles },
+            Shape::Web => Self::Web {
+                sizes: WeightedIndex::new(WEB_SIZES.map(|(_, share)| share))?,
+                articles: WeightedIndex::new((1..).take(articles).map(sales))?,
+            },
+            Shape::History => Self::History {
+                history: history.clone(),
+                next: AtomicUsize::new(0),
+            },
+        })
+    }
+
+    /// The articles of the next order, as indexes.
+    pub(super) fn next(&self) -> Vec<usize> {
+        match self {
+            Self::OneArticle { articles } => vec![rand::random_range(0..*articles)],
+            Self::Web { sizes, articles } => {
+                let (size, _) = WEB_SIZES[sizes.sample(&mut rand::rng())];
+                let mut basket = Vec::with_capacity(size);
+                while basket.len() < size {
+                    let article = articles.sample(&mut rand::rng());
+                    if !basket.contains(&article) {
+                        basket.push(article);
+                    }
+                }
+                basket
+            }
+            Self::History { history, next } => {
+                let number = next.fetch_add(1, Ordering::Relaxed);
+                history.0[number % history.0.len()].clone()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn history(text: &str) -> anyhow::Result<History> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, text).unwrap();
+        History::read(file.path())
+    }
+
+    #[test]
+    fn a_history_is_replayed_in_its_order_and_begins_again() {
+        let history = history("3 1\r\n\r\n7\r\n").unwrap();
+        assert_eq!(history.articles(), 8);
+        let baskets = Baskets::new(Shape::History, 8, &history).unwrap();
+        let orders = [(); 3].map(|()| baskets.next());
+        assert_eq!(orders, [vec![3, 1], vec![7], vec![3, 1]]);
+    }
+
+    #[test]
+    fn a_wrong_history_is_rejected_with_its_line() {
+        assert_eq!(
+            history("1\n2 TEE-M\n").unwrap_err().to_string(),
+            "line 2: `TEE-M` is no article number from 0 to 99999"
+        );
+        assert!(history("\n").is_err());
+    }
+}

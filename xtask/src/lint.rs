@@ -32,6 +32,7 @@ const ONLY_FOR_THE_SERVICE: [&str; 7] = [
 const LUA: &[&str] = &[
     "redlock/benches/contender/plain.lua",
     "redlock/src/node/redis/lock.lua",
+    "stock/src/cache/put.lua",
     "stock/src/repository/resident",
 ];
 

@@ -1,11 +1,10 @@
 //! The cache level in this process: records, and for each the smallest version that may be kept.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
 use parking_lot::Mutex;
+use quick_cache::unsync::Cache;
 
 use super::Settings;
 use crate::domain::operation::StockKey;
@@ -14,8 +13,7 @@ use crate::domain::record::StockRecord;
 /// The records in this process.
 #[derive(Debug)]
 pub(super) struct Local {
-    /// Entries are changed in place, because moka locks the key and queues a write for each one that is replaced.
-    known: Cache<StockKey, Arc<Mutex<Known>>>,
+    known: Mutex<Cache<StockKey, Known>>,
     /// How often messages from other instances began or ceased to arrive, or the cache was cleared. Records from before
     /// the last reset are not used.
     resets: AtomicU64,
@@ -41,16 +39,6 @@ struct Known {
     expires: Instant,
 }
 
-impl Known {
-    fn min_version(&self, now: Instant) -> u64 {
-        if now < self.expires {
-            self.min_version
-        } else {
-            0
-        }
-    }
-}
-
 /// Taken before a record is read. The record is kept only if the cache was not reset since.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ReadStamp {
@@ -62,10 +50,9 @@ pub(super) struct ReadStamp {
 impl Local {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
-            known: Cache::builder()
-                .max_capacity(settings.capacity)
-                .time_to_idle(settings.ttl)
-                .build(),
+            known: Mutex::new(Cache::new(
+                usize::try_from(settings.capacity).unwrap_or(usize::MAX),
+            )),
             resets: AtomicU64::new(0),
             clearings: AtomicU64::new(0),
             is_subscribed: AtomicBool::new(false),
@@ -108,52 +95,45 @@ impl Local {
             } else {
                 self.short_ttl
             };
-        let entry = self.entry(record.key);
-        let mut known = entry.lock();
-        if record.version >= known.min_version(now) && stamp.clearings == self.clearings() {
-            *known = Known {
+        let mut known = self.known.lock();
+        let min_version = unexpired(&known, record.key, now).map_or(0, |it| it.min_version);
+        if record.version >= min_version && stamp.clearings == self.clearings() {
+            let entry = Known {
                 min_version: record.version,
                 record: Some(record),
                 resets: stamp.resets,
                 until,
                 expires: now + self.ttl,
             };
+            known.insert(record.key, entry);
         }
     }
 
     /// Drops the record if it is older than this version.
     pub(super) fn raise(&self, key: StockKey, version: u64) {
-        let entry = self.entry(key);
-        let mut known = entry.lock();
         let now = Instant::now();
-        if known.min_version(now) < version {
-            known.min_version = version;
-            known.record = None;
-            known.expires = now + self.ttl;
+        let mut known = self.known.lock();
+        if unexpired(&known, key, now).map_or(0, |it| it.min_version) < version {
+            let entry = Known {
+                min_version: version,
+                record: None,
+                resets: 0,
+                until: now,
+                expires: now + self.ttl,
+            };
+            known.insert(key, entry);
         }
     }
 
     /// Drops the record, because its version is unknown.
     pub(super) fn forget(&self, key: StockKey) {
-        if let Some(entry) = self.known.get(&key) {
-            entry.lock().record = None;
+        if let Some(mut known) = self.known.lock().get_mut(&key) {
+            known.record = None;
         }
     }
 
     fn known(&self, key: StockKey) -> Option<Known> {
-        let known = *self.known.get(&key)?.lock();
-        (Instant::now() < known.expires).then_some(known)
-    }
-
-    fn entry(&self, key: StockKey) -> Arc<Mutex<Known>> {
-        let nothing = || Known {
-            min_version: 0,
-            record: None,
-            resets: 0,
-            until: Instant::now(),
-            expires: Instant::now(),
-        };
-        self.known.get_with(key, || Arc::new(nothing().into()))
+        unexpired(&self.known.lock(), key, Instant::now())
     }
 
     /// Starts or stops the use of messages from other instances. Changes may have been missed, so all records are
@@ -176,8 +156,12 @@ impl Local {
     pub(super) fn clear(&self) {
         self.clearings.fetch_add(1, Ordering::SeqCst);
         self.resets.fetch_add(1, Ordering::SeqCst);
-        self.known.invalidate_all();
+        self.known.lock().clear();
     }
+}
+
+fn unexpired(known: &Cache<StockKey, Known>, key: StockKey, now: Instant) -> Option<Known> {
+    known.get(&key).copied().filter(|known| now < known.expires)
 }
 
 #[cfg(test)]

@@ -1,20 +1,32 @@
--- Writes a record unless Redis has a newer one, or removes it if its version is unknown. Tells all instances.
+-- Writes records unless Redis has newer ones, and removes those whose version is unknown.
+-- Tells all instances of each change.
 --
--- KEYS: the record, the generation
--- ARGV: the generation that the instance knows, channel, message, time to live in ms, version or '', fields and values
--- With a time to live of 0 the record is removed at once.
--- Returns 1 (done), 0 (Redis has a newer one) or -1 (there is another generation).
+-- KEYS: the generation, then each record
+-- ARGV: the generation that the instance knows, the channel, and nine values for each record:
+--   its message, its time to live in ms, and its seven fields. Without a version they are ''.
+-- A time to live of 0 removes the record at once.
+-- Returns how many records were older than those in Redis, or -1 if there is another generation.
 
-if (tonumber(redis.call('GET', KEYS[2])) or 0) ~= tonumber(ARGV[1]) then return -1 end
+if (tonumber(redis.call('GET', KEYS[1])) or 0) ~= tonumber(ARGV[1]) then return -1 end
 
-local held, version = redis.pcall('HGET', KEYS[1], 'version'), tonumber(ARGV[5])
-if version and type(held) == 'string' and (tonumber(held) or 0) > version then return 0 end
-
--- A table is an error: the key is not a hash.
-if not version or type(held) == 'table' then redis.call('DEL', KEYS[1]) end
-if version then
-  redis.call('HSET', KEYS[1], unpack(ARGV, 6))
-  redis.call('PEXPIRE', KEYS[1], ARGV[4])
+local older = 0
+for index = 2, #KEYS do
+  local key, first = KEYS[index], 3 + 9 * (index - 2)
+  local message, ttl, id, product, stock, available, locked, reserved, version =
+    unpack(ARGV, first, first + 8)
+  -- A table is an error: the key is not a hash.
+  local held = redis.pcall('HGET', key, 'version')
+  if version ~= '' and type(held) == 'string' and (tonumber(held) or 0) > tonumber(version) then
+    older = older + 1
+  else
+    if version == '' or type(held) == 'table' then redis.call('DEL', key) end
+    if version ~= '' then
+      redis.call('HSET', key, 'id', id, 'product_id', product, 'stock', stock,
+        'available_stock', available, 'locked_stock', locked, 'reserved_stock', reserved,
+        'version', version)
+      redis.call('PEXPIRE', key, ttl)
+    end
+    if held ~= version then redis.call('PUBLISH', ARGV[2], message) end
+  end
 end
-if held ~= ARGV[5] then redis.call('PUBLISH', ARGV[2], ARGV[3]) end
-return 1
+return older

@@ -1,4 +1,4 @@
-//! The cache level in Redis: records as hashes, read and written in pipelines, and removed after a database was restored.
+//! The cache level in Redis: records as hashes, read and written in batches, and removed after a database was restored.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,14 +18,8 @@ use crate::redis_address::RedisAddress;
 /// The key of the number of cache clearings. It does not expire.
 const GENERATION: &str = "product_stock:generation";
 
-const PUT_CODE: &str = include_str!("put.lua");
-
-static PUT: LazyLock<Script> = LazyLock::new(|| Script::new(PUT_CODE));
+static PUT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
 static HEARTBEAT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("heartbeat.lua")));
-
-/// What `put.lua` returns if it did nothing.
-pub(super) const NEWER_RECORD: i64 = 0;
-pub(super) const OTHER_GENERATION: i64 = -1;
 
 /// The records of all generations. Resident records are none of these.
 const RECORDS: &str = "product_stock:[g0-9]*:[0-9]*";
@@ -112,47 +106,35 @@ impl RedisLevel {
         Some((stored, keys.iter().zip(records).map(record).collect()))
     }
 
-    /// Writes records, or removes those whose version is unknown. Returns what `put.lua` says of each.
+    /// Writes records, or removes those whose version is unknown. Returns how many were older than those in Redis.
+    /// `None` if Redis has another generation: then nothing was written.
     pub(super) async fn write(
         &self,
         link: &mut MultiplexedConnection,
         writes: &[Write],
-    ) -> RedisResult<Vec<i64>> {
-        let (generation, now) = (self.generation.load(Ordering::SeqCst), Instant::now());
-        let mut pipeline = redis::pipe();
-        // The script is loaded each time, because a restarted server has lost it.
-        pipeline.cmd("SCRIPT").arg("LOAD").arg(PUT_CODE).ignore();
-        for Write {
+    ) -> RedisResult<Option<u64>> {
+        let generation = self.generation.load(Ordering::SeqCst);
+        let now = Instant::now();
+        let mut call = PUT.key(GENERATION);
+        call.arg(generation).arg(&self.channel);
+        for &Write {
             key,
             record,
             expires,
         } in writes
         {
-            let ttl = expires
-                .saturating_duration_since(now)
-                .as_millis()
-                .to_string();
-            let hint = record.map_or(Hint::Doubtful(*key), |record| {
-                Hint::Changed(*key, record.version)
-            });
-            let version = record
-                .map(|record| record.version.to_string())
-                .unwrap_or_default();
-            pipeline
-                .cmd("EVALSHA")
-                .arg(PUT.get_hash())
-                .arg(2)
-                .arg(name(generation, *key))
-                .arg(GENERATION);
-            pipeline
-                .arg(generation)
-                .arg(&self.channel)
-                .arg(hint.to_string())
-                .arg(ttl)
-                .arg(version);
-            pipeline.arg(record.iter().flat_map(record::fields).collect::<Vec<_>>());
+            let hint = record.map_or(Hint::Doubtful(key), |it| Hint::Changed(key, it.version));
+            let ttl = expires.saturating_duration_since(now).as_millis();
+            call.key(name(generation, key));
+            call.arg(hint.to_string())
+                .arg(u64::try_from(ttl).unwrap_or(u64::MAX));
+            match record {
+                Some(record) => call.arg(&record::fields(&record).map(|(_, value)| value)),
+                None => call.arg(&[""; FIELDS.len()]),
+            };
         }
-        pipeline.query_async(link).await
+        let older: i64 = call.invoke_async(link).await?;
+        Ok(u64::try_from(older).ok())
     }
 
     /// Begins a new generation, and tells all instances. The records of older ones expire.

@@ -11,7 +11,6 @@ use redis::aio::MultiplexedConnection;
 use redis::{ConnectionInfo, IntoConnectionInfo as _, RedisResult};
 
 use super::Settings;
-use super::redis::{NEWER_RECORD, OTHER_GENERATION};
 use super::shared::Shared;
 use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
@@ -22,7 +21,7 @@ const ANSWER: Duration = Duration::from_secs(1);
 /// Redis must work for this time before its next failure counts as the first one again.
 const RECOVERY: Duration = Duration::from_secs(10);
 
-/// How many records are written in one pipeline.
+/// How many records are written in one call.
 const BATCH: usize = 256;
 
 /// Keeps the cache connected, for ever.
@@ -95,17 +94,12 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
         let writes = shared.pending.some(BATCH).await;
-        let answers = shared.redis.write(&mut link, &writes).await?;
-        if answers.contains(&OTHER_GENERATION) {
+        let Some(refused) = shared.redis.write(&mut link, &writes).await? else {
             shared.adopt(shared.redis.heartbeat(&mut link).await?);
             continue;
-        }
-        let refused = answers
-            .iter()
-            .filter(|answer| **answer == NEWER_RECORD)
-            .count() as u64;
+        };
         older.increment(refused);
-        written.increment(answers.len() as u64 - refused);
+        written.increment((writes.len() as u64).saturating_sub(refused));
         // This instance could not remember which records have changed.
         clear_after(&shared.dropped, shared, &mut link).await?;
         shared.pending.done(&writes);

@@ -8,9 +8,10 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
+use parking_lot::Mutex;
+use quick_cache::unsync::Cache;
 
 use super::Inventory;
 use super::error::{Error, ErrorKind};
@@ -23,7 +24,7 @@ use crate::domain::unit_of_work::Rejection;
 use crate::store::MAX_PAGE;
 
 /// How many bindings are kept for each direction.
-const CAPACITY: u64 = 100_000;
+const CAPACITY: usize = 100_000;
 
 /// How long a binding is kept.
 const TTL: Duration = Duration::from_secs(300);
@@ -55,9 +56,9 @@ impl SkuCache {
 
     /// Drops what is cached about a SKU and a variant that were just bound. It is from before a restore.
     pub(super) fn forget(&self, sku: &Sku, variant_id: Id) {
-        self.variants.0.invalidate(sku);
-        self.skus.0.invalidate(&variant_id);
-        self.unnamed.0.invalidate(&variant_id);
+        self.variants.0.lock().remove(sku);
+        self.skus.0.lock().remove(&variant_id);
+        self.unnamed.0.lock().remove(&variant_id);
     }
 }
 
@@ -199,27 +200,32 @@ fn key_of(name: &RecordName, variants: &HashMap<Sku, Id>) -> Result<StockKey, Er
     })
 }
 
-/// Bindings in one direction, each with the number of clearings of the cache before its read.
-struct Direction<K, V>(Cache<K, (V, u64)>);
+/// The cached bindings in one direction.
+struct Direction<K, V>(Mutex<Cache<K, Kept<V>>>);
 
-impl<K, V> Direction<K, V>
-where
-    K: Clone + Hash + Ord + Send + Sync + 'static,
-    V: Clone + Send + Sync + 'static,
-{
+#[derive(Clone)]
+struct Kept<V> {
+    value: V,
+    /// How often the cache had been cleared before the value was read.
+    clearings: u64,
+    expires: Instant,
+}
+
+impl<K: Clone + Hash + Ord, V: Clone> Direction<K, V> {
     fn new() -> Self {
-        let cache = Cache::builder().max_capacity(CAPACITY).time_to_live(TTL);
-        Self(cache.build())
+        Self(Mutex::new(Cache::new(CAPACITY)))
     }
 
     /// Returns the cached bindings of these keys, and the other keys without duplicates.
     fn split(&self, keys: &[K], clearings: u64) -> (HashMap<K, V>, Vec<K>) {
         let mut found = HashMap::new();
         let mut missing = Vec::new();
+        let now = Instant::now();
+        let cache = self.0.lock();
         for key in keys {
-            match self.0.get(key) {
-                Some((value, before_read)) if before_read == clearings => {
-                    found.insert(key.clone(), value);
+            match cache.get(key) {
+                Some(kept) if kept.clearings == clearings && now < kept.expires => {
+                    found.insert(key.clone(), kept.value.clone());
                 }
                 _ => missing.push(key.clone()),
             }
@@ -230,6 +236,14 @@ where
     }
 
     fn keep(&self, key: K, value: V, clearings: u64) {
-        self.0.insert(key, (value, clearings));
+        let expires = Instant::now() + TTL;
+        self.0.lock().insert(
+            key,
+            Kept {
+                value,
+                clearings,
+                expires,
+            },
+        );
     }
 }

@@ -80,12 +80,12 @@ impl Sql {
 }
 
 /// What takes the place of a question mark. `None` is NULL.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 pub(in crate::store) enum Value<'a> {
     Number(Option<u64>),
     Text(Option<Cow<'a, str>>),
-    /// The rows of an `INSERT`: literals after `VALUES` for MySQL and MariaDB, and JSON for SQLite.
+    /// The rows after `VALUES`, or one list after `IN`: literals for MySQL and MariaDB, and JSON for SQLite.
     Tuples(Vec<Vec<Value<'a>>>),
 }
 

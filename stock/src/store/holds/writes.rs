@@ -3,7 +3,7 @@
 //! The totals of a hold are right while `counted_at` equals `updated_at`, which older versions set alone. On SQLite they
 //! could do so within the same millisecond, so this version writes three more digits than they do.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::domain::hold::{Expiry, Hold};
 use crate::domain::hold_row::{HoldRow, Totals};
@@ -14,16 +14,6 @@ use crate::store::{StoreError, Transaction};
 macro_rules! now {
     () => {
         "strftime('%Y-%m-%d %H:%M:%f000', 'now')"
-    };
-}
-
-/// The first columns of a `JSON_TABLE`, in the order of [`contents`].
-macro_rules! contents {
-    () => {
-        "locked BIGINT PATH '$[0]', reserved BIGINT PATH '$[1]', state VARCHAR(16) PATH '$[2]', lapsed BIGINT PATH '$[3]',
-        expires_in BIGINT PATH '$[4]', ordered BIGINT PATH '$[5]', placed BIGINT PATH '$[6]', counted BIGINT PATH '$[7]',
-        shipped BIGINT PATH '$[8]', cancelled BIGINT PATH '$[9]', refunded BIGINT PATH '$[10]',
-        expired BIGINT PATH '$[11]', returned BIGINT PATH '$[12]', lost BIGINT PATH '$[13]', replaced BIGINT PATH '$[14]', "
     };
 }
 
@@ -52,38 +42,44 @@ const ADD: Sql = Sql {
         SELECT locked, reserved, state, lapsed, UTC_TIMESTAMP(6) + INTERVAL expires_in SECOND, ordered, placed,
             IF(counted = 1, UTC_TIMESTAMP(6), NULL), shipped, cancelled, refunded, expired, returned, lost, replaced,
             s, v, w, ", unhex!(ascii, "o"), ", UTC_TIMESTAMP(6)
-        FROM JSON_TABLE(?, '$[*]' COLUMNS (", contents!(), "s BIGINT PATH '$[15]', v BIGINT PATH '$[16]',
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (expires_in BIGINT PATH '$[0]', locked BIGINT PATH '$[1]',
+            reserved BIGINT PATH '$[2]', state VARCHAR(16) PATH '$[3]', lapsed BIGINT PATH '$[4]',
+            ordered BIGINT PATH '$[5]', placed BIGINT PATH '$[6]', counted BIGINT PATH '$[7]',
+            shipped BIGINT PATH '$[8]', cancelled BIGINT PATH '$[9]', refunded BIGINT PATH '$[10]',
+            expired BIGINT PATH '$[11]', returned BIGINT PATH '$[12]', lost BIGINT PATH '$[13]',
+            replaced BIGINT PATH '$[14]', s BIGINT PATH '$[15]', v BIGINT PATH '$[16]',
             w BIGINT PATH '$[17]', o VARCHAR(128) CHARACTER SET ascii PATH '$[18]')) AS n"),
     sqlite: concat!("INSERT INTO stock_holds (locked, reserved, state, lapsed, expires_at, ordered, placed, counted_at,
             shipped, cancelled, refunded, expired, returned, lost, replaced,
             stock_id, variant_id, warehouse_id, order_id, updated_at)
-        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3,
-            strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 4) || ' seconds'), value ->> 5, value ->> 6,
+        SELECT value ->> 1, value ->> 2, value ->> 3, value ->> 4,
+            strftime('%Y-%m-%d %H:%M:%f', 'now', (value ->> 0) || ' seconds'), value ->> 5, value ->> 6,
             CASE value ->> 7 WHEN 1 THEN ", now!(), " END,
             value ->> 8, value ->> 9, value ->> 10, value ->> 11, value ->> 12, value ->> 13, value ->> 14,
             value ->> 15, value ->> 16, value ->> 17, ", unhex!(sqlite, "value ->> 18"), ", ", now!(), "
         FROM json_each(?)"),
 };
 
-/// Writes over holds.
+/// Gives some holds the same contents: whether they keep their time, then [`contents`], then their numbers.
+///
+/// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as long for each as a join
+/// with a `JSON_TABLE`.
 const WRITE: Sql = Sql {
-    mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (", contents!(), "id BIGINT PATH '$[15]', keeps BIGINT PATH '$[16]')) AS n
-        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (PRIMARY) ON h.id = n.id
-        SET h.locked = n.locked, h.reserved = n.reserved, h.state = n.state, h.lapsed = n.lapsed,
-            h.expires_at = IF(n.keeps = 1, h.expires_at, UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND),
-            h.ordered = GREATEST(h.ordered, n.ordered), h.placed = n.placed,
-            h.counted_at = IF(n.counted = 1, UTC_TIMESTAMP(6), NULL), h.updated_at = UTC_TIMESTAMP(6),
-            h.shipped = n.shipped, h.cancelled = n.cancelled, h.refunded = n.refunded, h.expired = n.expired,
-            h.returned = n.returned, h.lost = n.lost, h.replaced = n.replaced"),
-    sqlite: concat!("UPDATE stock_holds SET locked = n.v ->> 0, reserved = n.v ->> 1, state = n.v ->> 2, lapsed = n.v ->> 3,
-            expires_at = CASE n.v ->> 16 WHEN 1 THEN expires_at
-                ELSE strftime('%Y-%m-%d %H:%M:%f', 'now', (n.v ->> 4) || ' seconds') END,
-            ordered = MAX(ordered, n.v ->> 5), placed = n.v ->> 6,
-            counted_at = CASE n.v ->> 7 WHEN 1 THEN ", now!(), " END, updated_at = ", now!(), ",
-            shipped = n.v ->> 8, cancelled = n.v ->> 9, refunded = n.v ->> 10, expired = n.v ->> 11,
-            returned = n.v ->> 12, lost = n.v ->> 13, replaced = n.v ->> 14
-        FROM (SELECT value AS v FROM json_each(?)) AS n WHERE id = n.v ->> 15"),
+    mysql: "UPDATE stock_holds FORCE INDEX (PRIMARY) SET expires_at = IF(?, expires_at, UTC_TIMESTAMP(6) + INTERVAL ? SECOND),
+            locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = GREATEST(ordered, ?), placed = ?,
+            counted_at = IF(?, UTC_TIMESTAMP(6), NULL), updated_at = UTC_TIMESTAMP(6),
+            shipped = ?, cancelled = ?, refunded = ?, expired = ?, returned = ?, lost = ?, replaced = ?
+        WHERE id IN ?",
+    sqlite: concat!("UPDATE stock_holds
+        SET expires_at = CASE ? WHEN 1 THEN expires_at ELSE strftime('%Y-%m-%d %H:%M:%f', 'now', ? || ' seconds') END,
+            locked = ?, reserved = ?, state = ?, lapsed = ?, ordered = MAX(ordered, ?), placed = ?,
+            counted_at = CASE ? WHEN 1 THEN ", now!(), " END, updated_at = ", now!(), ",
+            shipped = ?, cancelled = ?, refunded = ?, expired = ?, returned = ?, lost = ?, replaced = ?
+        WHERE id IN (SELECT value FROM json_each(?, '$[0]'))"),
 };
+
+/// The most holds in one [`WRITE`]. MariaDB turns a list of 1,000 numbers into a subquery.
+const WRITTEN_AT_ONCE: usize = 500;
 
 /// Sets when holds expire, counted from one moment.
 const ALIGN: Sql = Sql {
@@ -110,16 +106,23 @@ impl Transaction {
 pub(in crate::store) fn write(rows: &[HoldRow]) -> Vec<Statement<'static>> {
     let (new, old): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.hold.id.is_none());
     let (locked, others): (Vec<_>, Vec<_>) = new.into_iter().partition(|row| is_only_locked(row));
-    let unaligned = timed_apart(rows, [&locked, &others, &old]);
-    [
-        statement(&ADD_LOCKED, &locked, of_locked),
-        statement(&ADD, &others, of_new),
-        statement(&WRITE, &old, of_old),
-        statement(&ALIGN, &unaligned, of_time),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
+    let mut alike = BTreeMap::<_, Vec<_>>::new();
+    for row in old {
+        alike.entry(of_old(row)).or_default().push(row);
+    }
+    let mut groups = vec![&locked[..], &others[..]];
+    let mut statements = Vec::from_iter(statement(&ADD_LOCKED, &locked, of_locked));
+    statements.extend(statement(&ADD, &others, of_new));
+    for (values, rows) in &alike {
+        for rows in rows.chunks(WRITTEN_AT_ONCE) {
+            let numbers = rows.iter().map(|row| row.hold.id.into()).collect();
+            let write = Statement::new(&WRITE, values.clone()).bind(Value::Tuples(vec![numbers]));
+            statements.push(write.must_write(rows.len()));
+            groups.push(rows);
+        }
+    }
+    statements.extend(statement(&ALIGN, &timed_apart(&groups), of_time));
+    statements
 }
 
 fn statement(
@@ -135,23 +138,22 @@ fn is_only_locked(row: &HoldRow) -> bool {
     row.totals == Some(Totals::default()) && row.hold.held.reserved == 0
 }
 
-/// The holds that get a time, of those orders whose times several statements set. The holds of one lock must have the
-/// very same time, because they expire together.
-fn timed_apart<'a>(rows: &'a [HoldRow], statements: [&[&HoldRow]; 3]) -> Vec<&'a HoldRow> {
-    if statements.iter().filter(|rows| !rows.is_empty()).count() < 2 {
-        return Vec::new();
+/// The holds whose times need [`ALIGN`], from the holds of each statement.
+///
+/// Each statement reads the clock. But the holds of one lock must have the very same time, because they expire together.
+fn timed_apart<'a>(statements: &[&[&'a HoldRow]]) -> Vec<&'a HoldRow> {
+    let mut orders = BTreeMap::<_, Vec<_>>::new();
+    for (index, rows) in statements.iter().enumerate() {
+        for row in rows.iter().filter(|row| expires_in(row).is_some()) {
+            orders
+                .entry(&row.hold.order_id)
+                .or_default()
+                .push((index, *row));
+        }
     }
-    let is_timed = |row: &HoldRow| expires_in(row).is_some();
-    let orders = statements.map(|rows| {
-        let timed = rows.iter().filter(|row| is_timed(row));
-        BTreeSet::from_iter(timed.map(|row| &row.hold.order_id))
-    });
-    let is_apart = |row: &HoldRow| {
-        let setters = orders.iter().filter(|it| it.contains(&row.hold.order_id));
-        setters.count() > 1
-    };
-    let timed = rows.iter().filter(|row| is_timed(row));
-    timed.filter(|row| is_apart(row)).collect()
+    let is_apart = |holds: &Vec<(usize, _)>| holds.iter().any(|(index, _)| *index != holds[0].0);
+    let apart = orders.into_values().filter(is_apart);
+    apart.flatten().map(|(_, row)| row).collect()
 }
 
 fn expires_in(row: &HoldRow) -> Option<u64> {
@@ -184,11 +186,10 @@ fn of_new(row: &HoldRow) -> Vec<Value<'static>> {
     values
 }
 
-/// Also says whether the hold keeps its time.
 fn of_old(row: &HoldRow) -> Vec<Value<'static>> {
-    let mut values = contents(row);
-    values.push(row.hold.id.into());
-    values.push(u64::from(row.hold.ends_at().is_some()).into());
+    let keeps_time = row.hold.ends_at().is_some();
+    let mut values = vec![u64::from(keeps_time).into()];
+    values.extend(contents(row));
     values
 }
 
@@ -204,11 +205,11 @@ fn of_time(row: &HoldRow) -> Vec<Value<'static>> {
 fn contents(row: &HoldRow) -> Vec<Value<'static>> {
     let totals = row.totals.unwrap_or_default();
     vec![
+        expires_in(row).into(),
         row.hold.held.locked.into(),
         row.hold.held.reserved.into(),
         row.hold.state.name().into(),
         u64::from(row.hold.lapsed).into(),
-        expires_in(row).into(),
         row.ordered.into(),
         u64::from(row.is_placed).into(),
         u64::from(row.totals.is_some()).into(),

@@ -2,9 +2,17 @@
 //!
 //! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
 //! - `leases`: which record has a lease
-//! - `stuck_rows`: rows that stopped writers keep locked
+//! - `stuck_rows`: rows that frozen processes keep locked
 //! - `transaction`: one transaction, and its retries
 //! - `lost_commit`: the outcome of a COMMIT without a response
+//!
+//! Three loops can repeat a request. Each has its own cause, and the inner ones end before the outer one goes on:
+//!
+//! ```text
+//! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
+//! └─ commit_loop.rs           a row was stuck, or a lease was lost (3 times at most)     until the job's deadline
+//!    └─ transaction/retry.rs  the database rolled the transaction back                   2 attempts, then in halves
+//! ```
 
 mod commit_loop;
 pub mod error;
@@ -21,9 +29,8 @@ use std::time::Duration;
 use redlock::Redlock;
 
 use self::commit_loop::Queue;
-pub(crate) use self::job::Job;
-#[cfg(feature = "service")]
-pub(crate) use self::job::{Fence, Leasing, Role, WRITER};
+pub(crate) use self::job::{Forwarded, Job};
+pub(crate) use self::leases::Queuing;
 use self::transaction::{Outcome, Runner};
 pub(crate) use self::verdict::{Failure, Verdict};
 use crate::metrics::Meters;
@@ -39,7 +46,7 @@ pub(crate) enum Transactions {
     /// Each job has its own, and waits for its rows.
     OnePerJob,
     /// Waiting jobs share one. With a lock manager, they use leases.
-    Shared { locks: Option<Redlock> },
+    Shared { locks: Option<(Redlock, Queuing)> },
 }
 
 /// Changes records on a store. Clones share everything.
@@ -93,7 +100,7 @@ impl Engine {
         }
     }
 
-    /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another writer keeps a row
+    /// Runs background jobs in a transaction of their own, without leases. Gives up soon if another transaction keeps a row
     /// locked, because clients need the connection.
     pub(crate) async fn run_together(&self, jobs: Vec<Job>) -> Vec<Verdict> {
         if let Err(invalid) = jobs.iter().try_for_each(|job| job.request.check()) {

@@ -1,159 +1,115 @@
-//! Sends the requests for a record to its *writer*: the instance that has the lease of the record.
+//! Sends the requests for busy records to the *writer*: the one instance that the lock nodes have elected.
 //!
 //! ```text
 //! buyer ─► instance B ─┐  many requests in one message
-//! buyer ─► instance C ─┼──► instance A, which has the lease ──► one transaction ──► database
+//! buyer ─► instance C ─┼──► instance A, the writer ──► one transaction ──► database
 //! buyer ─► instance A ─┘
 //! ```
 //!
-//! - `sender`: where a job runs, and what happens if its writer is silent
-//! - `heat`: which record a basket follows
-//! - `peer`, `connection`: the messages to one instance
+//! - `sender`: where a job runs. `busy` says which records count, and `election` who the writer is
+//! - `fence`: what stops the requests at a writer that has fallen silent
+//! - `peer`, `connection`: the messages to the writer
 //! - `receiver`: the writer's side
 //! - `wire`: the format of messages
-//! - `identity`, `advertise`: who an instance is, and where it listens
+//! - `member`, `identity`, `advertise`: who an instance is, and where it listens
 
 pub(crate) mod advertise;
+mod busy;
 mod connection;
-mod heat;
+mod election;
+mod fence;
 mod identity;
+mod member;
 mod peer;
 mod receiver;
 mod sender;
 mod wire;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use tokio_util::task::AbortOnDropHandle;
 
 use self::advertise::Advertised;
-use self::identity::Identity;
+use self::election::{Election, Writer};
+use self::member::Member;
 pub(crate) use self::receiver::Receiver;
 use self::sender::Sender;
-pub(crate) use self::sender::Writer;
 pub(crate) use self::wire::{HELLO, JOBS, MAX_MESSAGE, PREFIX};
+use crate::domain::operation::StockKey;
 use crate::instance::{Instance, LockSource, Mode};
-use crate::repository::StockRepository;
 use crate::settings::RepositoryKind;
-use crate::store::Store;
-
-/// The pause between two renewals of this instance's row. A restored database lacks the row until then.
-const RENEWAL: Duration = Duration::from_secs(30);
-
-/// The pause after a registration has failed.
-const RETRY: Duration = Duration::from_secs(1);
 
 /// Both sides of forwarding in one instance.
 #[derive(Debug)]
 pub(crate) struct Forwarding {
-    /// The cache, in front of the sender.
-    pub(crate) repository: Arc<dyn StockRepository>,
     pub(crate) receiver: Receiver,
     sender: Arc<Sender>,
+    election: Arc<Election>,
     member: Arc<Member>,
-    _registration: AbortOnDropHandle<()>,
-}
-
-/// This instance, as the other instances know it.
-#[derive(Debug)]
-struct Member {
-    identity: Identity,
-    store: Arc<Store>,
-    /// Whether it sends orders over TLS only.
-    needs_tls: bool,
-    is_registered: AtomicBool,
-    is_leaving: AtomicBool,
+    _background: AbortOnDropHandle<()>,
 }
 
 impl Forwarding {
-    /// Registers the instance in the background. `None` if it shares no leases with other instances, or has no key.
+    /// Registers the instance in the background, and attaches the sender to it. `None` if the instance shares no lock
+    /// nodes with other instances, or has no key.
     pub(crate) fn start(instance: &Instance, advertised: Advertised) -> Option<Self> {
         let config = instance.config();
-        let shares_leases = match config.locks {
+        let shares_lock_nodes = match config.locks {
             LockSource::Servers(_) => true,
             LockSource::Caller(_) => config.mode == Mode::Demo,
             LockSource::None | LockSource::InProcess => false,
         };
-        if config.repository != RepositoryKind::Redlock || !shares_leases {
+        if config.repository != RepositoryKind::Redlock || !shares_lock_nodes {
             return None;
         }
-        let cache = instance.cache()?;
-        let member = Arc::new(Member {
-            identity: Identity::new()?,
-            store: instance.store().clone(),
-            needs_tls: advertised.certificate.is_some(),
-            is_registered: AtomicBool::new(false),
-            is_leaving: AtomicBool::new(false),
-        });
-        let registration = tokio::spawn(member.clone().stay_registered(advertised));
-        let sender = Arc::new(Sender::new(
-            member.clone(),
-            instance.uncached(),
+        let router = instance.router();
+        let member = Arc::new(Member::new(instance.store().clone(), &advertised)?);
+        let election = Arc::new(Election::new());
+        let sender = Sender::new(
+            router.local.clone(),
+            election.clone(),
             config.request_timeout,
-        ));
+        );
+        let sender = Arc::new(sender);
+        router.attach(Arc::<Sender>::downgrade(&sender));
+        let background = tokio::spawn({
+            let member = member.clone();
+            let election = election.clone();
+            let redlock = instance.locks().redlock.clone();
+            async move {
+                let elections = election.run(member.clone(), redlock);
+                tokio::join!(member.stay_registered(advertised), elections);
+            }
+        });
         Some(Self {
-            repository: Arc::new(cache.over(sender.clone())),
-            receiver: Receiver::new(member.clone(), instance.repository().clone()),
+            receiver: Receiver::new(member.clone(), election.clone(), router.local.clone()),
             sender,
+            election,
             member,
-            _registration: AbortOnDropHandle::new(registration),
+            _background: AbortOnDropHandle::new(background),
         })
     }
 
-    /// Stops being a writer, because the instance shuts down. Its leases end with their turns.
+    /// Stops being the writer, because the instance shuts down. It still forwards to the next writer.
     pub(crate) fn leave(&self) {
-        self.member.is_leaving.store(true, Ordering::Relaxed);
+        self.member.leave();
+        self.election.resign();
     }
 
-    /// The other instances to which requests were forwarded in the last second.
-    pub(crate) fn writers(&self) -> Vec<Writer> {
-        self.sender.writers()
-    }
-}
-
-impl Member {
-    fn is_registered(&self) -> bool {
-        self.is_registered.load(Ordering::Relaxed)
+    pub(crate) fn is_writer(&self) -> bool {
+        self.election.is_writer()
     }
 
-    fn is_leaving(&self) -> bool {
-        self.is_leaving.load(Ordering::Relaxed)
-    }
-
-    /// The owner of its next lease. That of an instance that leaves attracts no requests.
-    fn owner(&self) -> Arc<str> {
-        if self.is_leaving() {
-            "stock-leaving".into()
-        } else {
-            self.identity.owner.clone()
+    /// The address of the writer, if that is another instance and it responds.
+    pub(crate) fn other_writer(&self) -> Option<String> {
+        match self.election.writer() {
+            Writer::Other(peer) if peer.responds() => Some(peer.address().to_owned()),
+            _ => None,
         }
     }
 
-    async fn stay_registered(self: Arc<Self>, advertised: Advertised) {
-        let mut has_failed = false;
-        loop {
-            match self.register(&advertised).await {
-                Ok(()) => {
-                    self.is_registered.store(true, Ordering::Relaxed);
-                    has_failed = false;
-                }
-                Err(error) if !has_failed => {
-                    tracing::warn!(
-                        "cannot tell other instances the address of this one: {error:#}"
-                    );
-                    has_failed = true;
-                }
-                Err(_) => {}
-            }
-            tokio::time::sleep(if has_failed { RETRY } else { RENEWAL }).await;
-        }
-    }
-
-    async fn register(&self, advertised: &Advertised) -> anyhow::Result<()> {
-        let endpoint = advertised.endpoint(self.store.url()).await?;
-        let name = self.identity.name();
-        Ok(self.store.register_instance(name, &endpoint).await?)
+    /// The records whose requests go to the writer, the busiest first.
+    pub(crate) fn busy_records(&self) -> Vec<StockKey> {
+        self.sender.busy_records()
     }
 }

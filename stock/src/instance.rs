@@ -1,5 +1,12 @@
 //! A running instance: database, locks, repository, cache, and background tasks. Shutdown ends them in an order that
 //! loses nothing.
+//!
+//! A change passes through this stack, which [`Instance::open`] builds:
+//!
+//! ```text
+//! cache ─► router ─► repository ─► database
+//!            └─► the writer's repository, if a service forwards the change
+//! ```
 
 mod background;
 mod config;
@@ -8,6 +15,7 @@ mod lock_nodes;
 mod mode;
 mod repository;
 mod requirements;
+mod router;
 mod warm_up;
 
 use std::sync::Arc;
@@ -24,6 +32,7 @@ use self::background::Jobs;
 pub(crate) use self::config::{Config, LockSource};
 use self::repository::Uncached;
 use self::requirements::prepare;
+use self::router::Router;
 use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
 use crate::failpoint;
@@ -37,6 +46,7 @@ pub struct Instance {
     config: Config,
     store: Arc<Store>,
     repository: Arc<dyn StockRepository>,
+    router: Arc<Router>,
     uncached: Uncached,
     cache: Option<Cached>,
     locks: Locks,
@@ -90,9 +100,10 @@ impl Instance {
             capacity: config.cache_capacity,
             ..cache::Settings::default()
         };
-        // Resident records are in Redis already, so they are not cached.
+        let router = Arc::new(Router::new(uncached.repository()));
+        // Resident records are in Redis already, so they are neither cached nor forwarded.
         let cache = (config.repository != RepositoryKind::Resident)
-            .then(|| Cached::new(uncached.repository(), &cache_settings));
+            .then(|| Cached::new(router.clone(), &cache_settings));
         let repository = cache
             .clone()
             .map_or_else(|| uncached.repository(), |cache| Arc::new(cache) as Arc<_>);
@@ -112,6 +123,7 @@ impl Instance {
             config: config.clone(),
             store,
             repository,
+            router,
             uncached,
             cache,
             locks,
@@ -164,10 +176,9 @@ impl Instance {
         &self.config
     }
 
-    /// The repository behind the cache.
-    #[cfg(feature = "service")]
-    pub(crate) fn uncached(&self) -> Arc<dyn StockRepository> {
-        self.uncached.repository()
+    /// What is behind the cache.
+    pub(crate) fn router(&self) -> &Router {
+        &self.router
     }
 
     /// Shuts the instance down: finishes and answers requests, writes orders of resident records to the database,

@@ -55,8 +55,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone)]
 pub struct Inventory {
     instance: Arc<Instance>,
-    /// That of the instance, unless requests are forwarded.
-    repository: Arc<dyn StockRepository>,
     skus: Arc<SkuCache>,
     /// Set if the instance belongs to this inventory alone.
     _owner: Option<Arc<Owner>>,
@@ -101,14 +99,8 @@ impl Inventory {
         &self.instance
     }
 
-    /// The same inventory with another repository on the same database.
-    #[cfg(feature = "service")]
-    pub(crate) fn through(self, repository: Arc<dyn StockRepository>) -> Self {
-        Self { repository, ..self }
-    }
-
     fn repository(&self) -> &dyn StockRepository {
-        self.repository.as_ref()
+        self.instance.repository().as_ref()
     }
 
     fn store(&self) -> &Store {
@@ -119,7 +111,6 @@ impl Inventory {
 impl From<Arc<Instance>> for Inventory {
     fn from(instance: Arc<Instance>) -> Self {
         Self {
-            repository: instance.repository().clone(),
             instance,
             skus: Arc::new(SkuCache::new()),
             _owner: None,

@@ -82,6 +82,7 @@ mod retention;
 pub mod service;
 pub mod settings;
 pub mod store;
+mod timing;
 
 pub use self::domain::*;
 pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};

@@ -76,12 +76,6 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(verdicts.buffered(EACH_AT_ONCE).collect())
     }
 
-    /// Whether forwarded copies for this record can still take effect. Only a transaction may refuse a request then.
-    #[doc(hidden)]
-    fn needs_fence(&self, _key: StockKey) -> bool {
-        false
-    }
-
     /// Makes one change under a new id. Returns the record after it.
     fn change(&self, change: Change) -> BoxFuture<'_, Result<StockRecord, RepositoryError>> {
         Box::pin(async move {

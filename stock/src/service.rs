@@ -32,7 +32,6 @@ pub use self::control_room::Requests;
 use self::control_room::ControlRoom;
 use self::server::layers::{self, Front};
 use self::server::listener::{self, Listener};
-use crate::domain::operation::StockKey;
 use crate::forwarding::Forwarding;
 use crate::forwarding::advertise::Advertised;
 use crate::instance::{Instance, Mode};
@@ -178,10 +177,9 @@ impl Service {
         &self.app.inventory
     }
 
-    /// Whether requests for this record were forwarded to another instance in the last second.
-    pub(crate) fn forwards(&self, key: StockKey) -> bool {
-        let mut writers = self.app.forwarding.iter().flat_map(|it| it.writers());
-        writers.any(|writer| writer.key == key)
+    /// `None` if the instance neither sends nor takes forwarded requests.
+    pub(crate) fn forwarding(&self) -> Option<&Forwarding> {
+        self.app.forwarding.as_deref()
     }
 
     /// What visitors of the demo ask of its instances from now on.

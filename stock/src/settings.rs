@@ -45,7 +45,7 @@ use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 pub const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
 /// The longest lease of any instance. It must be the same in all of them.
-pub const LEASE: Duration = Duration::from_secs(10);
+pub const LEASE: Duration = crate::timing::LEASE;
 
 /// The minimum length of the token if other machines can connect.
 pub const SHORTEST_TOKEN: usize = 16;

@@ -29,12 +29,16 @@ pub mod page;
 mod pruning;
 mod records;
 mod schema;
+mod shared_query;
 #[cfg(feature = "service")]
 mod shipments;
 mod skus;
 pub mod transaction;
+mod writer_facts;
 
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use sqlx::Connection as _;
@@ -47,11 +51,16 @@ use self::db::pool::Pool;
 use self::db::row::Row;
 use self::db::setbacks::Setbacks;
 use self::db::statement::Statement;
+use self::shared_query::SharedQuery;
+use crate::domain::hold::Hold;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Audit;
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
+use crate::domain::request::{OrderId, Request};
+use crate::domain::sku::Sku;
 
-pub(crate) use self::changeset::Locked;
+pub(crate) use self::changeset::{Locked, Needs};
 pub(crate) use self::db::backup;
 pub use self::db::url;
 pub use self::db::url::{DatabaseUrl, InvalidDatabaseUrl};
@@ -67,11 +76,26 @@ pub use self::transaction::Transaction;
 #[derive(Debug)]
 pub struct Store {
     url: DatabaseUrl,
-    writers: Pool,
-    readers: Pool,
+    transactions: Pool,
+    /// For single statements outside of a transaction.
+    reads: Pool,
+    shared: SharedQueries,
+    /// Set once a payment's lines named no warehouse, and its holds were not in the default one.
+    pub(crate) has_holds_elsewhere: AtomicBool,
     setbacks: Setbacks,
     /// How far the log had come at the latest head of the feed.
     seen: Mutex<Seen>,
+}
+
+/// The statements that a request can need outside of its transaction.
+#[derive(Debug, Default)]
+struct SharedQueries {
+    records: SharedQuery<StockKey, HashSet<StockKey>>,
+    variants_of_skus: SharedQuery<Sku, HashMap<Sku, Binding>>,
+    skus_of_variants: SharedQuery<Id, HashMap<Id, Binding>>,
+    holds_of_requests: SharedQuery<Arc<Request>, HashMap<OrderId, Vec<HoldRow>>>,
+    holds: SharedQuery<(u64, OrderId), HashMap<(u64, OrderId), Hold>>,
+    fence: SharedQuery<u64, ()>,
 }
 
 /// The settings of a database connection.
@@ -99,7 +123,7 @@ pub enum Writers {
 impl Default for Access {
     fn default() -> Self {
         Self {
-            lease: Duration::from_secs(10),
+            lease: crate::timing::LEASE,
             writers: Writers::Queue,
             connections: 32,
         }
@@ -114,11 +138,13 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
 /// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
     let setbacks = Setbacks::default();
-    let [writers, readers] = Pool::open(url, access, &setbacks).await?;
+    let [transactions, reads] = Pool::open(url, access, &setbacks).await?;
     Ok(Arc::new(Store {
         url: url.clone(),
-        writers,
-        readers,
+        transactions,
+        reads,
+        shared: SharedQueries::default(),
+        has_holds_elsewhere: AtomicBool::new(false),
         setbacks,
         seen: Mutex::default(),
     }))
@@ -175,7 +201,7 @@ impl Store {
 
     /// Names the database, whichever address leads to it. `None` while two hosts take writes, and so neither is in use.
     pub(crate) fn identity(&self) -> Option<String> {
-        match &self.readers {
+        match &self.reads {
             Pool::MySql(server) => server.identity(),
             Pool::Sqlite(_) => Some(self.url.to_string()),
         }
@@ -189,7 +215,7 @@ impl Store {
     /// Opens a transaction that is going to write. If it is dropped without a commit, it is rolled back.
     pub async fn begin(&self) -> Result<Transaction, StoreError> {
         Ok(Transaction {
-            session: self.writers.session().await?.begin().await?,
+            session: self.transactions.session().await?.begin().await?,
         })
     }
 
@@ -200,7 +226,7 @@ impl Store {
 
     /// How many transactions can be open at once.
     pub(crate) fn write_connections(&self) -> usize {
-        self.writers.size()
+        self.transactions.size()
     }
 
     /// All that a reading statement finds.
@@ -209,7 +235,7 @@ impl Store {
         statement: Statement<'_>,
         read: fn(&Row) -> Result<T, StoreError>,
     ) -> Result<Vec<T>, StoreError> {
-        let mut session = self.readers.session().await?;
+        let mut session = self.reads.session().await?;
         let found = session.all(statement).await?;
         session.back();
         found.iter().map(read).collect()
@@ -232,7 +258,7 @@ impl Store {
 
     /// Executes a single statement in a transaction. Returns how many rows it has found.
     async fn execute(&self, statement: Statement<'_>) -> Result<u64, StoreError> {
-        let mut session = self.writers.session().await?.begin().await?;
+        let mut session = self.transactions.session().await?.begin().await?;
         let found = session.execute(statement).await?;
         session.commit().await?;
         Ok(found)
@@ -241,7 +267,7 @@ impl Store {
     /// The lock for unlocking expired holds, among all instances on this database. `None` while another instance has it.
     /// Always granted for SQLite, where all instances are on one machine.
     pub async fn expiry_lock(&self) -> Result<Option<DatabaseLock>, StoreError> {
-        match &self.writers {
+        match &self.transactions {
             Pool::MySql(server) => mysql::expiry_lock(&server.pool()?).await,
             Pool::Sqlite(_) => Ok(Some(DatabaseLock(None))),
         }
@@ -249,7 +275,7 @@ impl Store {
 
     /// The server's settings under which it may lose commits in a crash, each with its value and what is durable.
     pub async fn durability_warnings(&self) -> Result<Vec<String>, StoreError> {
-        match &self.readers {
+        match &self.reads {
             Pool::MySql(server) => mysql::durability_warnings(&server.pool()?).await,
             Pool::Sqlite(_) => Ok(Vec::new()),
         }
@@ -257,7 +283,7 @@ impl Store {
 
     /// Closes all connections, after the open transactions have ended.
     pub async fn close(&self) {
-        self.readers.close().await;
-        self.writers.close().await;
+        self.reads.close().await;
+        self.transactions.close().await;
     }
 }

@@ -34,4 +34,6 @@ pub(crate) mod service;
 #[cfg(feature = "server-tests")]
 pub(crate) mod settled;
 #[cfg(feature = "server-tests")]
+pub(crate) mod shop;
+#[cfg(feature = "server-tests")]
 pub(crate) mod worker;

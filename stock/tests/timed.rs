@@ -5,6 +5,7 @@ mod bench;
 mod cache;
 mod containers;
 mod control_room;
+mod failed_writer;
 mod failover;
 mod repository;
 mod resident;

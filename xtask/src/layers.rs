@@ -53,7 +53,7 @@ const STOCK: House = House {
         &["store"],
         &["metrics", "redis_address", "redis"],
         &["domain"],
-        &["failpoint", "finish_on_drop"],
+        &["failpoint", "finish_on_drop", "timing"],
     ],
 };
 

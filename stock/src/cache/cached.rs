@@ -244,7 +244,7 @@ impl Cached {
                 ..
             }) => {}
             // The repository of another program does not say which records it has seen.
-            Err(Failure::Refused { records, .. }) if records.is_empty() => {
+            Err(Failure::Refused { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.catch_up(keys)).await;
             }
             Err(Failure::Refused { records, .. }) => self.keep_news(records, stamp),
@@ -329,10 +329,6 @@ impl StockRepository for Cached {
 
     fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
         Box::pin(FinishOnDrop::new(self.clone().run_together_and_keep(jobs)))
-    }
-
-    fn needs_fence(&self, key: StockKey) -> bool {
-        self.inner.needs_fence(key)
     }
 
     fn create(

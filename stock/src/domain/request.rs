@@ -108,7 +108,7 @@ impl Request {
     }
 
     /// Adds records that a request for a whole order must lock.
-    pub(crate) fn lock_also(&mut self, keys: Vec<StockKey>) {
+    pub(crate) fn lock_also(&mut self, keys: &[StockKey]) {
         if let Some(order) = &mut self.order {
             order.keys.extend(keys);
         }

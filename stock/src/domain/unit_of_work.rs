@@ -58,14 +58,6 @@ impl UnitOfWork {
         );
     }
 
-    /// Gives a row at least this fence. A lease with a smaller token then no longer counts as its writer.
-    pub(crate) fn raise_fence(&mut self, key: StockKey, fence: u64) {
-        if let Some(slot) = self.state.rows.get_mut(&key) {
-            slot.now.fence = slot.now.fence.max(fence);
-            slot.fence = slot.fence.filter(|token| *token >= fence);
-        }
-    }
-
     /// Adds a hold as it was read.
     pub fn put_hold(&mut self, hold: Hold) {
         self.put_hold_row(hold.into());

@@ -3,8 +3,11 @@
 //! Each transaction takes all waiting jobs that can begin, oldest first. A job that needs a lease waits for it. Others
 //! can always begin: the transaction locks their rows.
 //!
-//! If another writer keeps the rows of a job locked, that writer has probably stopped. Such jobs wait separately. Every
-//! few milliseconds another transaction tries them again, without waiting for any row.
+//! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs wait separately. Every
+//! few milliseconds a transaction tries them again, without waiting for any row.
+//!
+//! A forwarded job never waits long, because the other jobs of its message would wait with it. It fails instead, and its
+//! sender runs it.
 
 mod queue;
 mod queued;
@@ -21,14 +24,15 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::queue::Queue;
 use self::queued::Queued;
 use super::error::RepositoryError;
-use super::leases::{Admission, LeaseKeeper, Response};
+use super::leases::{Admission, LeaseKeeper, LeaseResponse, Queuing, Response};
 use super::stuck_rows::{RowWaiter, StuckRows, Versions};
 use super::transaction::{Leases, Outcome, Runner};
-use super::verdict::{Failure, Verdict};
-use crate::domain::code::Code;
+use crate::domain::operation::StockKey;
+use crate::domain::unit_of_work::Rejection;
 use crate::failpoint;
 use crate::store::LockWait;
 use crate::store::conflict::Cause;
+use crate::timing::FORWARDED_LEASE_WAIT;
 
 /// How many changes go into one transaction. More make it longer, but not faster.
 const CHANGES_PER_TRANSACTION: usize = 2_000;
@@ -40,7 +44,7 @@ const MAX_WAITING: usize = 32_768;
 const GATHER: Duration = Duration::from_micros(200);
 
 /// How many leases a job may lose.
-const LEASES: u32 = 3;
+const MAX_LOST_LEASES: u32 = 3;
 
 /// How often unused leases and late jobs are checked while nothing else happens.
 const TICK: Duration = Duration::from_millis(5);
@@ -79,7 +83,7 @@ struct CommitLoop {
 impl CommitLoop {
     fn new(
         runner: Arc<Runner>,
-        locks: Option<Redlock>,
+        locks: Option<(Redlock, Queuing)>,
         arrivals: mpsc::UnboundedReceiver<Queued>,
     ) -> Self {
         Self {
@@ -134,10 +138,8 @@ impl CommitLoop {
         if !self.leases.takes_leases() {
             queued.job.lease = None;
         }
-        if let Some(leasing) = &queued.job.lease {
-            self.leases
-                .table
-                .want(leasing, queued.until, Instant::now());
+        if let Some(key) = queued.job.lease {
+            self.leases.table.want(key, queued.until, Instant::now());
         }
         self.waiting.push(queued);
     }
@@ -154,15 +156,7 @@ impl CommitLoop {
     fn refuse_late(&mut self) {
         let now = Instant::now();
         for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
-            let key = late.job.guarded_key();
-            let lacks_lease = key.is_some_and(|key| !self.leases.table.holds(key));
-            let failure = if lacks_lease && late.job.copy_ends().is_some() {
-                // Another process may have the lease, for which the sender has to wait.
-                Failure::OtherLease { token: None }
-            } else {
-                Cause::NotBegunInTime.into()
-            };
-            late.finish(Err(failure));
+            late.finish(Err(Cause::NotBegunInTime.into()));
         }
     }
 
@@ -209,8 +203,7 @@ impl CommitLoop {
         self.last_size = selection.jobs.len();
         let is_needed = |key| {
             let mut waiting = self.waiting.iter();
-            self.stuck_rows.contains(key)
-                && waiting.any(|queued| queued.job.guarded_key() == Some(key))
+            self.stuck_rows.contains(key) && waiting.any(|queued| queued.job.lease == Some(key))
         };
         self.leases.table.release_unused(now, is_needed);
         selection
@@ -229,17 +222,22 @@ impl CommitLoop {
             let is_full = changes > 0 && changes + more > CHANGES_PER_TRANSACTION;
             let mut keys = queued.job.keys.iter();
             let is_stuck = keys.any(|key| self.stuck_rows.contains(*key));
-            let admission = if is_stuck && queued.job.copy_ends().is_some() {
-                // Its wait would delay the other requests of its message.
-                Admission::Fails(Cause::RowsLocked.into())
-            } else if is_full || is_stuck != (rows == Rows::Stuck) {
-                Admission::Waits
-            } else {
-                self.admit(&queued, &mut leases, now)
-            };
-            match admission {
-                Admission::Waits => self.waiting.push(queued),
-                Admission::Fails(failure) => queued.finish(Err(failure)),
+            let is_forwarded = queued.job.forwarded.is_some();
+            if is_stuck && is_forwarded {
+                queued.finish(Err(Cause::RowsLocked.into()));
+                continue;
+            }
+            if is_full || is_stuck != (rows == Rows::Stuck) {
+                self.waiting.push(queued);
+                continue;
+            }
+            match self.admit(&queued, &mut leases, now) {
+                Admission::Waits { since }
+                    if is_forwarded && now >= since + FORWARDED_LEASE_WAIT =>
+                {
+                    queued.finish(Err(Cause::NotBegunInTime.into()));
+                }
+                Admission::Waits { .. } => self.waiting.push(queued),
                 Admission::Under(_) | Admission::WithoutLease => {
                     changes += more;
                     jobs.push(queued);
@@ -255,12 +253,12 @@ impl CommitLoop {
 
     /// Decides whether a job may begin, and adds its lease to those of the transaction.
     fn admit(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> Admission {
-        let Some(leasing) = &queued.job.lease else {
+        let Some(key) = queued.job.lease else {
             return Admission::WithoutLease;
         };
-        let admission = self.leases.table.admit(leasing, queued.until, now);
+        let admission = self.leases.table.admit(key, queued.until, now);
         if let Admission::Under(lease) = &admission {
-            leases.entry(leasing.key).or_insert_with(|| lease.clone());
+            leases.entry(key).or_insert_with(|| lease.clone());
         }
         admission
     }
@@ -276,17 +274,7 @@ impl CommitLoop {
                 tried.extend(&queued.job.keys);
             }
             match outcome {
-                Outcome::Decided(verdict) => {
-                    if let Some(leasing) = queued
-                        .job
-                        .lease
-                        .as_ref()
-                        .filter(|_| cannot_commit(&verdict))
-                    {
-                        self.leases.table.give_up(leasing.key);
-                    }
-                    queued.finish(verdict);
-                }
+                Outcome::Decided(verdict) => queued.finish(verdict),
                 Outcome::NeedsLease { fence_floor, error } => {
                     if self.replace_lease(&mut queued, fence_floor) {
                         again.push(queued);
@@ -318,29 +306,53 @@ impl CommitLoop {
     /// Requests another lease, whose token is larger. Returns false if the job has lost too many.
     fn replace_lease(&mut self, queued: &mut Queued, fence_floor: u64) -> bool {
         queued.lost_leases += 1;
-        if queued.lost_leases >= LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
+        if queued.lost_leases >= MAX_LOST_LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
             return false;
         }
-        if let Some(leasing) = &queued.job.lease {
-            self.leases
-                .table
-                .replace(leasing, fence_floor, queued.until);
+        if let Some(key) = queued.job.lease {
+            self.leases.table.replace(key, fence_floor, queued.until);
         }
         true
     }
 
-    /// A request for a lease has ended. The jobs for a refused one fail, unless they can wait for its holder.
-    fn take_lease(&mut self, response: Response) {
-        let (key, _) = response;
-        let Err(error) = self.leases.accept(response) else {
-            return;
-        };
-        let now = Instant::now();
-        let is_contended = matches!(error, RepositoryError::LockContended { .. });
-        let fails = |queued: &mut Queued| {
-            let waits_longer = is_contended && now < queued.until;
-            queued.job.guarded_key() == Some(key) && !waits_longer
-        };
+    /// Tells the waiting jobs how a request for a lease has ended.
+    fn take_lease(&mut self, (key, response): Response) {
+        match self.leases.accept(key, response) {
+            // Another program may have taken the lease before a later job arrived, so that job asks again.
+            Some(LeaseResponse::HeldByInstance { asked_at }) => {
+                self.waive_lease(key, |queued| queued.job.arrived <= asked_at);
+            }
+            Some(LeaseResponse::NoRecord) => {
+                // The record of a payment is only a guess. Its transaction finds the right one.
+                self.waive_lease(key, |queued| queued.job.request.step().is_some());
+                self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
+            }
+            Some(LeaseResponse::Refused(error)) => {
+                let may_wait = matches!(error, RepositoryError::LockContended { .. });
+                let now = Instant::now();
+                self.fail_jobs(key, &error, |queued| !may_wait || now >= queued.until);
+            }
+            _ => {}
+        }
+    }
+
+    /// Lets jobs that wait for this lease go on under row locks.
+    fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&Queued) -> bool) {
+        for queued in &mut self.waiting {
+            if queued.job.lease == Some(key) && applies(queued) {
+                queued.job.lease = None;
+            }
+        }
+    }
+
+    /// Fails jobs that wait for this lease.
+    fn fail_jobs(
+        &mut self,
+        key: StockKey,
+        error: &RepositoryError,
+        applies: impl Fn(&Queued) -> bool,
+    ) {
+        let fails = |queued: &mut Queued| queued.job.lease == Some(key) && applies(queued);
         for queued in self.waiting.extract_if(.., fails) {
             queued.finish(Err(error.clone().into()));
         }
@@ -354,17 +366,6 @@ impl CommitLoop {
             queued.finish(Err(RepositoryError::Overloaded.into()));
         }
     }
-}
-
-/// Whether a verdict shows that this instance cannot write to the database.
-fn cannot_commit(verdict: &Verdict) -> bool {
-    let codes = [
-        Code::StoreUnavailable,
-        Code::StoreReadOnly,
-        Code::StoreFull,
-        Code::OutcomeUnknown,
-    ];
-    matches!(verdict, Err(Failure::Error(error)) if codes.contains(&error.code()))
 }
 
 /// How long a transaction with these jobs waits for locked rows.

@@ -10,7 +10,9 @@ use std::time::Instant;
 use redlock::{Guard, Redlock};
 use tokio::task::JoinSet;
 
-use self::request::{LeaseResponse, request_lease};
+pub(crate) use self::held::Queuing;
+pub(super) use self::request::LeaseResponse;
+use self::request::Requester;
 pub(super) use self::table::Admission;
 use self::table::LeaseTable;
 use super::error::RepositoryError;
@@ -24,36 +26,41 @@ pub(super) type Response = (StockKey, LeaseResponse);
 /// Takes and releases leases.
 pub(super) struct LeaseKeeper {
     pub(super) table: LeaseTable,
-    store: Arc<Store>,
     /// Without a lock manager, no job asks for a lease.
-    redlock: Option<Redlock>,
+    requester: Option<Arc<Requester>>,
     requests: JoinSet<Response>,
 }
 
 impl LeaseKeeper {
-    pub(super) fn new(store: Arc<Store>, redlock: Option<Redlock>, meters: Meters) -> Self {
+    pub(super) fn new(
+        store: Arc<Store>,
+        locks: Option<(Redlock, Queuing)>,
+        meters: Meters,
+    ) -> Self {
+        let queuing = locks
+            .as_ref()
+            .map_or(Queuing::BehindAll, |(_, queuing)| *queuing);
+        let requester = locks.map(|(redlock, queuing)| Requester::new(store, redlock, queuing));
         Self {
-            table: LeaseTable::new(meters),
-            store,
-            redlock,
+            table: LeaseTable::new(meters, queuing),
+            requester: requester.map(Arc::new),
             requests: JoinSet::new(),
         }
     }
 
     pub(super) fn takes_leases(&self) -> bool {
-        self.redlock.is_some()
+        self.requester.is_some()
     }
 
     /// Asks the lock nodes for the leases that the table wants.
     pub(super) fn send_requests(&mut self) {
-        let Some(redlock) = &self.redlock else {
+        let Some(requester) = &self.requester else {
             return;
         };
         for wanted in self.table.take_wanted() {
-            let store = self.store.clone();
-            let redlock = redlock.clone();
+            let requester = requester.clone();
             self.requests
-                .spawn(async move { (wanted.key, request_lease(wanted, &store, &redlock).await) });
+                .spawn(async move { (wanted.key, requester.request(wanted).await) });
         }
     }
 
@@ -67,34 +74,33 @@ impl LeaseKeeper {
         self.requests.try_join_next()?.ok()
     }
 
-    /// Notes the end of a request in the table. An error is for the jobs that need the lease.
-    pub(super) fn accept(&mut self, (key, response): Response) -> Result<(), RepositoryError> {
+    /// Notes the end of a request in the table. Returns the response if the waiting jobs need to know it.
+    pub(super) fn accept(
+        &mut self,
+        key: StockKey,
+        response: LeaseResponse,
+    ) -> Option<LeaseResponse> {
         let now = Instant::now();
         match response {
             LeaseResponse::Granted(guard) => {
                 let is_contended = guard.was_contended();
                 self.table.grant(key, guard, is_contended, now);
                 self.note_quorum(now);
+                return None;
             }
-            LeaseResponse::WrittenBy(owner) => {
-                self.table.found_writer(key, owner, now);
-                self.note_quorum(now);
-            }
-            LeaseResponse::NoQuorum(error) => {
-                self.table.refuse(key);
+            LeaseResponse::NoQuorum(ref error) => {
                 if self.table.set_quorum(false, now) {
                     tracing::warn!(%error, "the lock nodes have no quorum; changes go on under row locks");
                 }
             }
-            LeaseResponse::Refused(error) => {
-                self.table.refuse(key);
-                if matches!(error, RepositoryError::LockContended { .. }) {
-                    self.note_quorum(now);
-                }
-                return Err(error);
+            LeaseResponse::HeldByInstance { .. }
+            | LeaseResponse::Refused(RepositoryError::LockContended { .. }) => {
+                self.note_quorum(now)
             }
+            LeaseResponse::NoRecord | LeaseResponse::Refused(_) => {}
         }
-        Ok(())
+        self.table.refuse(key);
+        Some(response)
     }
 
     fn note_quorum(&mut self, now: Instant) {

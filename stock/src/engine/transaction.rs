@@ -38,7 +38,7 @@ pub(super) type Leases = HashMap<StockKey, Lease>;
 #[derive(Debug)]
 pub(super) enum Outcome {
     Decided(Verdict),
-    /// Other writers keep these rows locked. Each has the version from the last read.
+    /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
     /// Its lease ended before the commit, or is older than one that has written the row. The next one needs a larger
     /// token. The error is for jobs that get no other lease.
@@ -114,7 +114,7 @@ impl Batch<'_, '_> {
     /// One transaction. Returns the verdicts of the jobs that are still members.
     async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
         let mut transaction = steps_in_use::begin(self).await?;
-        let (mut verdicts, entries) = match self.write(&mut transaction).await {
+        let (verdicts, entries) = match self.write(&mut transaction).await {
             Ok((verdicts, Some(entries))) => (verdicts, entries),
             refused_or_failed => {
                 transaction.rollback().await;
@@ -132,12 +132,6 @@ impl Batch<'_, '_> {
                 self.meters.settled.increment(1);
                 if !was_committed {
                     return Err(Cause::CommitLost.into());
-                }
-                // Twins of the requests may have made the entries, so the log does not prove a fence.
-                for (job, verdict) in self.jobs().zip(&mut verdicts) {
-                    if verdict.is_err() && !job.fences.is_empty() {
-                        *verdict = unknown(job, &error);
-                    }
                 }
             }
             Err(error) => return Err(error),
@@ -157,12 +151,11 @@ impl Batch<'_, '_> {
         let any_row = locked.rows.first().copied();
         let (verdicts, mut changeset) = self.decide(locked);
         if changeset.rows.is_empty() {
-            let has_fences = self.jobs().any(|job| !job.fences.is_empty());
-            if verdicts.iter().all(Result::is_err) && !has_fences {
+            if verdicts.iter().all(Result::is_err) {
                 return Ok((verdicts, None));
             }
             // Other sessions can see a commit a moment before it is on disk. A commit of this transaction reaches the
-            // disk after that one, so the response to a retry is durable too, and so is a fence.
+            // disk after that one, so the response to a retry is durable too.
             changeset
                 .rows
                 .extend(any_row.map(|row| RowWrite::new(&row, row)));
@@ -181,9 +174,6 @@ impl Batch<'_, '_> {
             // A smaller token than the stored one is that of a stale lease.
             work.put_row(row, token.filter(|token| *token >= row.fence));
         }
-        for fence in self.jobs().flat_map(|job| &job.fences) {
-            work.raise_fence(fence.key, fence.token + 1);
-        }
         for hold in locked.holds {
             work.put_hold_row(hold);
         }
@@ -200,6 +190,11 @@ impl Batch<'_, '_> {
 
     fn jobs(&self) -> impl Iterator<Item = &Job> {
         self.members.iter().map(|member| member.job)
+    }
+
+    /// The value of the forwarding fence that the forwarded jobs name. After the first round trip, all name the same one.
+    fn fence(&self) -> Option<u64> {
+        self.jobs().find_map(|job| Some(job.forwarded?.fence))
     }
 
     /// The records of all jobs: sorted, without duplicates.

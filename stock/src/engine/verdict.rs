@@ -1,7 +1,5 @@
 //! What has become of a job.
 
-use std::sync::Arc;
-
 use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
@@ -31,13 +29,8 @@ pub enum Failure {
         /// The records of its holds.
         keys: Vec<StockKey>,
     },
-    /// The job has not begun, because another instance is the writer of its record. This is the owner of its lease.
-    WrittenBy(Arc<str>),
-    /// A forwarded copy has not begun, because this instance lacks the lease that it names.
-    OtherLease {
-        /// The token of the lease that this instance has instead.
-        token: Option<u64>,
-    },
+    /// A forwarded job was not applied, because the forwarding fence has this other value.
+    OtherFence(u64),
     /// The request is invalid, or a server has failed.
     Error(RepositoryError),
 }
@@ -60,7 +53,7 @@ impl Failure {
         match self {
             Self::Refused { rejection, .. } => rejection.into(),
             Self::NeedsRows { order_id, keys } => Rejection::OrderChanged { order_id, keys }.into(),
-            Self::WrittenBy(_) | Self::OtherLease { .. } => Cause::LeaseLost.into(),
+            Self::OtherFence(_) => Cause::RowChanged.into(),
             Self::Error(error) => error,
         }
     }

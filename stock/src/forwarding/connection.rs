@@ -9,8 +9,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::Member;
 use super::identity::Assertion;
+use super::member::Member;
 use super::wire::{HELLO, JOBS, MAX_MESSAGE};
 use crate::pinned_tls;
 use crate::store::instances::Endpoint;
@@ -73,7 +73,7 @@ impl Connection {
         self.http.ready().await.is_ok()
     }
 
-    /// Sends a list of copies, and returns the list of replies.
+    /// Sends a list of jobs, and returns the list of replies.
     pub(super) async fn exchange(&mut self, message: Vec<u8>) -> anyhow::Result<Bytes> {
         self.post(JOBS, message).await
     }

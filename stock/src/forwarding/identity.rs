@@ -1,19 +1,21 @@
 //! How an instance proves who it is.
 //!
-//! Each start makes a key pair. The public key is the name of the instance, in its leases and in the database. A signature
-//! by a registered key shows that its maker may write to the database. A reader of the database learns no secret.
+//! Each start makes a key pair. The public key is the name of the instance, in the writer's lease and in the database.
+//! So instances authenticate each other through the database: only a program that may write to it can register a key. A
+//! reader of the database learns no secret.
 
 use std::sync::Arc;
 
 use ring::rand::SystemRandom;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
-use crate::engine::WRITER;
+/// How the owner of the writer's lease begins. The name of the instance follows.
+pub(super) const OWNER_PREFIX: &str = "stock-writer/";
 
 /// The key pair of this instance.
 pub(super) struct Identity {
     keys: Ed25519KeyPair,
-    /// The owner of the leases that it takes as a writer.
+    /// The owner under which it takes the writer's lease.
     pub(super) owner: Arc<str>,
 }
 
@@ -33,13 +35,13 @@ impl Identity {
     pub(super) fn new() -> Option<Self> {
         let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).ok()?;
         let keys = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok()?;
-        let owner = format!("{WRITER}{}", hex::encode(keys.public_key())).into();
+        let owner = format!("{OWNER_PREFIX}{}", hex::encode(keys.public_key())).into();
         Some(Self { keys, owner })
     }
 
     /// The public key, in hexadecimal digits.
     pub(super) fn name(&self) -> &str {
-        &self.owner[WRITER.len()..]
+        &self.owner[OWNER_PREFIX.len()..]
     }
 
     /// Returns `NAME.SIGNATURE`.

@@ -1,9 +1,10 @@
-//! Sends copies to one other instance, all waiting ones in one message.
+//! Sends jobs to the writer, all waiting ones in one message.
 //!
-//! An instance that does not respond in time is *passed over*: copies for it come back at once, until it accepts a new
+//! A writer that does not respond in time is *passed over*: jobs for it come back at once, until it accepts a new
 //! connection.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -12,23 +13,28 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::Member;
 use super::connection::Connection;
-use super::wire::{Reply, WireCopy};
-
-/// How long a connection or a response may take.
-const TIME_LIMIT: Duration = Duration::from_secs(1);
+use super::member::Member;
+use super::wire::{Reply, WireJob};
+use crate::store::instances::Endpoint;
+use crate::timing::WRITER_TIMEOUT;
 
 /// The pause between two connections to an instance that is passed over.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// How many messages may be under way. While one is in the writer's transaction, the next waits there.
-const IN_FLIGHT: usize = 2;
+/// How many messages may be in flight. Each has a connection of its own.
+const MAX_IN_FLIGHT: usize = 4;
 
-/// A message takes no further copies once it has so many changes.
+/// How long the second message in flight collects jobs. Each further one takes twice as long.
+///
+/// Without these pauses, the first few jobs after a response would take all connections. The others would wait here, and
+/// miss the writer's next transaction.
+const COLLECTING: Duration = Duration::from_millis(2);
+
+/// A message takes no further jobs once it has so many changes.
 const CHANGES_PER_MESSAGE: usize = 1_000;
 
-/// What has become of a copy.
+/// What has become of a job.
 #[derive(Debug)]
 pub(super) enum Delivery {
     Replied(Reply),
@@ -36,8 +42,6 @@ pub(super) enum Delivery {
     Silent,
     /// It was not sent, because the instance is passed over.
     Unsent,
-    /// It was not sent, because the database knows no such instance.
-    Unregistered,
 }
 
 /// The handle of the task that talks to an instance. The task ends with the last clone.
@@ -47,9 +51,9 @@ pub(super) struct Peer {
     link: Arc<Link>,
 }
 
-/// A copy with its caller.
+/// A job with its caller.
 struct Parcel {
-    copy: WireCopy,
+    job: WireJob,
     changes: usize,
     caller: oneshot::Sender<Delivery>,
 }
@@ -59,36 +63,45 @@ struct Parcel {
 struct Link {
     member: Arc<Member>,
     name: String,
-    address: OnceLock<String>,
+    endpoint: Endpoint,
+    /// Whether the latest message got its response.
+    responds: AtomicBool,
 }
 
-/// The end of a message: the connection for the next one, or why the instance is passed over. `None` if it is not
-/// registered.
-type Sent = anyhow::Result<Option<Connection>>;
+/// The end of a message: the connection for the next one, or why the instance is passed over.
+type Sent = anyhow::Result<Connection>;
 
 impl Peer {
-    pub(super) fn new(member: Arc<Member>, name: &str) -> Self {
+    pub(super) fn new(member: Arc<Member>, name: &str, endpoint: Endpoint) -> Self {
         let link = Arc::new(Link {
             member,
             name: name.to_owned(),
-            address: OnceLock::new(),
+            endpoint,
+            responds: AtomicBool::new(false),
         });
         let (parcels, arrivals) = mpsc::unbounded_channel();
         tokio::spawn(run(link.clone(), arrivals));
         Self { parcels, link }
     }
 
-    /// Where the instance listens, once that is known.
-    pub(super) fn address(&self) -> Option<&str> {
-        self.link.address.get().map(String::as_str)
+    pub(super) fn name(&self) -> &str {
+        &self.link.name
     }
 
-    /// Sends a copy with this many changes.
-    pub(super) async fn send(&self, copy: WireCopy, changes: usize) -> Delivery {
+    pub(super) fn address(&self) -> &str {
+        &self.link.endpoint.address
+    }
+
+    pub(super) fn responds(&self) -> bool {
+        self.link.responds.load(Ordering::Relaxed)
+    }
+
+    /// Sends a job with this many changes.
+    pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
         let (caller, delivery) = oneshot::channel();
         // A parcel is dropped without a word only if a task has panicked.
         let _ = self.parcels.send(Parcel {
-            copy,
+            job,
             changes,
             caller,
         });
@@ -106,26 +119,32 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
             biased;
             Some(Ok(sent)) = in_flight.join_next() => match sent {
                 Ok(connection) => {
-                    idle.extend(connection);
+                    idle.push(connection);
+                    link.responds.store(true, Ordering::Relaxed);
                     if retry_at.take().is_some() {
-                        tracing::info!(address = link.address.get(), "a writer responds again");
+                        tracing::info!(address = link.endpoint.address, "the writer responds again");
                     }
                 }
                 Err(error) => {
                     idle.clear();
+                    link.responds.store(false, Ordering::Relaxed);
                     if retry_at.replace(Instant::now() + RETRY).is_none() {
                         tracing::warn!(
-                            address = link.address.get(),
-                            "a writer is passed over, and its records are written under row locks: {error:#}. \
+                            address = link.endpoint.address,
+                            "a writer is passed over, and this instance commits its requests itself: {error:#}. \
                              It may have ended or restarted. If not, check its STOCK_ADVERTISE"
                         );
                     }
                 }
             },
-            first = arrivals.recv(), if in_flight.len() < IN_FLIGHT || retry_at.is_some() => {
+            first = arrivals.recv(), if in_flight.len() < MAX_IN_FLIGHT || retry_at.is_some() => {
                 let Some(first) = first else {
+                    // The callers of messages in flight keep the channel open, so no message is cut off.
                     return;
                 };
+                if retry_at.is_none() && !in_flight.is_empty() {
+                    tokio::time::sleep(COLLECTING * (1 << (in_flight.len() - 1))).await;
+                }
                 let parcels = waiting(first, &mut arrivals);
                 let Some(at) = retry_at else {
                     in_flight.spawn(link.clone().deliver(idle.pop(), parcels));
@@ -160,14 +179,10 @@ fn give_back(parcels: Vec<Parcel>, delivery: fn() -> Delivery) {
 }
 
 impl Link {
-    /// Sends one message, and tells each caller what has become of its copy.
+    /// Sends one message, and tells each caller what has become of its job.
     async fn deliver(self: Arc<Self>, idle: Option<Connection>, parcels: Vec<Parcel>) -> Sent {
         let mut connection = match in_time(self.connect(idle)).await {
-            Ok(Some(connection)) => connection,
-            Ok(None) => {
-                give_back(parcels, || Delivery::Unregistered);
-                return Ok(None);
-            }
+            Ok(connection) => connection,
             Err(error) => {
                 give_back(parcels, || Delivery::Unsent);
                 return Err(error);
@@ -178,7 +193,7 @@ impl Link {
                 for (parcel, reply) in parcels.into_iter().zip(replies) {
                     let _ = parcel.caller.send(Delivery::Replied(reply));
                 }
-                Ok(Some(connection))
+                Ok(connection)
             }
             Err(error) => {
                 give_back(parcels, || Delivery::Silent);
@@ -187,34 +202,27 @@ impl Link {
         }
     }
 
-    /// Returns the idle connection if it is still open, and otherwise a new one. Only the database says where to.
+    /// Returns the idle connection if it is still open, and otherwise a new one.
     async fn connect(&self, idle: Option<Connection>) -> Sent {
         if let Some(mut connection) = idle
             && connection.is_usable().await
         {
-            return Ok(Some(connection));
+            return Ok(connection);
         }
-        let Some(endpoint) = self.member.store.find_instance(&self.name).await? else {
-            return Ok(None);
-        };
-        self.address.get_or_init(|| endpoint.address.clone());
-        Ok(Some(
-            Connection::open(&self.member, &self.name, &endpoint).await?,
-        ))
+        Connection::open(&self.member, &self.name, &self.endpoint).await
     }
 }
 
 async fn exchange(connection: &mut Connection, parcels: &[Parcel]) -> anyhow::Result<Vec<Reply>> {
-    let copies: Vec<_> = parcels.iter().map(|parcel| &parcel.copy).collect();
-    let new = copies.iter().filter(|copy| !copy.again).count();
-    counter!("stock_forwarded_total", "direction" => "sent").increment(new as u64);
-    let response = connection.exchange(serde_json::to_vec(&copies)?).await?;
+    let jobs: Vec<_> = parcels.iter().map(|parcel| &parcel.job).collect();
+    counter!("stock_forwarded_total", "direction" => "sent").increment(jobs.len() as u64);
+    let response = connection.exchange(serde_json::to_vec(&jobs)?).await?;
     let replies: Vec<Reply> = serde_json::from_slice(&response)?;
-    ensure!(replies.len() == copies.len(), "a reply is missing");
+    ensure!(replies.len() == jobs.len(), "a reply is missing");
     Ok(replies)
 }
 
 async fn in_time<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let done = timeout(TIME_LIMIT, work).await.ok();
+    let done = timeout(WRITER_TIMEOUT, work).await.ok();
     done.context("no response within a second")?
 }

@@ -1,4 +1,4 @@
-//! The writer's side: checks who asks, and runs the copies of a message.
+//! The writer's side: checks who asks, and runs the jobs of a message.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,10 +7,11 @@ use futures_util::future::join_all;
 use metrics::{Counter, counter};
 use moka::sync::Cache;
 
-use super::Member;
+use super::election::Election;
 use super::identity::Assertion;
-use super::wire::{self, Reply, WireCopy};
-use crate::engine::{Job, Leasing, Role};
+use super::member::Member;
+use super::wire::{Reply, WireJob};
+use crate::engine::{Forwarded, Job};
 use crate::repository::StockRepository;
 
 /// How long a checked credential is accepted without the database.
@@ -19,17 +20,23 @@ const TRUSTED: Duration = Duration::from_secs(60);
 /// Takes forwarded requests.
 pub(crate) struct Receiver {
     member: Arc<Member>,
-    /// The repository of the instance, which forwards nothing.
-    repository: Arc<dyn StockRepository>,
+    election: Arc<Election>,
+    /// It is behind the cache, because the sender caches the result.
+    local: Arc<dyn StockRepository>,
     credentials: Cache<String, ()>,
     received: Counter,
 }
 
 impl Receiver {
-    pub(super) fn new(member: Arc<Member>, repository: Arc<dyn StockRepository>) -> Self {
+    pub(super) fn new(
+        member: Arc<Member>,
+        election: Arc<Election>,
+        local: Arc<dyn StockRepository>,
+    ) -> Self {
         Self {
             member,
-            repository,
+            election,
+            local,
             credentials: Cache::builder().time_to_live(TRUSTED).build(),
             received: counter!("stock_forwarded_total", "direction" => "received"),
         }
@@ -66,38 +73,37 @@ impl Receiver {
         matches!(self.member.store.find_instance(name).await, Ok(Some(_)))
     }
 
-    /// Runs the copies of an [admitted](Self::admits) caller, and returns the replies.
+    /// Runs the jobs of an [admitted](Self::admits) caller, and returns the replies.
     pub(crate) async fn run(&self, message: &[u8]) -> serde_json::Result<Vec<u8>> {
-        let copies: Vec<WireCopy> = serde_json::from_slice(message)?;
-        let new = copies.iter().filter(|copy| !copy.again).count();
-        self.received.increment(new as u64);
-        let replies = join_all(copies.into_iter().map(|copy| self.reply_to(copy))).await;
+        let jobs: Vec<WireJob> = serde_json::from_slice(message)?;
+        self.received.increment(jobs.len() as u64);
+        let replies = if self.election.is_writer() {
+            self.election.note_work();
+            join_all(jobs.into_iter().map(|job| self.reply_to(job))).await
+        } else {
+            jobs.iter().map(|_| Reply::Returned).collect()
+        };
         serde_json::to_vec(&replies)
     }
 
-    async fn reply_to(&self, copy: WireCopy) -> Reply {
-        if self.member.is_leaving() {
-            return Reply::OtherLease(None);
-        }
-        match self.job(copy) {
-            Some(job) => self.repository.run(job).await.into(),
-            None => Reply::Returned,
-        }
-    }
-
-    /// `None` if the copy is invalid.
-    fn job(&self, copy: WireCopy) -> Option<Job> {
-        let mut job = Job::new(copy.request.parse()?);
-        // The job must lock the row whose fence guards it.
-        let key = wire::key(copy.key).filter(|key| job.keys.contains(key))?;
-        let role = Role::Copy {
-            token: copy.token,
-            until: Instant::now().checked_add(Duration::from_millis(copy.millis))?,
+    async fn reply_to(&self, job: WireJob) -> Reply {
+        let Some(job) = parse(job) else {
+            return Reply::Returned;
         };
-        let writer = Some(self.member.owner());
-        job.lease = Some(Leasing { key, role, writer });
-        Some(job)
+        let verdict = self.local.run(job).await;
+        self.election.note_verdict(&verdict);
+        verdict.into()
     }
+}
+
+/// `None` if the job is invalid.
+fn parse(sent: WireJob) -> Option<Job> {
+    let mut job = Job::new(sent.request.parse()?);
+    job.forwarded = Some(Forwarded {
+        fence: sent.fence,
+        until: Instant::now().checked_add(Duration::from_millis(sent.millis))?,
+    });
+    Some(job)
 }
 
 /// Shows no credentials.

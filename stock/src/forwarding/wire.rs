@@ -1,4 +1,4 @@
-//! The messages between instances, as JSON: a list of copies, and a list with a reply to each.
+//! The messages between instances, as JSON: a list of jobs, and a list with a reply to each.
 //!
 //! NOTE: instances of different versions meet during an upgrade. A change of these types needs a new version in the paths.
 
@@ -13,7 +13,7 @@ use crate::domain::hold_row::LostLine;
 use crate::domain::levels::{LevelsError, StockLevels};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
-use crate::domain::request::RequestId;
+use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Answer, Done, Rejection};
 use crate::engine::{Failure, Verdict};
 
@@ -21,10 +21,10 @@ use crate::engine::{Failure, Verdict};
 pub(crate) const PREFIX: &str = "/internal/";
 
 /// Asks who answers. The body is a challenge.
-pub(crate) const HELLO: &str = "/internal/v2/hello";
+pub(crate) const HELLO: &str = "/internal/v3/hello";
 
-/// Takes a list of copies.
-pub(crate) const JOBS: &str = "/internal/v2/jobs";
+/// Takes a list of jobs.
+pub(crate) const JOBS: &str = "/internal/v3/jobs";
 
 /// The most bytes of a message. The largest one that a sender makes has about half as many.
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
@@ -32,20 +32,17 @@ pub(crate) const MAX_MESSAGE: usize = 4 << 20;
 /// A variant and a warehouse.
 pub(super) type Key = [u64; 2];
 
-/// The copy of a request, for the writer of a record.
+/// A forwarded request.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct WireCopy {
-    pub(super) key: Key,
-    /// The token of the only lease that may apply it.
-    pub(super) token: u64,
-    /// It must begin within so many milliseconds.
+pub(super) struct WireJob {
+    /// The value that the forwarding fence must have at the commit.
+    pub(super) fence: u64,
+    /// Its transaction must begin within so many milliseconds.
     pub(super) millis: u64,
-    /// Whether the request was sent before, and has been counted.
-    pub(super) again: bool,
     pub(super) request: WireRequest,
 }
 
-/// What the writer has made of a copy. Except after `Unknown`, the copy can no longer take effect.
+/// What the writer has made of a job. Except after `Unknown`, the job can no longer take effect.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Done {
@@ -60,8 +57,10 @@ pub(super) enum Reply {
         line: Option<usize>,
         records: Vec<Record>,
     },
-    /// The writer has the lease with this token, or none.
-    OtherLease(Option<u64>),
+    /// The request for a whole order must lock these rows too.
+    NeedsRows(Vec<Key>),
+    /// The forwarding fence has this value. The sender has to run the request itself.
+    OtherFence(u64),
     /// The sender has to run the request itself. So rare refusals and errors need no format here.
     Returned,
     /// The response to the writer's COMMIT was lost.
@@ -115,19 +114,19 @@ impl From<Verdict> for Reply {
                 line,
                 records: records.iter().map(of_record).collect(),
             }),
-            Err(Failure::OtherLease { token }) => Self::OtherLease(token),
-            Err(Failure::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
-            Err(Failure::Error(error)) if error.code() == Code::LockContended => {
-                Self::OtherLease(None)
+            Err(Failure::NeedsRows { keys, .. }) => {
+                Self::NeedsRows(keys.into_iter().map(of_key).collect())
             }
+            Err(Failure::OtherFence(value)) => Self::OtherFence(value),
+            Err(Failure::Error(error)) if error.code() == Code::OutcomeUnknown => Self::Unknown,
             Err(_) => Self::Returned,
         }
     }
 }
 
 impl Reply {
-    /// The verdict of the request with this id. `None` if the writer has not decided it, or the reply is damaged.
-    pub(super) fn verdict(self, request_id: &RequestId) -> Option<Verdict> {
+    /// The verdict of this request. `None` if the writer has not decided it, or the reply is damaged.
+    pub(super) fn verdict(self, request: &Request) -> Option<Verdict> {
         let parsed =
             |records: Vec<Record>| records.into_iter().map(record).collect::<Option<Vec<_>>>();
         match self {
@@ -137,7 +136,7 @@ impl Reply {
                 lost,
             } => Some(Ok(Done {
                 answer: Answer {
-                    request_id: request_id.clone(),
+                    request_id: request.request_id.clone(),
                     records: parsed(records)?,
                     replayed,
                 },
@@ -153,7 +152,11 @@ impl Reply {
                 line,
                 records: parsed(records)?,
             })),
-            Self::OtherLease(_) | Self::Returned | Self::Unknown => None,
+            Self::NeedsRows(keys) => Some(Err(Failure::NeedsRows {
+                order_id: request.order.as_ref()?.order_id.clone(),
+                keys: keys.into_iter().map(key).collect::<Option<_>>()?,
+            })),
+            Self::OtherFence(_) | Self::Returned | Self::Unknown => None,
         }
     }
 }

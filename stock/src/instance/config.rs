@@ -6,6 +6,7 @@ use redlock::{Redlock, RestartGuard};
 
 use super::mode::Mode;
 use crate::domain::operation::StockKey;
+use crate::engine::Queuing;
 use crate::redis_address::RedisAddress;
 use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
 use crate::store::DatabaseUrl;
@@ -28,6 +29,8 @@ pub(crate) struct Config {
     pub(crate) cache_warm: Vec<StockKey>,
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
+    /// `BehindAll` for commands and for programs that use `Inventory`.
+    pub(crate) queuing: Queuing,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,
     /// True for a command that changes nothing.
@@ -73,6 +76,7 @@ impl Default for Config {
             cache_warm: Vec::new(),
             retention: None,
             request_timeout: Duration::from_secs(30),
+            queuing: Queuing::BehindPrograms,
             has_background_jobs: true,
             only_reads: false,
         }
@@ -103,6 +107,7 @@ impl Config {
             cache_warm: settings.cache_warm.clone(),
             retention: settings.retention,
             request_timeout: settings.request_timeout,
+            queuing: Queuing::BehindPrograms,
             has_background_jobs: true,
             only_reads: false,
         };

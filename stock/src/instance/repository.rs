@@ -35,7 +35,7 @@ impl Uncached {
                     .saturating_sub(Duration::from_secs(1))
                     .max(timeout / 2);
                 let takes_leases = !matches!(config.locks, LockSource::None);
-                let locks = takes_leases.then(|| locks.redlock.clone());
+                let locks = takes_leases.then(|| (locks.redlock.clone(), config.queuing));
                 let repository = Redlocked::with_locks(store.clone(), locks);
                 Self::Redlocked(Arc::new(repository.wait(wait)))
             }

@@ -100,6 +100,7 @@ impl InventoryBuilder {
             (_, None) => LockSource::None,
         };
         let config = Config {
+            queuing: crate::engine::Queuing::BehindAll,
             database,
             locks,
             repository: self.repository.unwrap_or_default(),

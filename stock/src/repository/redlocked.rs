@@ -12,7 +12,7 @@ use redlock::Redlock;
 use super::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Engine, Job, Transactions, Verdict};
+use crate::engine::{Engine, Job, Queuing, Transactions, Verdict};
 use crate::store::Store;
 
 /// Group commit under leases.
@@ -31,11 +31,11 @@ impl Redlocked {
     /// Outside of a tokio runtime.
     #[must_use]
     pub fn new(store: Arc<Store>, redlock: Redlock) -> Self {
-        Self::with_locks(store, Some(redlock))
+        Self::with_locks(store, Some((redlock, Queuing::BehindAll)))
     }
 
     /// Without a lock manager, requests share transactions and take no leases.
-    pub(crate) fn with_locks(store: Arc<Store>, locks: Option<Redlock>) -> Self {
+    pub(crate) fn with_locks(store: Arc<Store>, locks: Option<(Redlock, Queuing)>) -> Self {
         let engine = Engine::new(store, Transactions::Shared { locks });
         Self { engine }
     }

@@ -1,16 +1,18 @@
-//! Finds the records of a whole order, so that a repository can lock them.
+//! Finds the records of a whole order, so that a repository can lock their rows.
 //!
-//! The holds are read without locks first. The transaction reads them again, and decides. If it needs other rows by
-//! then, the request starts over with those.
+//! Which rows a payment needs is written in the order's holds, but a transaction has to name its rows before it reads
+//! anything. So the job starts with the likely rows. The transaction then reads the holds, and decides. If it needs
+//! other rows, it changes nothing and names them, and the job starts over.
+
+use std::sync::atomic::Ordering;
 
 use super::StockRepository;
-use crate::domain::hold::Refusal;
 use crate::domain::hold_row::HoldRow;
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::order::OrderRequest;
-use crate::domain::request::{Request, Step, WholeOrder};
-use crate::domain::unit_of_work::{Rejected, Rejection};
+use crate::domain::request::{Portion, Request, Step, WholeOrder};
 use crate::engine::{Failure, Job, Verdict};
+use crate::store::{Store, StoreError};
 
 /// How often a request is tried while other requests change the records of its order.
 const ATTEMPTS: u32 = 8;
@@ -20,69 +22,64 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository: &R,
     order: OrderRequest,
 ) -> Verdict {
-    let mut request = order.request()?;
+    let request = order.request()?;
     if request.step().is_some() || request.customer().is_some() {
         // Redis may have locks of the order or of its customer, of any record.
         repository.write_back(&[]).await?;
     }
-    if let Some((order, step)) = request.order.as_deref().zip(request.step()) {
-        let keys = records_to_move(repository, &request, order, step).await?;
+    let store = repository.store();
+    let job_with = |keys: &[StockKey]| {
+        let mut request = request.clone();
         request.lock_also(keys);
-    }
-    let mut job = Job::new(request);
+        Job::new(request)
+    };
+    let mut job = job_with(&likely_rows(store, &request).await?);
+    let mut needed = Vec::new();
     for _ in 1..ATTEMPTS {
-        match repository.run(job.clone()).await {
-            Err(Failure::NeedsRows { keys, .. }) => job = job.lock_also(keys),
+        match repository.run(job).await {
+            Err(Failure::NeedsRows { keys, .. }) => needed.extend(keys),
             verdict => return verdict,
         }
+        if has_line_without_warehouse(request.lines()) && needed.iter().any(is_elsewhere) {
+            store.has_holds_elsewhere.store(true, Ordering::Relaxed);
+        }
+        job = job_with(&needed);
     }
     repository.run(job).await
 }
 
-/// The records whose holds the step would move now, those of the first answer, or those that its refusal must fence.
-/// Never empty.
-async fn records_to_move<R: StockRepository + ?Sized>(
-    repository: &R,
-    request: &Request,
-    order: &WholeOrder,
-    step: &Step,
-) -> Result<Vec<StockKey>, Failure> {
-    let store = repository.store();
-    let holds = store.holds_for(request).await?;
-    let refusal = match records_of(order, step, &Vec::from_iter(&holds)) {
-        Ok(keys) => return Ok(keys),
-        Err(refusal) => refusal,
+/// Returns the rows that a step probably moves units in. A lock needs none beside the rows of its changes.
+///
+/// Lines name their rows, so they cost no query. A line without a warehouse is taken to mean the default one, until that
+/// has been wrong once. Other steps read the order's holds.
+async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
+    let Some((order, step)) = request.order.as_deref().zip(request.step()) else {
+        return Ok(Vec::new());
     };
-    // NOTE: the log must be read after the holds. The units may be gone because a twin of this request has moved them.
-    let logged = store
-        .find_requests(std::slice::from_ref(&request.request_id))
-        .await?;
-    if !logged.is_empty() {
-        return Ok(logged.iter().map(|entry| entry.key).collect());
+    let is_vague = has_line_without_warehouse(&order.lines)
+        && store.has_holds_elsewhere.load(Ordering::Relaxed);
+    if order.lines.is_empty() || is_vague {
+        let holds = Box::pin(store.holds_for(request)).await?;
+        return Ok(rows_of_holds(order, step, &Vec::from_iter(&holds)));
     }
-    let mut unfenced = holds.iter().map(|row| row.hold.key).collect::<Vec<_>>();
-    unfenced.retain(|key| repository.needs_fence(*key));
-    if unfenced.is_empty() {
-        return Err(Failure::rejected(refusal, Vec::new()));
-    }
-    Ok(unfenced)
+    let named = |line: &Portion| line.keys().chain([line.first_key()]).collect::<Vec<_>>();
+    Ok(order.lines.iter().flat_map(named).collect())
 }
 
-/// The records that the step needs if the order has these holds. A step with lines is refused only if none has a hold.
-fn records_of(
-    order: &WholeOrder,
-    step: &Step,
-    holds: &[&HoldRow],
-) -> Result<Vec<StockKey>, Rejected> {
-    let Some(first) = order.lines.first() else {
-        let changes = step.changes(&order.order_id, holds)?;
-        return Ok(changes.iter().map(|change| change.key).collect());
-    };
-    let keys = order.records_of_lines(holds);
-    if keys.is_empty() {
-        let order_id = order.order_id.clone();
-        let refusal = Refusal::HoldNotFound { order_id };
-        return Err(Rejection::refused(first.first_key(), refusal).at(0));
+/// The rows that the step needs if the order has these holds. Empty if the step would be rejected: only a transaction
+/// can say so, because the request may be a retry.
+fn rows_of_holds(order: &WholeOrder, step: &Step, holds: &[&HoldRow]) -> Vec<StockKey> {
+    if !order.lines.is_empty() {
+        return order.records_of_lines(holds);
     }
-    Ok(keys)
+    let changes = step.changes(&order.order_id, holds).unwrap_or_default();
+    changes.iter().map(|change| change.key).collect()
+}
+
+fn has_line_without_warehouse(lines: &[Portion]) -> bool {
+    lines.iter().any(|line| line.warehouse_ids.is_empty())
+}
+
+fn is_elsewhere(key: &StockKey) -> bool {
+    key.warehouse_id != Id::default()
 }

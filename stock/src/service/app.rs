@@ -65,10 +65,7 @@ impl Shared {
             .base
             .queue
             .min(settings.base.clients - settings.base.clients / 4);
-        let mut inventory = Inventory::from(instance.clone());
-        if let Some(forwarding) = &forwarding {
-            inventory = inventory.through(forwarding.repository.clone());
-        }
+        let inventory = Inventory::from(instance.clone());
         Self {
             readiness: Readiness::new(instance),
             inventory,

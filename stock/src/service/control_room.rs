@@ -232,12 +232,19 @@ impl Observer {
         }
     }
 
-    /// The first records that other instances write for this one.
+    /// The busiest records whose requests this instance forwards, each with the address of the writer.
     fn writers(&self) -> Vec<Writer> {
-        let writers = self.forwarding.iter().flat_map(|it| it.writers());
-        let shown = writers.take(SHOWN).map(|writer| Writer {
-            resource: writer.key.lock_key(),
-            address: writer.address,
+        let forwarding = self.forwarding.as_ref();
+        let Some((forwarding, address)) = forwarding.and_then(|it| Some((it, it.other_writer()?)))
+        else {
+            return Vec::new();
+        };
+        let mut records = forwarding.busy_records();
+        records.truncate(SHOWN);
+        records.sort_unstable();
+        let shown = records.into_iter().map(|key| Writer {
+            resource: key.lock_key(),
+            address: address.clone(),
         });
         shown.collect()
     }

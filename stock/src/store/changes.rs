@@ -62,13 +62,13 @@ impl Store {
     /// Whether the numbers of the log can have gaps. Then [`feed_head`](Self::feed_head) reads all numbers that are new
     /// since its last call at any instance.
     pub(crate) fn has_log_gaps(&self) -> bool {
-        matches!(self.readers, Pool::MySql(..))
+        matches!(self.reads, Pool::MySql(..))
     }
 
     /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit if nothing is new.
     pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
         // One connection for everything: if the server restarts between a read and the commit, the call fails.
-        let mut session = self.readers.session().await?;
+        let mut session = self.reads.session().await?;
         let mut head = self.checked_head(&mut session).await?;
         if self.has_log_gaps() {
             head = head::advance(&mut session, head, earlier).await?;
@@ -102,7 +102,7 @@ impl Store {
         if changes.next == *after {
             return Ok(Some(changes));
         }
-        let mut session = self.readers.session().await?;
+        let mut session = self.reads.session().await?;
         changes.entries = page(&mut session, &head.decided.without(after)).await?;
         if let Some(last) = changes.entries.get(PAGE - 1) {
             changes.next = after.union(&head.decided.up_to(last.id));

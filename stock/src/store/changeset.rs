@@ -7,7 +7,7 @@ use super::db::statement::Statement;
 use super::holds::rows::{self, hold_row};
 use super::holds::search::HoldSearch;
 use super::records::{self, LockWait};
-use super::{StoreError, Transaction, holds, log};
+use super::{StoreError, Transaction, holds, log, writer_facts};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
@@ -16,30 +16,49 @@ use crate::domain::record::StockRow;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Changeset, Writes};
 
+/// What a transaction has to lock and read.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Needs<'a> {
+    /// The rows to lock, sorted.
+    pub(crate) keys: &'a [StockKey],
+    pub(crate) wait: LockWait,
+    pub(crate) requests: &'a [&'a Request],
+    /// Whether one of the requests was forwarded.
+    pub(crate) fence: bool,
+}
+
 /// What requests need in order to be decided.
 #[derive(Debug)]
 pub(crate) struct Locked {
     pub(crate) rows: Vec<StockRow>,
-    /// Those of records that are not locked may change at any time. Of two reads of a hold, the later one follows.
+    /// A hold can appear twice: the later entry is newer. The holds of records that are not locked may change at any time.
     pub(crate) holds: Vec<HoldRow>,
     pub(crate) customer_rows: Vec<CustomerRow>,
     /// The entries of the requests that were applied earlier: those of one request together and in order.
     pub(crate) logged: Vec<Entry>,
+    /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it again.
+    pub(crate) fence: u64,
 }
 
 impl Transaction {
-    /// Locks the rows of `keys`, and reads what these requests need. Returns `None` if other writers keep rows locked
-    /// for longer than a short or medium wait. The transaction continues then.
+    /// Locks rows, and reads what the requests need. Returns `None` if other transactions keep rows locked for longer than a
+    /// short or medium wait. The transaction can go on then.
     ///
-    /// The reads are repeated if they show a large order, or a customer that the requests have not named.
+    /// That is usually one round trip. A second one follows if the first shows an order with very many holds, or an order
+    /// whose customer the requests have not named.
     ///
-    /// NOTE: the reads must be statements of their own. A read in the locking statement can predate the wait for a row.
+    /// NOTE: the reads must be statements of their own. A statement sees the database as of its start. So a read inside
+    /// the locking statement would miss what the previous holder of a row has committed during the wait.
     pub(crate) async fn lock_and_read(
         &mut self,
-        keys: &[StockKey],
-        wait: LockWait,
-        requests: &[&Request],
+        needs: Needs<'_>,
     ) -> Result<Option<Locked>, StoreError> {
+        let Needs {
+            keys,
+            wait,
+            requests,
+            ..
+        } = needs;
         let ids = distinct(requests.iter().map(|request| request.request_id.clone()));
         let mut hold_search = HoldSearch::new(requests);
         let mut customer_search = CustomerSearch::new(requests);
@@ -49,22 +68,26 @@ impl Transaction {
             let limited = &customer_search.limited;
             let mut other_holds = hold_search.of_large_orders();
             other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
-            // NOTE: a customer's turn must be read before the holds that it vouches for. The log comes last: units may be
-            // gone from a hold because a twin of the request has just moved them.
+            // NOTE: the order of the reads matters, because other transactions commit between them.
+            // - A customer's rows come before the holds of that customer's other orders. If another order commits in
+            //   between, this transaction has an outdated turn, and its insert fails.
+            // - The log comes after the holds. If a simultaneous retry of a payment has just moved the units, this
+            //   transaction finds the retry's log entries, and does not reject the payment.
             let groups = [
                 Vec::from_iter(lock.take()),
                 Vec::from_iter(hold_search.of_small_orders()),
                 customer_search.statements(),
                 other_holds,
                 vec![log::of_requests(&ids)],
+                Vec::from_iter(needs.fence.then(writer_facts::read_fence)),
             ];
-            let [rows, holds, customers, other_holds, logged] = match self.run_groups(groups).await
-            {
-                Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
-                    return Ok(None);
-                }
-                found => found?,
-            };
+            let [rows, holds, customers, other_holds, logged, fence] =
+                match self.run_groups(groups).await {
+                    Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
+                        return Ok(None);
+                    }
+                    found => found?,
+                };
             locked_rows.extend(read_all(&rows, records::stock_row)?);
             let mut holds = read_all(&holds, hold_row)?;
             let lacks_holds = hold_search.narrow(&holds);
@@ -76,6 +99,7 @@ impl Transaction {
                     holds,
                     customer_rows,
                     logged: log::by_request(read_all(&logged, log::entry)?),
+                    fence: writer_facts::fence(&fence)?,
                 }));
             }
         }
@@ -117,7 +141,7 @@ impl Transaction {
     }
 }
 
-fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+pub(super) fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut items: Vec<_> = items.collect();
     items.sort_unstable();
     items.dedup();

@@ -23,8 +23,8 @@ impl Store {
 
     /// Whether an instance has noted a shared cache within this time.
     pub(crate) async fn has_shared_cache(&self, within: Duration) -> Result<bool, StoreError> {
-        let read = Statement::new(&READ, [SHARED_CACHE.into()]);
-        let noted = self.find(read, |row| row.unsigned("number")).await?.pop();
+        let noted = self.find(read(SHARED_CACHE), |row| row.unsigned("number"));
+        let noted = noted.await?.pop();
         let earliest = since_1970().saturating_sub(within).as_secs();
         Ok(noted.is_some_and(|noted| noted >= earliest))
     }
@@ -36,12 +36,17 @@ impl Store {
         // SQLite would wait for its turn to write.
         if matches!(self.url, super::DatabaseUrl::MySql(_)) {
             // Uses a connection for reads, because those for writes may all wait for rows.
-            let mut session = self.readers.session().await?;
+            let mut session = self.reads.session().await?;
             session.execute(write("trial", now_in_micros())).await?;
             session.back();
         }
         Ok(())
     }
+}
+
+/// A statement that reads a number.
+pub(super) fn read(name: &'static str) -> Statement<'static> {
+    Statement::new(&READ, [name.into()])
 }
 
 /// A statement that sets a number.

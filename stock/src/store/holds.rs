@@ -75,7 +75,15 @@ impl Store {
         &self,
         wanted: &[(u64, OrderId)],
     ) -> Result<Vec<Hold>, StoreError> {
-        self.find(by_numbers(wanted), hold).await
+        let read = |wanted: Vec<_>| async move {
+            let found = self.find(by_numbers(&wanted), hold).await?.into_iter();
+            let keyed = |hold: Hold| ((hold.stock_id, hold.order_id.clone()), hold);
+            Ok(found.map(keyed).collect())
+        };
+        let found = self.shared.holds.run(wanted, read).await?;
+        let mut own = Vec::from_iter(wanted.iter().filter_map(|it| found.get(it)).cloned());
+        own.sort_by(|a, b| (&a.order_id, a.stock_id).cmp(&(&b.order_id, b.stock_id)));
+        Ok(own)
     }
 }
 

@@ -12,6 +12,8 @@ macro_rules! columns {
 
 pub(super) mod lists;
 
+use std::time::Duration;
+
 use super::db::row::{Row, damaged};
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use super::{Store, StoreError, Transaction};
@@ -60,6 +62,14 @@ const OF_REQUESTS: Sql = Sql {
     ),
 };
 
+/// The age of a request's first entry in microseconds, by the database's clock.
+const AGE: Sql = Sql {
+    mysql: "SELECT GREATEST(0, TIMESTAMPDIFF(MICROSECOND, created_at, UTC_TIMESTAMP(6))) AS age
+        FROM product_stock_logs WHERE request_id = ? AND position = 0",
+    sqlite: "SELECT MAX(0, CAST((julianday('now') - julianday(created_at)) * 86400000000 AS INTEGER)) AS age
+        FROM product_stock_logs WHERE request_id = ? AND position = 0",
+};
+
 /// Removes log entries by number.
 const DELETE: Sql = Sql {
     mysql: "DELETE product_stock_logs
@@ -74,6 +84,16 @@ impl Store {
     /// being carried out may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
+    }
+
+    /// How long ago a request was logged. `None` if it was not.
+    pub(crate) async fn age_of_request(
+        &self,
+        id: &RequestId,
+    ) -> Result<Option<Duration>, StoreError> {
+        let statement = Statement::new(&AGE, [id.as_str().into()]);
+        let micros = self.find(statement, |row| row.unsigned("age")).await?.pop();
+        Ok(micros.map(Duration::from_micros))
     }
 }
 

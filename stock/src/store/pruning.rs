@@ -42,7 +42,7 @@ impl Store {
     /// These are always the oldest entries of all. So the rest of a record's log has no gap, also if the clock was changed.
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let head = self.feed_head(&Head::default()).await?.decided;
-        let mut session = self.writers.session().await?.begin().await?;
+        let mut session = self.transactions.session().await?.begin().await?;
         // Without gaps, the oldest entry tells the change feed what was pruned.
         let account = if self.has_log_gaps() {
             Some(Account::lock(&mut session, &head).await?)

@@ -10,13 +10,26 @@ macro_rules! columns {
     };
 }
 
-/// Makes the statements that read records by their keys. Of the two comments that limit the time of a statement, MariaDB
-/// reads the first, and MySQL the second.
+/// Begins a `SELECT` with a time limit. MariaDB reads the first comment, and MySQL the second.
+macro_rules! select_within {
+    ($wait:ident) => {
+        concat!(
+            "/*M! SET STATEMENT max_statement_time = ",
+            row_wait_millis!($wait),
+            "e-3 FOR */ ",
+            "SELECT /*+ MAX_EXECUTION_TIME(",
+            row_wait_millis!($wait),
+            ") */ "
+        )
+    };
+}
+
+/// Makes the statements that read records by their keys.
 macro_rules! by_keys {
     ($lock:literal) => {
         by_keys!("SELECT ", $lock)
     };
-    ($select:literal, $lock:literal) => {
+    ($select:expr, $lock:literal) => {
         ByKeys {
             one: Sql {
                 mysql: concat!($select, columns!(), "FROM product_stocks AS s WHERE variant_id = ? AND warehouse_id = ? ", $lock),
@@ -46,29 +59,22 @@ use super::{Store, StoreError, Transaction};
 use crate::domain::hold::Held;
 use crate::domain::operation::StockKey;
 use crate::domain::record::{StockRecord, StockRow};
+use crate::timing::row_wait_millis;
 
 const READ: ByKeys = by_keys!("");
 const LOCK: ByKeys = by_keys!("FOR UPDATE");
 const LOCK_FREE: ByKeys = by_keys!("FOR UPDATE SKIP LOCKED");
-const LOCK_SOON: ByKeys = by_keys!(
-    "/*M! SET STATEMENT max_statement_time = 0.300 FOR */ SELECT /*+ MAX_EXECUTION_TIME(300) */ ",
-    "FOR UPDATE"
-);
+const LOCK_SOON: ByKeys = by_keys!(select_within!(short), "FOR UPDATE");
+const LOCK_BUSY: ByKeys = by_keys!(select_within!(medium), "FOR UPDATE");
 
-/// Its time is below the session's limit for one row, which would end the transaction.
-const LOCK_BUSY: ByKeys = by_keys!(
-    "/*M! SET STATEMENT max_statement_time = 0.900 FOR */ SELECT /*+ MAX_EXECUTION_TIME(900) */ ",
-    "FOR UPDATE"
-);
-
-/// How long a transaction waits for rows that other writers have locked.
+/// How long a transaction waits for rows that other transactions have locked. `timing.rs` has the times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LockWait {
     /// As long as the database allows, which is some seconds.
     Long,
-    /// 900 ms for all rows together.
+    /// For rows that were busy at the first attempt.
     Medium,
-    /// 300 ms for all rows together.
+    /// The usual wait of a shared transaction.
     Short,
     /// Not at all: locked rows are left out.
     None,
@@ -99,6 +105,15 @@ impl Store {
     /// The rows of those records that exist, sorted by key. Locks nothing.
     pub async fn read_many(&self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
         self.find(READ.of(keys), stock_row).await
+    }
+
+    /// Whether a record exists. Callers that wait together share the query.
+    pub(crate) async fn has_record(&self, key: StockKey) -> Result<bool, StoreError> {
+        let read = |keys: Vec<_>| async move {
+            let found = self.find(READ.of(&keys), Row::key).await?;
+            Ok(found.into_iter().collect())
+        };
+        Ok(self.shared.records.run(&[key], read).await?.contains(&key))
     }
 }
 

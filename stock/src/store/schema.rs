@@ -40,7 +40,7 @@ impl Store {
             Err(_) => Some(1),
             Ok(false) => None,
         };
-        match &self.writers {
+        match &self.transactions {
             Pool::MySql(server) => match mysql::migrate(server).await {
                 Err(StoreError::ReadOnly(_)) if first.is_none() => Ok(()),
                 migrated => migrated,
@@ -55,9 +55,9 @@ impl Store {
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
         // SQLite would wait for its turn to write.
-        if let Pool::MySql(..) = &self.writers {
+        if let Pool::MySql(..) = &self.transactions {
             // Uses a connection for reads, because those for writes may all wait for rows.
-            let mut session = self.readers.session().await?;
+            let mut session = self.reads.session().await?;
             session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
             session.back();
         }
@@ -70,7 +70,7 @@ impl Store {
             let reason = "a `stock copy` into it is unfinished; run that command again";
             return Err(MigrateError::Source(reason.into()).into());
         }
-        let migrator = match &self.writers {
+        let migrator = match &self.transactions {
             Pool::MySql(..) => &migrations::MYSQL,
             Pool::Sqlite(_) => &migrations::SQLITE,
         };

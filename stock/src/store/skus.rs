@@ -4,6 +4,7 @@ mod former;
 
 use std::collections::HashMap;
 
+use super::changeset::distinct;
 use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, unhex};
 use super::{Store, StoreError};
@@ -59,7 +60,21 @@ impl Store {
         if skus.is_empty() {
             return Ok(HashMap::new());
         }
-        let skus = skus.iter().map(|sku| [Hex(sku.as_str())]);
+        let read = |skus| self.read_bindings_of_skus(skus);
+        let found = self.shared.variants_of_skus.run(skus, read).await?;
+        let own = skus.iter().filter_map(|sku| found.get_key_value(sku));
+        Ok(own
+            .map(|(sku, binding)| (sku.clone(), binding.clone()))
+            .collect())
+    }
+
+    async fn read_bindings_of_skus(
+        &self,
+        skus: Vec<Sku>,
+    ) -> Result<HashMap<Sku, Binding>, StoreError> {
+        let skus = distinct(skus.iter())
+            .into_iter()
+            .map(|sku| [Hex(sku.as_str())]);
         let statement = Statement::new(&OF_SKUS, []).rows(skus);
         let read = |row: &Row| {
             let asked = Sku::new(&row.string("asked")?).map_err(damaged)?;
@@ -76,9 +91,15 @@ impl Store {
         if variant_ids.is_empty() {
             return Ok(Vec::new());
         }
-        let variant_ids = variant_ids.iter().map(|id| [id.get()]);
-        let statement = Statement::new(&OF_VARIANTS, []).rows(variant_ids);
-        self.find(statement, binding).await
+        let read = |variant_ids: Vec<Id>| async move {
+            let variant_ids = distinct(variant_ids.iter().map(|id| [id.get()]));
+            let statement = Statement::new(&OF_VARIANTS, []).rows(variant_ids);
+            let found = self.find(statement, binding).await?.into_iter();
+            Ok(found.map(|binding| (binding.variant_id, binding)).collect())
+        };
+        let found = self.shared.skus_of_variants.run(variant_ids, read).await?;
+        let own = variant_ids.iter().filter_map(|id| found.get(id));
+        Ok(own.cloned().collect())
     }
 }
 

@@ -1,6 +1,7 @@
 //! One transaction. Each table adds its own methods.
 
 use super::StoreError;
+use super::conflict::Cause;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::Statement;
@@ -16,8 +17,15 @@ pub struct Transaction {
 impl Transaction {
     /// Makes everything durable. After [`StoreError::Unknown`] everything may have been written, after other errors nothing.
     pub async fn commit(self) -> Result<(), StoreError> {
-        self.session.commit().await.map_err(|error| match error {
+        self.commit_after(&[]).await
+    }
+
+    /// Like [`commit`](Self::commit), after checks that share its round trip. A check fails by a duplicate key.
+    pub(super) async fn commit_after(self, checks: &[Statement<'_>]) -> Result<(), StoreError> {
+        let committed = self.session.commit_after(checks).await;
+        committed.map_err(|error| match error {
             StoreError::Conflict(_) | StoreError::ReadOnly(_) | StoreError::Full(_) => error,
+            error if error.is_unique_violation() => Cause::RowChanged.into(),
             error => StoreError::Unknown(Box::new(error)),
         })
     }

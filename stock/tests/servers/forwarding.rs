@@ -1,9 +1,10 @@
-//! Instances that forward requests to the writer of a record.
+//! Instances that forward requests to the writer.
 
-mod baskets;
+mod election;
 mod failures;
+mod fence;
 mod intruders;
 mod orders;
+mod record_leases;
 mod responses;
 mod setups;
-mod shop;

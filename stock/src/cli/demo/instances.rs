@@ -1,7 +1,6 @@
 //! The instances that sell: which of them run, and which one is the writer.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -9,16 +8,12 @@ use rand::seq::IteratorRandom as _;
 use serde::Serialize;
 
 use super::seller::Seller;
-use crate::domain::operation::StockKey;
 use crate::instance::Instance;
 use crate::inventory::Inventory;
 use crate::settings::Settings;
 
 /// The number of instances that sell.
 pub(super) const INSTANCES: usize = 3;
-
-/// How long a writer without a lease still counts as one. It has none for a moment between two leases.
-const BETWEEN_LEASES: Duration = Duration::from_secs(1);
 
 /// What an instance does with orders of the article on sale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -40,8 +35,6 @@ pub(super) struct Instances {
     /// The instance of the control room, which never fails. The others use its database and its lock nodes.
     first: Arc<Instance>,
     sellers: Mutex<[Option<Seller>; INSTANCES]>,
-    /// The latest instance that was seen with the lease, and when.
-    writer: Mutex<Option<(usize, Instant)>>,
 }
 
 impl Instances {
@@ -51,7 +44,6 @@ impl Instances {
             settings,
             first,
             sellers: Mutex::default(),
-            writer: Mutex::default(),
         };
         for index in 0..INSTANCES {
             instances.start(index).await?;
@@ -71,7 +63,6 @@ impl Instances {
     /// Kills an instance. Returns false if it was down.
     pub(super) fn kill(&self, index: usize) -> bool {
         let seller = self.sellers.lock()[index].take();
-        self.writer.lock().take_if(|(writer, _)| *writer == index);
         seller.is_some()
     }
 
@@ -93,19 +84,12 @@ impl Instances {
         task.await.ok()
     }
 
-    /// What each instance does with orders of this record.
-    pub(super) fn states(&self, key: StockKey) -> [State; INSTANCES] {
-        let sellers = self.sellers.lock();
-        let has_lease = |seller: &Option<Seller>| seller.iter().any(|it| it.has_lease(key));
-        let mut writer = self.writer.lock();
-        if let Some(index) = sellers.iter().position(has_lease) {
-            *writer = Some((index, Instant::now()));
-        }
-        writer.take_if(|(_, seen_at)| seen_at.elapsed() > BETWEEN_LEASES);
-        std::array::from_fn(|index| match &sellers[index] {
+    /// What each instance does with orders.
+    pub(super) fn states(&self) -> [State; INSTANCES] {
+        self.sellers.lock().each_ref().map(|seller| match seller {
             None => State::Down,
-            Some(_) if writer.is_some_and(|(writer, _)| writer == index) => State::Writer,
-            Some(seller) if seller.forwards(key) => State::Forwarding,
+            Some(seller) if seller.is_writer() => State::Writer,
+            Some(seller) if seller.forwards() => State::Forwarding,
             Some(_) => State::Up,
         })
     }

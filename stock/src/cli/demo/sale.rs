@@ -70,7 +70,7 @@ impl Sale {
 
     /// What each instance does with orders of the article on sale.
     pub(super) fn states(&self) -> [State; INSTANCES] {
-        self.instances.states(self.article().key)
+        self.instances.states()
     }
 
     /// Sells the article until it is sold out or the sale ends, and compares the result with the database.

@@ -6,8 +6,8 @@ use anyhow::Context as _;
 use redlock::{SimLink, SimNetwork};
 use tokio::runtime::{Builder, Handle, Runtime};
 
-use crate::domain::operation::StockKey;
 use crate::domain::request::RequestId;
+use crate::forwarding::Forwarding;
 use crate::instance::{Config, Instance, LockSource, Mode};
 use crate::inventory::Inventory;
 use crate::service::{BoundListener, Service};
@@ -57,16 +57,14 @@ impl Seller {
         self.service.inventory()
     }
 
-    /// Whether it has the lease of this record.
-    pub(super) fn has_lease(&self, key: StockKey) -> bool {
-        let redlock = &self.inventory().instance().locks().redlock;
-        let leases = redlock.leases(usize::MAX);
-        leases.iter().any(|it| it.keys.contains(&key.lock_key()))
+    pub(super) fn is_writer(&self) -> bool {
+        self.service.forwarding().is_some_and(Forwarding::is_writer)
     }
 
-    /// Whether it forwards the requests for this record to another instance.
-    pub(super) fn forwards(&self, key: StockKey) -> bool {
-        self.service.forwards(key)
+    /// Whether it forwards its orders to another instance.
+    pub(super) fn forwards(&self) -> bool {
+        let forwarding = self.service.forwarding();
+        forwarding.is_some_and(|it| it.other_writer().is_some())
     }
 
     /// Shuts the instance down gracefully.

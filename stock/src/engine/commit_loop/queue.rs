@@ -13,6 +13,7 @@ use crate::domain::request::RequestId;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::error::RepositoryError;
 use crate::engine::job::Job;
+use crate::engine::leases::Queuing;
 use crate::engine::transaction::Runner;
 use crate::engine::verdict::Verdict;
 use crate::failpoint;
@@ -27,7 +28,7 @@ pub(in crate::engine) struct Queue {
 
 impl Queue {
     /// Starts a commit loop.
-    pub(in crate::engine) fn start(runner: Arc<Runner>, locks: Option<Redlock>) -> Self {
+    pub(in crate::engine) fn start(runner: Arc<Runner>, locks: Option<(Redlock, Queuing)>) -> Self {
         let (jobs, arrivals) = mpsc::unbounded_channel();
         let closing = CancellationToken::new();
         tokio::spawn(CommitLoop::new(runner, locks, arrivals).run(closing.clone()));

@@ -8,7 +8,7 @@ use crate::engine::job::Job;
 use crate::engine::verdict::Verdict;
 
 /// How long a late job is kept before it is refused. A refused lease, which may come meanwhile, gives a better reason.
-/// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do forwarded copies.
+/// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do forwarded jobs.
 const MARGIN: Duration = Duration::from_millis(300);
 
 /// A job that waits, or is in a transaction.
@@ -19,7 +19,7 @@ pub(super) struct Queued {
     pub(super) until: Instant,
     /// How many leases it has lost.
     pub(super) lost_leases: u32,
-    /// Whether the job has left a transaction because other writers had its rows locked.
+    /// Whether the job has left a transaction because other transactions had its rows locked.
     pub(super) met_locked_rows: bool,
     /// Closed if the caller was cancelled.
     caller: oneshot::Sender<Verdict>,
@@ -29,7 +29,7 @@ impl Queued {
     pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<Verdict>) {
         let (caller, verdict) = oneshot::channel();
         let queued = Self {
-            until: job.copy_ends().unwrap_or(job.arrived + wait),
+            until: job.forwarded.map_or(job.arrived + wait, |it| it.until),
             job,
             lost_leases: 0,
             met_locked_rows: false,
@@ -49,7 +49,7 @@ impl Queued {
 
     /// Whether the job is to be refused.
     pub(super) fn is_late(&self, now: Instant) -> bool {
-        let margin = if self.met_locked_rows || self.job.copy_ends().is_some() {
+        let margin = if self.met_locked_rows || self.job.forwarded.is_some() {
             Duration::ZERO
         } else {
             MARGIN

@@ -25,7 +25,10 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
     let meters = Meters::new("test");
     let runner = Arc::new(Runner { store, meters });
     let (_, arrivals) = mpsc::unbounded_channel();
-    (CommitLoop::new(runner, Some(redlock), arrivals), folder)
+    (
+        CommitLoop::new(runner, Some((redlock, Queuing::BehindAll)), arrivals),
+        folder,
+    )
 }
 
 fn key(variant: u64) -> StockKey {

@@ -25,8 +25,21 @@ const CONTENDED: Terms = Terms {
     linger: Duration::from_millis(2),
 };
 
-/// The terms of a writer with forwarded requests are so many times as long. Each new token costs them a round trip.
-const FOR_OTHERS: u32 = 4;
+/// The terms of an instance while no other program waits. Instances do not wait for each other, so turns can be longer.
+/// A job that meets the end of a turn misses a transaction, and delays the other jobs of its message.
+const OF_INSTANCE: Terms = Terms {
+    turn: Duration::from_secs(1),
+    linger: Duration::from_millis(800),
+};
+
+/// Whose record leases a process waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Queuing {
+    /// A program that uses the library waits for every holder.
+    BehindAll,
+    /// An instance of the service waits only for other programs. Row locks order the instances among themselves.
+    BehindPrograms,
+}
 
 /// A lease that this process has.
 #[derive(Debug)]
@@ -34,37 +47,31 @@ pub(super) struct HeldLease {
     pub(super) guard: Guard,
     /// When the jobs of its latest transaction were chosen.
     pub(super) used_at: Option<Instant>,
-    /// Whether other instances have forwarded requests for it.
-    pub(super) serves_others: bool,
     granted_at: Instant,
     terms: Terms,
 }
 
 impl HeldLease {
-    pub(super) fn new(guard: Guard, is_contended: bool, now: Instant) -> Self {
+    pub(super) fn new(guard: Guard, is_contended: bool, queuing: Queuing, now: Instant) -> Self {
+        let terms = match queuing {
+            _ if is_contended => CONTENDED,
+            Queuing::BehindAll => UNCONTENDED,
+            Queuing::BehindPrograms => OF_INSTANCE,
+        };
         Self {
             guard,
             used_at: None,
-            serves_others: false,
             granted_at: now,
-            terms: if is_contended { CONTENDED } else { UNCONTENDED },
+            terms,
         }
     }
 
     /// A lease may arrive during a transaction that outlasts its turn. The next transaction still uses it.
     pub(super) fn is_turn_over(&self, now: Instant) -> bool {
-        self.used_at.is_some() && now >= self.granted_at + self.stretched(self.terms.turn)
+        self.used_at.is_some() && now >= self.granted_at + self.terms.turn
     }
 
     pub(super) fn is_idle(&self, now: Instant) -> bool {
-        now >= self.used_at.unwrap_or(self.granted_at) + self.stretched(self.terms.linger)
-    }
-
-    fn stretched(&self, time: Duration) -> Duration {
-        if self.serves_others {
-            time * FOR_OTHERS
-        } else {
-            time
-        }
+        now >= self.used_at.unwrap_or(self.granted_at) + self.terms.linger
     }
 }

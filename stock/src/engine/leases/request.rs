@@ -1,16 +1,22 @@
-//! Asks the lock nodes for a lease.
+//! Asks the lock nodes for the lease of a record.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use quick_cache::sync::Cache;
 use redlock::{Guard, LockError, Redlock};
 
+use super::held::Queuing;
 use super::table::WantedLease;
 use crate::domain::operation::StockKey;
-use crate::domain::unit_of_work::Rejection;
 use crate::engine::error::RepositoryError;
-use crate::engine::job::WRITER;
-use crate::store::Store;
+use crate::store::{Store, StoreError};
+
+/// How the owner of a record's lease begins if an instance of the service has it.
+const INSTANCE: &str = "stock-instance/";
+
+/// The same for the instances of version 0.1.1.
+const OLDER_INSTANCES: [&str; 2] = ["stock-writer/", "stock-leaving"];
 
 /// How long a request waits for the lease.
 const WAIT: Duration = Duration::from_secs(1);
@@ -18,98 +24,144 @@ const WAIT: Duration = Duration::from_secs(1);
 /// How long a request without a quorum is tried once more. A single slow round is no outage.
 const SECOND_WAIT: Duration = Duration::from_millis(200);
 
-/// The pause before the first question who holds a lease.
-const FIRST_PAUSE: Duration = Duration::from_millis(3);
+/// The pause before a waiting instance first asks who holds the lease.
+const FIRST_HOLDER_CHECK: Duration = Duration::from_millis(3);
 
 /// The pause doubles up to this time.
-const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_HOLDER_CHECK: Duration = Duration::from_millis(100);
+
+/// How many records are remembered as existing.
+const KNOWN_RECORDS: usize = 100_000;
 
 /// The end of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
     Granted(Guard),
-    /// Another instance has it under this owner, and takes forwarded requests.
-    WrittenBy(Arc<str>),
+    /// Another instance had the lease after this moment, so no other program had it then.
+    HeldByInstance {
+        asked_at: Instant,
+    },
+    /// No lock was taken, because each name leaves a counter on the lock nodes.
+    NoRecord,
     NoQuorum(LockError),
-    /// Another process keeps the lease, the record does not exist, or the database has failed.
+    /// Another process keeps the lease, or the database has failed.
     Refused(RepositoryError),
 }
 
-/// Requests a lease, after the release of the one before it.
-pub(super) async fn request_lease(
-    mut wanted: WantedLease,
-    store: &Store,
-    redlock: &Redlock,
-) -> LeaseResponse {
-    let key = wanted.key;
-    if let Some(previous) = wanted.previous.take() {
-        // The response to the release tells the lock manager which processes wait, so that it lets them go first.
-        let _ = previous.release().await;
-    } else {
-        // Checked first, so that no lock is taken for a record that does not exist.
-        match store.read(key).await {
-            Ok(Some(_)) => {}
-            Ok(None) => return LeaseResponse::Refused(Rejection::NotFound { key }.into()),
+/// What the requests for leases share.
+pub(super) struct Requester {
+    store: Arc<Store>,
+    redlock: Redlock,
+    queuing: Queuing,
+    /// Records are never deleted, so each needs only one read.
+    existing: Cache<StockKey, ()>,
+}
+
+impl Requester {
+    pub(super) fn new(store: Arc<Store>, redlock: Redlock, queuing: Queuing) -> Self {
+        Self {
+            store,
+            redlock,
+            queuing,
+            existing: Cache::new(KNOWN_RECORDS),
+        }
+    }
+
+    /// Requests a lease, after the release of the one before it.
+    pub(super) async fn request(&self, mut wanted: WantedLease) -> LeaseResponse {
+        match self.exists(wanted.key).await {
+            Ok(true) => {}
+            Ok(false) => return LeaseResponse::NoRecord,
             Err(error) => return LeaseResponse::Refused(error.into()),
         }
-        // Most leases are free, and then the instance need not ask for a writer.
-        if wanted.writer.is_some()
-            && let Ok(guard) = attempt(&wanted, redlock, Duration::ZERO).await
-        {
-            return LeaseResponse::Granted(guard);
+        let previous = wanted.previous.take();
+        let is_first = previous.is_none();
+        if let Some(previous) = previous {
+            // The response to the release tells the lock manager which processes wait, so that it lets them go first.
+            let _ = previous.release().await;
+        }
+        if self.queuing == Queuing::BehindAll {
+            return self.wait_for(&wanted).await;
+        }
+        if is_first && let Some(response) = self.try_once(&wanted).await {
+            return response;
+        }
+        tokio::select! {
+            biased;
+            response = self.wait_for(&wanted) => response,
+            asked_at = self.held_by_instance(wanted.key) => LeaseResponse::HeldByInstance { asked_at },
         }
     }
-    let Some(own) = &wanted.writer else {
-        return lock(&wanted, redlock).await;
-    };
-    tokio::select! {
-        biased;
-        response = lock(&wanted, redlock) => response,
-        owner = other_writer(key, own, redlock) => LeaseResponse::WrittenBy(owner),
+
+    async fn exists(&self, key: StockKey) -> Result<bool, StoreError> {
+        if self.existing.get(&key).is_some() {
+            return Ok(true);
+        }
+        let exists = Box::pin(self.store.has_record(key)).await?;
+        if exists {
+            self.existing.insert(key, ());
+        }
+        Ok(exists)
+    }
+
+    /// Asks without joining the queue of the lock. `None` if this instance has to wait.
+    async fn try_once(&self, wanted: &WantedLease) -> Option<LeaseResponse> {
+        let asked_at = Instant::now();
+        match self.lock(wanted, Duration::ZERO).await {
+            Ok(guard) => Some(LeaseResponse::Granted(guard)),
+            Err(LockError::Contended { holder, .. }) if is_instance(holder.as_deref()) => {
+                Some(LeaseResponse::HeldByInstance { asked_at })
+            }
+            Err(_) => None,
+        }
+    }
+
+    async fn wait_for(&self, wanted: &WantedLease) -> LeaseResponse {
+        let key = wanted.key;
+        let lease = match self.lock(wanted, WAIT).await {
+            Err(error) if !error.is_contended() => self.lock(wanted, SECOND_WAIT).await,
+            lease => lease,
+        };
+        match lease {
+            Ok(guard) => LeaseResponse::Granted(guard),
+            Err(LockError::Contended { retry_after, .. }) => {
+                LeaseResponse::Refused(RepositoryError::LockContended { key, retry_after })
+            }
+            Err(error) => LeaseResponse::NoQuorum(error),
+        }
+    }
+
+    /// After a timeout, the error is that of the last attempt.
+    async fn lock(&self, wanted: &WantedLease, longest: Duration) -> Result<Guard, LockError> {
+        let wait = wanted.until.saturating_duration_since(Instant::now());
+        let mut request = self.redlock.lock(wanted.key.lock_key());
+        if self.queuing == Queuing::BehindPrograms {
+            request = request.owner(format!("{INSTANCE}{}", std::process::id()));
+        }
+        let request = request.wait(wait.min(longest));
+        let locked = request.fence_floor(wanted.fence_floor).await;
+        locked.map_err(|error| match error {
+            LockError::TimedOut { last, .. } => *last,
+            error => error,
+        })
+    }
+
+    /// Waits until an instance has the lease. Returns when the lock nodes were asked.
+    async fn held_by_instance(&self, key: StockKey) -> Instant {
+        let mut pause = FIRST_HOLDER_CHECK;
+        loop {
+            tokio::time::sleep(pause).await;
+            let asked_at = Instant::now();
+            // Unlike an inspection, a watch does not wait for a node that hangs.
+            let state = self.redlock.watch(key.lock_key()).changed().await;
+            if is_instance(state.owner()) {
+                return asked_at;
+            }
+            pause = LONGEST_HOLDER_CHECK.min(2 * pause);
+        }
     }
 }
 
-async fn lock(wanted: &WantedLease, redlock: &Redlock) -> LeaseResponse {
-    let key = wanted.key;
-    let lease = match attempt(wanted, redlock, WAIT).await {
-        Err(error) if !error.is_contended() => attempt(wanted, redlock, SECOND_WAIT).await,
-        lease => lease,
-    };
-    let cause = lease.map_err(|error| match error {
-        LockError::TimedOut { last, .. } => *last,
-        error => error,
-    });
-    match cause {
-        Ok(guard) => LeaseResponse::Granted(guard),
-        Err(LockError::Contended { retry_after, .. }) => {
-            LeaseResponse::Refused(RepositoryError::LockContended { key, retry_after })
-        }
-        Err(error) => LeaseResponse::NoQuorum(error),
-    }
-}
-
-async fn attempt(
-    wanted: &WantedLease,
-    redlock: &Redlock,
-    longest: Duration,
-) -> Result<Guard, LockError> {
-    let wait = wanted.until.saturating_duration_since(Instant::now());
-    let mut request = redlock.lock(wanted.key.lock_key()).wait(wait.min(longest));
-    if let Some(writer) = &wanted.writer {
-        request = request.owner(&**writer);
-    }
-    request.fence_floor(wanted.fence_floor).await
-}
-
-/// Waits until another instance has the lease as a writer. Returns its owner.
-async fn other_writer(key: StockKey, own: &str, redlock: &Redlock) -> Arc<str> {
-    let mut pause = FIRST_PAUSE;
-    loop {
-        tokio::time::sleep(pause).await;
-        // Unlike an inspection, a watch does not wait for a node that hangs.
-        let state = redlock.watch(key.lock_key()).changed().await;
-        match state.owner() {
-            Some(owner) if owner.starts_with(WRITER) && owner != own => return owner.into(),
-            _ => pause = LONGEST_PAUSE.min(2 * pause),
-        }
-    }
+fn is_instance(owner: Option<&str>) -> bool {
+    let mut prefixes = OLDER_INSTANCES.iter().chain([&INSTANCE]);
+    owner.is_some_and(|owner| prefixes.any(|prefix| owner.starts_with(prefix)))
 }

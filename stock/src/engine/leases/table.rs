@@ -7,20 +7,14 @@
 mod tests;
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use redlock::{Guard, Lease};
 
-use super::held::HeldLease;
+use super::held::{HeldLease, Queuing};
 use crate::domain::operation::StockKey;
-use crate::engine::job::{Leasing, Role};
-use crate::engine::verdict::Failure;
 use crate::failpoint;
 use crate::metrics::Meters;
-
-/// How long the news that another instance writes a record waits for a job. It may arrive during a long transaction.
-const WRITER_KNOWN: Duration = Duration::from_secs(1);
 
 /// The pause between two requests to lock nodes without a quorum.
 const QUORUM_RETRY: Duration = Duration::from_millis(500);
@@ -29,6 +23,7 @@ const QUORUM_RETRY: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(in crate::engine) struct LeaseTable {
     meters: Meters,
+    queuing: Queuing,
     records: HashMap<StockKey, State>,
     /// Leases that have to be requested now.
     wanted: Vec<WantedLease>,
@@ -38,21 +33,14 @@ pub(in crate::engine) struct LeaseTable {
 
 #[derive(Debug)]
 enum State {
-    Requested,
+    Requested { since: Instant },
     Held(HeldLease),
-    /// Another instance has the lease, and takes forwarded requests.
-    WrittenBy {
-        owner: Arc<str>,
-        until: Instant,
-    },
 }
 
 /// A lease that has to be requested.
 #[derive(Debug)]
 pub(super) struct WantedLease {
     pub(super) key: StockKey,
-    /// See [`Leasing::writer`].
-    pub(super) writer: Option<Arc<str>>,
     /// Its fencing token has to be larger than this.
     pub(super) fence_floor: u64,
     /// When the first job that needs it gives up.
@@ -66,14 +54,17 @@ pub(super) struct WantedLease {
 pub(in crate::engine) enum Admission {
     Under(Lease),
     WithoutLease,
-    Waits,
-    Fails(Failure),
+    /// The lease was requested at this time.
+    Waits {
+        since: Instant,
+    },
 }
 
 impl LeaseTable {
-    pub(super) fn new(meters: Meters) -> Self {
+    pub(super) fn new(meters: Meters, queuing: Queuing) -> Self {
         Self {
             meters,
+            queuing,
             records: HashMap::new(),
             wanted: Vec::new(),
             no_quorum_until: None,
@@ -84,69 +75,45 @@ impl LeaseTable {
         self.records.is_empty()
     }
 
-    pub(in crate::engine) fn holds(&self, key: StockKey) -> bool {
-        matches!(self.records.get(&key), Some(State::Held(_)))
-    }
-
     /// The leases that have to be requested now.
     pub(super) fn take_wanted(&mut self) -> Vec<WantedLease> {
         std::mem::take(&mut self.wanted)
     }
 
-    /// Requests the lease of a job, unless its holder is known. A forwarded copy makes no instance a writer.
-    pub(in crate::engine) fn want(&mut self, leasing: &Leasing, until: Instant, now: Instant) {
-        let is_known = match self.records.get(&leasing.key) {
-            None => false,
-            Some(State::WrittenBy { until, .. }) => leasing.writer.is_some() && now <= *until,
-            Some(State::Requested | State::Held(_)) => true,
-        };
+    /// Requests the lease of a record, unless this process has it or has requested it.
+    pub(in crate::engine) fn want(&mut self, key: StockKey, until: Instant, now: Instant) {
         let is_pausing = self.no_quorum_until.is_some_and(|until| now < until);
-        if is_known || is_pausing || matches!(leasing.role, Role::Copy { .. }) {
+        if is_pausing || self.records.contains_key(&key) {
             return;
         }
         self.no_quorum_until = self.no_quorum_until.map(|_| now + QUORUM_RETRY);
-        self.request(leasing, 0, until);
+        self.request(key, 0, until, now);
     }
 
     /// Decides about a job. All jobs of a transaction must get the same `now`, and no other transaction may be under way:
     /// a lease whose turn is over is released.
     pub(in crate::engine) fn admit(
         &mut self,
-        leasing: &Leasing,
+        key: StockKey,
         until: Instant,
         now: Instant,
     ) -> Admission {
-        self.want(leasing, until, now);
-        if let Some(lease) = self.use_lease(leasing, until, now) {
-            let own = lease.fence().get();
-            return match leasing.role {
-                Role::Copy { token, .. } if token != own => {
-                    Admission::Fails(Failure::OtherLease { token: Some(own) })
-                }
-                _ => Admission::Under(lease),
-            };
+        self.want(key, until, now);
+        if let Some(lease) = self.use_lease(key, until, now) {
+            return Admission::Under(lease);
         }
         let has_quorum = self.no_quorum_until.is_none();
-        match (self.records.get_mut(&leasing.key), leasing.role) {
-            (Some(State::Requested), Role::Waiter | Role::Copy { .. }) if has_quorum => {
-                Admission::Waits
-            }
-            (_, Role::Copy { .. }) => Admission::Fails(Failure::OtherLease { token: None }),
-            (Some(State::WrittenBy { owner, until }), _) if leasing.writer.is_some() => {
-                // The callers remember it. One that comes back has found it outdated.
-                *until = now;
-                Admission::Fails(Failure::WrittenBy(owner.clone()))
-            }
+        match self.records.get(&key) {
+            Some(&State::Requested { since }) if has_quorum => Admission::Waits { since },
             _ => Admission::WithoutLease,
         }
     }
 
     /// Returns the lease of a record. If its turn is over, another one is requested instead.
-    fn use_lease(&mut self, leasing: &Leasing, until: Instant, now: Instant) -> Option<Lease> {
-        let Some(State::Held(held)) = self.records.get_mut(&leasing.key) else {
+    fn use_lease(&mut self, key: StockKey, until: Instant, now: Instant) -> Option<Lease> {
+        let Some(State::Held(held)) = self.records.get_mut(&key) else {
             return None;
         };
-        held.serves_others |= matches!(leasing.role, Role::Copy { .. });
         if held.used_at != Some(now) {
             let ended = if !held.guard.is_valid() {
                 Some(&self.meters.lost)
@@ -155,7 +122,7 @@ impl LeaseTable {
             };
             if let Some(ended) = ended {
                 ended.increment(1);
-                self.request(leasing, 0, until);
+                self.request(key, 0, until, now);
                 return None;
             }
             if held.used_at.replace(now).is_some() {
@@ -168,27 +135,21 @@ impl LeaseTable {
 
     /// Requests another lease for a record whose lease is lost, or stale: then the next token has to be above
     /// `fence_floor`. Does nothing if that has been done already.
-    pub(in crate::engine) fn replace(
-        &mut self,
-        leasing: &Leasing,
-        fence_floor: u64,
-        until: Instant,
-    ) {
-        if !matches!(self.records.get(&leasing.key), Some(State::Requested)) {
+    pub(in crate::engine) fn replace(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
+        if !matches!(self.records.get(&key), Some(State::Requested { .. })) {
             if fence_floor > 0 {
                 self.meters.stale.increment(1);
             } else {
                 self.meters.lost.increment(1);
             }
-            self.request(leasing, fence_floor, until);
+            self.request(key, fence_floor, until, Instant::now());
         }
     }
 
-    fn request(&mut self, leasing: &Leasing, fence_floor: u64, until: Instant) {
-        let previous = self.records.insert(leasing.key, State::Requested);
+    fn request(&mut self, key: StockKey, fence_floor: u64, until: Instant, now: Instant) {
+        let previous = self.records.insert(key, State::Requested { since: now });
         self.wanted.push(WantedLease {
-            key: leasing.key,
-            writer: leasing.writer.clone(),
+            key,
             fence_floor,
             until,
             previous: previous.and_then(State::into_guard),
@@ -197,14 +158,8 @@ impl LeaseTable {
 
     /// A requested lease was granted. It is contended if other processes want it.
     pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
-        let held = HeldLease::new(guard, is_contended, now);
+        let held = HeldLease::new(guard, is_contended, self.queuing, now);
         self.records.insert(key, State::Held(held));
-    }
-
-    /// A request has found that another instance is the writer of its record.
-    pub(super) fn found_writer(&mut self, key: StockKey, owner: Arc<str>, now: Instant) {
-        let until = now + WRITER_KNOWN;
-        self.records.insert(key, State::WrittenBy { owner, until });
     }
 
     /// A requested lease was refused.
@@ -219,13 +174,6 @@ impl LeaseTable {
         had_quorum != has_quorum
     }
 
-    /// Releases the lease of a record, so that another instance can become its writer.
-    pub(in crate::engine) fn give_up(&mut self, key: StockKey) {
-        if self.holds(key) {
-            self.records.remove(&key);
-        }
-    }
-
     /// Releases the leases that no transaction has used for a while. Keeps a new lease if a job needs it. No transaction
     /// may be under way.
     pub(in crate::engine) fn release_unused(
@@ -234,9 +182,8 @@ impl LeaseTable {
         is_needed: impl Fn(StockKey) -> bool,
     ) {
         self.records.retain(|key, state| match state {
-            State::Requested => true,
+            State::Requested { .. } => true,
             State::Held(held) => !held.is_idle(now) || (held.used_at.is_none() && is_needed(*key)),
-            State::WrittenBy { until, .. } => now < *until,
         });
     }
 
@@ -251,7 +198,7 @@ impl State {
     fn into_guard(self) -> Option<Guard> {
         match self {
             Self::Held(held) => Some(held.guard),
-            Self::Requested | Self::WrittenBy { .. } => None,
+            Self::Requested { .. } => None,
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::domain::log::Entry;
 use crate::domain::unit_of_work::Changeset;
 use crate::failpoint::{self, planted};
 use crate::store::conflict::Cause;
-use crate::store::{LockWait, Locked, StoreError, Transaction};
+use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
     if failpoint::is_stalled() {
@@ -90,7 +90,12 @@ async fn read_without_locks(
 ) -> Result<Locked, StoreError> {
     let rows = batch.store.read_many(&batch.keys()).await?;
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
-    let read = transaction.lock_and_read(&[], LockWait::Long, &requests);
+    let read = transaction.lock_and_read(Needs {
+        keys: &[],
+        wait: LockWait::Long,
+        requests: &requests,
+        fence: false,
+    });
     let read = read.await?.ok_or(Cause::RowsLocked)?;
     Ok(Locked { rows, ..read })
 }

@@ -9,32 +9,42 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::unit_of_work::Changeset;
 use crate::engine::error::RepositoryError;
+use crate::engine::verdict::Failure;
 use crate::store::conflict::Cause;
-use crate::store::{LockWait, Locked, StoreError, Transaction};
+use crate::store::{LockWait, Locked, Needs, StoreError, Transaction};
 
 pub(super) async fn begin(batch: &Batch<'_, '_>) -> Result<Transaction, StoreError> {
     batch.store.begin().await
 }
 
-/// Locks the rows of all jobs, and reads what they need. Jobs whose rows stay locked by other writers leave the batch,
-/// and so do those whose lease is older than one that has written the row.
+/// Locks the rows of all jobs, and reads what they need. A job leaves the batch if another transaction keeps its rows
+/// locked, if a newer lease has written its row, or if it was forwarded under another value of the fence.
 pub(super) async fn lock(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,
 ) -> Result<Locked, StoreError> {
     let keys = batch.keys();
     let requests: Vec<_> = batch.jobs().map(|job| &*job.request).collect();
-    let mut wait = batch.lock_wait;
+    let mut needs = Needs {
+        keys: &keys,
+        wait: batch.lock_wait,
+        requests: &requests,
+        fence: batch.fence().is_some(),
+    };
     let locked = loop {
-        match transaction.lock_and_read(&keys, wait, &requests).await? {
+        match transaction.lock_and_read(needs).await? {
             Some(locked) => break locked,
-            None => wait = LockWait::None,
+            None => needs.wait = LockWait::None,
         }
     };
-    if wait == LockWait::None {
+    if needs.wait == LockWait::None {
         remove_blocked(batch, transaction, keys, &locked.rows).await?;
     }
     remove_stale(batch, &locked.rows);
+    batch.remove(|job| {
+        let is_fenced = job.forwarded?.fence != locked.fence;
+        is_fenced.then_some(Outcome::Decided(Err(Failure::OtherFence(locked.fence))))
+    });
     for job in batch.jobs() {
         batch.meters.waits.record(job.arrived.elapsed());
     }
@@ -72,7 +82,7 @@ fn remove_stale(batch: &mut Batch<'_, '_>, rows: &[StockRow]) {
     let leases = batch.leases;
     let rows = by_key(rows);
     batch.remove(|job| {
-        let key = job.guarded_key()?;
+        let key = job.lease?;
         let fence = leases.get(&key)?.fence().get();
         let stored = rows.get(&key)?.fence;
         (stored > fence).then_some(Outcome::NeedsLease {
@@ -96,7 +106,7 @@ pub(super) async fn save(
 pub(super) fn check_leases(batch: &mut Batch<'_, '_>) -> Result<(), StoreError> {
     let leases = batch.leases;
     let has_lost_leases = batch.remove(|job| {
-        let key = job.guarded_key()?;
+        let key = job.lease?;
         let is_lost = !leases.get(&key)?.is_valid();
         is_lost.then_some(Outcome::NeedsLease {
             fence_floor: 0,
@@ -114,7 +124,10 @@ pub(super) async fn commit(
     transaction: Transaction,
 ) -> Result<(), StoreError> {
     let sent = Instant::now();
-    let committed = transaction.commit().await;
+    let committed = match batch.fence() {
+        Some(value) => transaction.commit_if_fence_is(value).await,
+        None => transaction.commit().await,
+    };
     batch.meters.commits.record(sent.elapsed());
     committed
 }

@@ -62,10 +62,10 @@ pub(in crate::service) struct Lease {
     pub(super) remaining_ms: u64,
 }
 
-/// Another instance that has the lease of a record, and writes it for this one.
+/// A busy record, and the other instance that writes it for this one.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Writer {
-    /// The locked key.
+    /// The lock key of the record.
     pub(super) resource: String,
     /// Where the instance listens.
     #[schema(example = "10.0.0.7:8080")]

@@ -100,7 +100,7 @@ impl Store {
 
     /// Numbers on far above all that was handed out. Does nothing if another instance has skipped past `seen`.
     async fn skip_numbers(&self, seen: Option<u64>) -> Result<(), StoreError> {
-        let mut session = self.writers.session().await?.begin().await?;
+        let mut session = self.transactions.session().await?.begin().await?;
         let account = if self.has_log_gaps() {
             Some(Account::lock(&mut session, &ChangeCursor::default()).await?)
         } else {

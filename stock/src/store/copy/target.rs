@@ -86,7 +86,7 @@ impl<'a> Target<'a> {
     /// Gives new rows larger numbers than this one. Otherwise those of pruned rows could be used again.
     pub(super) async fn number_after(&self, table: &Table, last: u64) -> Result<(), StoreError> {
         let text = format!("ALTER TABLE `{}` AUTO_INCREMENT = {}", table.name, last + 1);
-        let mut session = self.store.readers.session().await?;
+        let mut session = self.store.reads.session().await?;
         session.text(text).await?;
         session.back();
         Ok(())
@@ -98,7 +98,7 @@ impl<'a> Target<'a> {
         table: &Table,
         after: Option<&Cells>,
     ) -> Result<Vec<Cells>, StoreError> {
-        let mut session = self.store.readers.session().await?;
+        let mut session = self.store.reads.session().await?;
         let rows = session.all(table.page(after)).await?;
         session.back();
         rows.iter().map(|row| table.cells(row)).collect()
@@ -122,7 +122,7 @@ impl<'a> Target<'a> {
 
     async fn has_rows(&self, table: &Table) -> Result<bool, StoreError> {
         let text = format!("SELECT 1 FROM `{}` LIMIT 1", table.name);
-        let mut session = self.store.readers.session().await?;
+        let mut session = self.store.reads.session().await?;
         let rows = unless_missing(session.text(text).await)?;
         session.back();
         Ok(!rows.is_empty())

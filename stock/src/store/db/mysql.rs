@@ -24,7 +24,7 @@ use self::pool::Link;
 use self::status::Status;
 use self::topology::Topology;
 use super::setbacks::Setbacks;
-use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
+use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use super::url::MySqlUrl;
 use crate::store::{Access, DatabaseLock, StoreError};
 
@@ -110,7 +110,7 @@ pub(super) async fn open(
     } else {
         let (mut connection, options) = reach(&url.options).await?;
         check_server(&mut connection).await?;
-        let status = within(ANSWER_TIMEOUT, Status::of(&mut connection)).await?;
+        let status = within(DATABASE_TIMEOUT, Status::of(&mut connection)).await?;
         connection.close().await?;
         let link = Link::new(&options, &status, access, Mode::ReadWrite, setbacks);
         let (_, chosen) = watch::channel(Ok(link.clone()));
@@ -127,7 +127,7 @@ pub(super) async fn open(
 
 /// Refuses a server that cannot work, and warns of one that is not supported.
 async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError> {
-    let topology = within(ANSWER_TIMEOUT, Topology::of(connection)).await?;
+    let topology = within(DATABASE_TIMEOUT, Topology::of(connection)).await?;
     server::check_version(&topology.version)?;
     for warning in topology.warnings() {
         tracing::warn!("this database server is not supported: {warning}");
@@ -169,7 +169,7 @@ pub(in crate::store) async fn expiry_lock(
 ) -> Result<Option<DatabaseLock>, StoreError> {
     let mut connection = connect(&pool.connect_options()).await?;
     let asked = sqlx::query_scalar::<_, Option<i64>>(EXPIRY_LOCK).fetch_one(&mut connection);
-    let granted = match within(ANSWER_TIMEOUT, asked).await {
+    let granted = match within(DATABASE_TIMEOUT, asked).await {
         // The lock only saves work, so every instance takes it.
         Err(error) if topology::refuses_named_locks(&error) => Some(1),
         granted => granted?,

@@ -16,9 +16,9 @@ use sqlx::sqlite::Sqlite;
 pub(in crate::store) use self::exchange::Response;
 use super::mysql::Connections;
 use super::row::Row;
-use super::sqlite;
 use super::statement::Statement;
-use super::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
+use super::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
+use super::{literals, sqlite};
 use crate::store::StoreError;
 
 /// Begins a transaction on MySQL and MariaDB. A rollback by the server deletes the savepoint.
@@ -72,7 +72,7 @@ impl Session {
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
         if let Driver::Sqlite(connection) = &mut self.driver {
-            within(ANSWER_TIMEOUT, connection.execute(sqlite::BEGIN)).await?;
+            within(DATABASE_TIMEOUT, connection.execute(sqlite::BEGIN)).await?;
         }
         Ok(self)
     }
@@ -159,11 +159,11 @@ impl Session {
         let found = async {
             Ok(match &mut self.driver {
                 Driver::MySql(connection, _) => {
-                    let rows = within(ANSWER_TIMEOUT, connection.fetch_all(text)).await?;
+                    let rows = within(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::MySql).collect()
                 }
                 Driver::Sqlite(connection) => {
-                    let rows = within(ANSWER_TIMEOUT, connection.fetch_all(text)).await?;
+                    let rows = within(DATABASE_TIMEOUT, connection.fetch_all(text)).await?;
                     rows.into_iter().map(Row::Sqlite).collect()
                 }
             })
@@ -174,19 +174,31 @@ impl Session {
 
     /// Ends the transaction that [`begin`](Self::begin) began.
     pub(in crate::store) async fn commit(self) -> Result<(), StoreError> {
-        let text = match self.driver {
-            Driver::MySql(..) => COMMIT,
-            Driver::Sqlite(_) => "COMMIT",
+        self.commit_after(&[]).await
+    }
+
+    /// Runs statements, and commits unless one of them fails. On MySQL and MariaDB that is one round trip.
+    pub(in crate::store) async fn commit_after(
+        mut self,
+        statements: &[Statement<'_>],
+    ) -> Result<(), StoreError> {
+        let text = if matches!(self.driver, Driver::MySql(..)) {
+            let texts = statements.iter().map(literals::filled);
+            Vec::from_iter(texts.chain([COMMIT.to_owned()])).join(";")
+        } else {
+            self.run(statements).await?;
+            "COMMIT".to_owned()
         };
-        self.end(text, ANSWER_TIMEOUT).await
+        self.end(text, DATABASE_TIMEOUT).await
     }
 
     /// Undoes the transaction that [`begin`](Self::begin) began.
     pub(in crate::store) async fn rollback(self) -> Result<(), StoreError> {
-        self.end("ROLLBACK", ROLLBACK_TIMEOUT).await
+        self.end("ROLLBACK".to_owned(), ROLLBACK_TIMEOUT).await
     }
 
-    async fn end(mut self, text: &'static str, limit: Duration) -> Result<(), StoreError> {
+    async fn end(mut self, text: String, limit: Duration) -> Result<(), StoreError> {
+        let text = sqlx::AssertSqlSafe(text);
         let abandoned = self.abandoned();
         let ended = async {
             match &mut self.driver {

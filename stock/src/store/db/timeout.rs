@@ -3,8 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-/// How long an answer is awaited. The server waits for locks for a shorter time, and says so when it gives up.
-pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+pub(super) use crate::timing::DATABASE_TIMEOUT;
 
 /// How long a ping is awaited. Then the connection is replaced.
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@
 //! the search is repeated, and reads of the large orders only what the requests can change.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use super::rows::hold_row;
 use crate::domain::hold_row::HoldRow;
@@ -151,9 +152,23 @@ impl<'a> HoldSearch<'a> {
 }
 
 impl Store {
-    /// The holds that a request needs, sorted by record. Locks nothing.
+    /// The holds that a request for a whole order needs, sorted by record. Locks nothing.
     pub(crate) async fn holds_for(&self, request: &Request) -> Result<Vec<HoldRow>, StoreError> {
-        let requests = [request];
+        let read = |requests| self.read_holds_for(requests);
+        let own = [Arc::new(request.clone())];
+        let found = self.shared.holds_of_requests.run(&own, read).await?;
+        let holds = request
+            .order
+            .as_ref()
+            .and_then(|it| found.get(&it.order_id));
+        Ok(holds.cloned().unwrap_or_default())
+    }
+
+    async fn read_holds_for(
+        &self,
+        requests: Vec<Arc<Request>>,
+    ) -> Result<HashMap<OrderId, Vec<HoldRow>>, StoreError> {
+        let requests = Vec::from_iter(requests.iter().map(Arc::as_ref));
         let mut search = HoldSearch::new(&requests);
         let mut holds = Vec::new();
         while let Some(statement) = search.of_small_orders() {
@@ -167,8 +182,17 @@ impl Store {
             holds.extend(self.find(statement, hold_row).await?);
         }
         holds.sort_by_key(|row| row.hold.key);
-        holds.dedup_by_key(|row| row.hold.key);
-        Ok(holds)
+        let mut by_order = HashMap::<_, Vec<HoldRow>>::new();
+        for row in holds {
+            let of_order = by_order.entry(row.hold.order_id.clone()).or_default();
+            if of_order
+                .last()
+                .is_none_or(|last| last.hold.key != row.hold.key)
+            {
+                of_order.push(row);
+            }
+        }
+        Ok(by_order)
     }
 
     /// All holds of an order. `None` if it has more than one lock can give it. Locks nothing.

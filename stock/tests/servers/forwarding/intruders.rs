@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, Mutex};
 
-use redlock::Redlock;
 use reqwest::Method;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
@@ -11,11 +10,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::shop::{ADMIN, RECEIVED, SOON, Shop, figure, keep_hot};
-use crate::support::backends::locks;
+use crate::support::backends::{locks, migrated};
 use crate::support::service::{Answer, Client};
-
-const KEY: &str = "lock:product_stock:1:0";
+use crate::support::shop::{ADMIN, Instance, RECEIVED, SOON, Shop, figure, keep_hot};
 
 /// A program that responds to everything with 200, and keeps what it gets.
 struct OtherProgram {
@@ -55,19 +52,48 @@ impl OtherProgram {
     }
 }
 
-/// Forwards a delivery of seven units under the lease with this token.
-async fn forward(client: &Client, version: u32, token: u64) -> Answer {
-    let change =
-        json!({"key": [1, 0], "action": {"operation": "add"}, "quantity": 7, "intent": "Plain"});
-    let request = json!({"id": "forwarded", "changes": [change]});
-    let copy =
-        json!({"key": [1, 0], "token": token, "millis": 600, "again": false, "request": request});
-    let message = client.ask(Method::POST, &format!("/internal/v{version}/jobs"));
-    Answer::of(message.json(&json!([copy])).send().await.unwrap()).await
+/// Forwards a change of variant 1, as a sender that knows this value of the fence.
+pub(super) async fn forward(
+    client: &Client,
+    id: &str,
+    (operation, units): (&str, u64),
+    fence: u64,
+) -> Answer {
+    let change = json!({"key": [1, 0], "action": {"operation": operation}, "quantity": units, "intent": "Plain"});
+    let job = json!({"fence": fence, "millis": 20_000, "request": {"id": id, "changes": [change]}});
+    let message = client.ask(Method::POST, "/internal/v3/jobs");
+    Answer::of(message.json(&json!([job])).send().await.unwrap()).await
 }
 
-async fn hold_as(owner: &str, redlock: &Redlock) -> redlock::Guard {
-    redlock.lock(KEY).owner(owner).wait(SOON).await.unwrap()
+async fn deliver(client: &Client) -> Answer {
+    forward(client, "forwarded", ("add", 7), 0).await
+}
+
+/// The name of a program with a key of its own, and its signature for the writer with this name.
+fn signed_for(writer: &str) -> (String, String) {
+    let keys = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
+    let signature = keys.sign(format!("forward {writer}").as_bytes());
+    (hex::encode(keys.public_key()), hex::encode(signature))
+}
+
+/// Writes the key of such a program to the database. Returns its client of the writer.
+pub(super) async fn member_of(shop: &Shop, writer: &Instance) -> Client {
+    eventually(SOON, async || shop.writer().await.is_some()).await;
+    let owner = shop.writer().await.unwrap();
+    let (name, signature) = signed_for(owner.trim_start_matches("stock-writer/"));
+    let register =
+        format!("INSERT INTO stock_instances VALUES ('{name}', 'a:1', NULL, UTC_TIMESTAMP())");
+    shop.database.query(&register).await.unwrap();
+    Client::new(writer.service.url()).with_token(&format!("{name}.{signature}"))
+}
+
+/// Sets the number of the shop, and takes its writer's lease.
+async fn hold_as(owner: &str, shop: &Shop, number: u64) -> redlock::Guard {
+    let name = format!("lock:product_stock:writer:{number}");
+    let lease = locks(&shop.nodes).lock(name).owner(owner).await.unwrap();
+    let set = format!("REPLACE INTO stock_facts VALUES ('shop', {number})");
+    shop.database.query(&set).await.unwrap();
+    lease
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -79,9 +105,7 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
     writer.client.make(1, 10).await;
     let _buyer = keep_hot(&writer.client, 1);
 
-    let keys = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
-    let own_name = hex::encode(keys.public_key());
-    let signature = hex::encode(keys.sign(format!("forward {name}").as_bytes()));
+    let (own_name, signature) = signed_for(&name);
     let unregistered = format!("{own_name}.{signature}");
     let mut credentials = ["r", "o", "m", "a", ADMIN, &unregistered]
         .map(str::to_owned)
@@ -94,50 +118,47 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
     let nobody = Client::new(writer.service.url());
     let callers = credentials.iter().map(|it| nobody.with_token(it));
     for caller in callers.chain([nobody.clone()]) {
-        forward(&caller, 2, 0).await.is_problem(401, "unauthorized");
-        let hello = caller.post("/internal/v2/hello", json!({})).await;
+        deliver(&caller).await.is_problem(401, "unauthorized");
+        let hello = caller.post("/internal/v3/hello", json!({})).await;
         hello.is_problem(401, "unauthorized");
     }
     assert_eq!(figure(&writer.client, RECEIVED).await, 0.0);
 
     // The same message works for a program that can write its key to the database.
-    let register =
-        format!("INSERT INTO stock_instances VALUES ('{own_name}', 'a:1', NULL, UTC_TIMESTAMP())");
-    shop.database.query(&register).await.unwrap();
-    let member = nobody.with_token(&unregistered);
-    forward(&member, 1, 0).await.is_problem(404, "not_found");
+    let member = member_of(&shop, &writer).await;
+    let older_version = member.post("/internal/v2/jobs", json!([])).await;
+    older_version.is_problem(404, "not_found");
     eventually(SOON, async || {
-        let token = forward(&member, 2, 0).await.ok()[0]["OtherLease"].as_u64();
-        let reply = forward(&member, 2, token.unwrap_or(0)).await.ok();
-        reply[0]["Done"] != Value::Null
+        deliver(&member).await.ok()[0]["Done"] != Value::Null
     })
     .await;
     assert_eq!(writer.client.get("/v1/stocks/1/0").await.ok()["stock"], 17);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forged_lease_attracts_no_connection_and_is_waited_for() {
-    let shop = Shop::open().await;
-    let instance = shop.instance(&[("STOCK_REQUEST_TIMEOUT", "3")]).await;
-    shop.registered(1).await;
-    instance.client.make(1, 10).await;
+async fn a_forged_lease_attracts_no_connection_and_keeps_no_writer_out() {
     let trap = OtherProgram::start().await;
-    let forger = locks(&shop.nodes);
     let address = &trap.address;
-    for owner in [
+    let shop = Shop::open().await;
+    migrated(&shop.database.url()).await;
+    let owners = [
         address.clone(),
         format!("stock-writer/{address}"),
         format!("stock-writer/http://{address}/"),
         format!("stock-writer/{}", "ab".repeat(32)),
-    ] {
-        let forged = hold_as(&owner, &forger).await;
-        let order = instance.client.change(1, "lock", json!({"quantity": 1}));
-        assert_eq!(order.await.status, 503, "{owner}");
-        forged.release().await.unwrap();
+        "stock-writer/größer".to_owned(),
+    ];
+    for (number, owner) in (1..).zip(owners) {
+        let _forged = hold_as(&owner, &shop, number).await;
+        let instance = shop.instance(&[]).await;
+        instance.client.make(number, 10).await;
+        let _buyer = keep_hot(&instance.client, number);
+        eventually(SOON, async || {
+            shop.writer().await.is_some_and(|writer| writer != owner)
+        })
+        .await;
     }
     assert_eq!(trap.got(), "");
-    let order = instance.client.change(1, "lock", json!({"quantity": 1}));
-    assert_eq!(order.await.ok()["locked_stock"], 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -148,13 +169,13 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
     let name = shop.registered(1).await.remove(0);
     let sender = shop.instance(&[]).await;
     shop.registered(2).await;
-    sender.client.make(1, 1_000).await;
-    let _lease = hold_as(&format!("stock-writer/{name}"), &locks(&shop.nodes)).await;
+    sender.client.make(1, 1_000_000).await;
+    let _lease = hold_as(&format!("stock-writer/{name}"), &shop, 1).await;
 
     eventually(SOON, async || {
         let order = json!({"quantity": 1, "order_id": "secret-order"});
         sender.client.change(1, "lock", order).await.ok();
-        trap.got().matches("/internal/v2/hello").count() > 1
+        trap.got().matches("/internal/v3/hello").count() > 1
     })
     .await;
     let got = trap.got();
@@ -167,5 +188,5 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
 
     let (_, credential) = got.split_once("Bearer ").unwrap();
     let thief = Client::new(writer.service.url()).with_token(credential.lines().next().unwrap());
-    forward(&thief, 2, 0).await.is_problem(401, "unauthorized");
+    deliver(&thief).await.is_problem(401, "unauthorized");
 }

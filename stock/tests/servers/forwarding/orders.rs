@@ -1,7 +1,7 @@
 //! Limits hold while instances forward their orders.
 
-use super::shop::Shop;
 use crate::checks::limits::each_customer_gets_exactly_the_limit;
+use crate::support::shop::Shop;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn forty_customers_get_two_units_each_from_instances_that_forward() {

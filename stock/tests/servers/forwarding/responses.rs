@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use testkit::eventually;
 
-use super::shop::{Instance, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
 use crate::support::service::Client;
+use crate::support::shop::{Instance, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
 
 /// How many transactions of an instance have changed stock.
 const WRITTEN: &str = r#"stock_batch_requests_count{repository="redlock"}"#;

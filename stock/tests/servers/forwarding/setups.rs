@@ -5,9 +5,9 @@ use serde_json::json;
 use tempfile::TempDir;
 use testkit::eventually;
 
-use super::shop::{ADMIN, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
 use crate::support::program::Service;
 use crate::support::service::Client;
+use crate::support::shop::{ADMIN, RECEIVED, SENT, SOON, Shop, figure, keep_hot};
 
 /// Starts an instance with a certificate of its own, which names only the public host.
 async fn with_tls(shop: &Shop) -> (Service, Client) {
@@ -46,6 +46,7 @@ async fn an_instance_with_tls_sends_no_order_in_plain_text() {
     let (service, secure) = with_tls(&shop).await;
     secure.make(1, 10).await;
     let _buyer = keep_hot(&plain.client, 1);
+    eventually(SOON, async || shop.writer().await.is_some()).await;
     eventually(SOON, async || {
         secure.change(1, "add", json!({"quantity": 1})).await.ok();
         service.said().contains("it has no TLS")
@@ -55,7 +56,7 @@ async fn an_instance_with_tls_sends_no_order_in_plain_text() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_instance_with_forwarding_off_gets_its_turns_beside_a_writer() {
+async fn an_instance_with_forwarding_off_sells_beside_a_writer() {
     let shop = Shop::open().await;
     let off = shop.instance(&[("STOCK_ADVERTISE", "off")]).await;
     let others = [shop.instance(&[]).await, shop.instance(&[]).await];

@@ -3,9 +3,13 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Redlocked, StockRepository as _};
+use stock::{Inventory, Line, NewRecord, RecordName};
+use testkit::{Mode, Proxy};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -52,7 +56,7 @@ async fn pass_on(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_takes_three_round_trips_and_its_payment_four() {
+async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
     let count = Arc::new(AtomicU32::new(0));
@@ -73,6 +77,7 @@ async fn an_order_takes_three_round_trips_and_its_payment_four() {
         round_trips(lock_lines(&[(keys[0], 1), (keys[1], 2)])).await,
         3
     );
+    // A payment without lines first reads the holds.
     assert_eq!(round_trips(Verb::Reserve).await, 4);
 
     let mut line = OrderLine::new(keys[0], quantity(1));
@@ -87,9 +92,89 @@ async fn an_order_takes_three_round_trips_and_its_payment_four() {
     let mut payment = OrderRequest::new(limited.order_id.clone(), Verb::Reserve);
     payment.lines = Some(lines);
     // The payment does not count the customer's units, because none was lost.
-    for (request, round_trips) in [(limited, 3), (payment, 4)] {
+    for (request, round_trips) in [(limited, 3), (payment, 3)] {
         count.store(0, Ordering::SeqCst);
         repository.apply_order(request).await.unwrap();
         assert_eq!(count.load(Ordering::SeqCst), round_trips);
+    }
+}
+
+/// An inventory whose database is so far away that simultaneous requests wait together.
+struct Counted {
+    inventory: Inventory,
+    statements: Arc<AtomicU32>,
+    _distance: Proxy,
+}
+
+impl Counted {
+    async fn open(backend: &Backend) -> Self {
+        let distance = Proxy::start(backend.database().server().addr()).await;
+        let statements = Arc::new(AtomicU32::new(0));
+        let proxy = counting_proxy(distance.addr(), statements.clone()).await;
+        let name = backend.database().name();
+        let url = format!("mysql://root@{proxy}/{name}?ssl-mode=DISABLED");
+        let inventory = Inventory::builder(&url)
+            .locks(sim_locks())
+            .open()
+            .await
+            .unwrap();
+        distance.set(Mode::Delay(Duration::from_millis(10)));
+        Self {
+            inventory,
+            statements,
+            _distance: distance,
+        }
+    }
+
+    /// Sends 20 requests at once, and then 200 others. Fails if the second crowd needs many more statements.
+    async fn assert_shared<T>(
+        &self,
+        name: &str,
+        request: impl AsyncFn(u32) -> Result<T, stock::Error>,
+    ) {
+        let mut counts = Vec::new();
+        for crowd in [0..20, 20..ARTICLES] {
+            self.statements.store(0, Ordering::SeqCst);
+            try_join_all(crowd.map(&request)).await.unwrap();
+            counts.push(self.statements.load(Ordering::SeqCst));
+        }
+        // A query for each request would add 180. The rest allows for background jobs, and for a few more transactions.
+        assert!(counts[1] < counts[0] + 40, "{name}: {counts:?}");
+    }
+}
+
+const ARTICLES: u32 = 220;
+
+#[tokio::test]
+async fn two_hundred_waiting_requests_need_about_as_many_statements_as_twenty() {
+    let backend = Backend::mariadb().await;
+    let stocking = Inventory::builder(&backend.url).open().await.unwrap();
+    let record =
+        |number: u32, warehouse| RecordName::sku(format!("SKU-{number}")).warehouse(warehouse);
+    for warehouse in [0, 1] {
+        let records = (0..ARTICLES).map(|number| NewRecord::new(record(number, warehouse), 10));
+        stocking.create_all(records).await.unwrap();
+    }
+    stocking.close().await;
+
+    let shop = Counted::open(&backend).await;
+    let order = |kind: &str, number| shop.inventory.order(format!("{kind}-{number}"));
+    let anywhere = |number| [(format!("SKU-{number}"), 1)];
+    for (kind, warehouse) in [("default", 0), ("named", 1), ("vague", 1), ("whole", 1)] {
+        let line = |number| [Line::new(record(number, warehouse), 1)];
+        let lock = async |number| order(kind, number).lock(line(number)).await;
+        shop.assert_shared(&format!("{kind} lock"), lock).await;
+        let pay = async |number| {
+            let payment = order(kind, number)
+                .reserve()
+                .request_id(format!("{kind}-{number}"));
+            match kind {
+                "named" => payment.lines(line(number)).await,
+                "whole" => payment.await,
+                _ => payment.lines(anywhere(number)).await,
+            }
+        };
+        shop.assert_shared(&format!("{kind} payment"), &pay).await;
+        shop.assert_shared(&format!("{kind} retry"), &pay).await;
     }
 }

@@ -4,7 +4,7 @@ mod buyer;
 mod counter;
 mod follower;
 mod retry;
-mod sale;
+pub(crate) mod sale;
 mod shop;
 mod twins;
 pub(crate) mod writer;
@@ -68,7 +68,7 @@ pub(crate) enum Work {
     Orders,
     /// Whole orders from several warehouses, removals and transfers. Each request goes to two instances at once.
     WholeOrders,
-    /// Whole orders of the first record, alone or with another one, and their payments. The first buyers send
+    /// Mixed baskets, most with the first record, and their payments. The first buyers send
     /// [`Self::WholeOrders`].
     Sale,
 }
@@ -159,14 +159,7 @@ pub(super) async fn run(
         if stage.work == Work::WholeOrders || (stage.work == Work::Sale && number < sale::SHOPS) {
             buyers.spawn(Shop::new(number, stage, settings.seed, counters, record).rush(over));
         } else if stage.work == Work::Sale {
-            buyers.spawn(sale::rush(
-                number,
-                stage.records,
-                settings.seed,
-                counters,
-                record,
-                over,
-            ));
+            buyers.spawn(sale::rush(number, settings.seed, counters, record, over));
         } else {
             buyers.spawn(Buyer::new(number, stage, settings.seed, counters, record, over).rush());
         }

@@ -48,16 +48,6 @@ async fn a_fence_that_is_not_compared_lets_stale_writes_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forwarded_copy_that_is_not_fenced_applies_a_refused_request() {
-    let invariant = "every answered operation logged exactly once";
-    // A round shows the bug only if a cut meets the writer between two transactions.
-    let planted = ("forwarding-fence-skipped", "stock-writer", invariant);
-    let report = caught_within(None, 10, planted).await;
-    let mut violations = report.violations();
-    assert!(violations.any(|it| it.contains("refused (insufficient_stock), and in the log")));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn units_that_are_not_there_go_below_zero() {
     caught("levels-oversold", "stock-nodes", "nothing negative").await;
 }

@@ -26,14 +26,6 @@ struct World {
     floors: HashMap<StockKey, u64>,
 }
 
-fn waiter(key: StockKey) -> Leasing {
-    Leasing {
-        key,
-        role: Role::Waiter,
-        writer: None,
-    }
-}
-
 impl World {
     fn new(seed: u64) -> Self {
         let redlock = Redlock::builder()
@@ -44,7 +36,7 @@ impl World {
         let (rng, now) = (StdRng::seed_from_u64(seed), Instant::now());
         let (wanted, fences, floors) = (Vec::new(), HashMap::new(), HashMap::new());
         Self {
-            table: LeaseTable::new(Meters::new("test")),
+            table: LeaseTable::new(Meters::new("test"), Queuing::BehindAll),
             redlock,
             rng,
             now,
@@ -69,7 +61,8 @@ impl World {
             self.wanted
         );
         for key in keys {
-            let is_requested = matches!(self.table.records.get(&key), Some(State::Requested));
+            let is_requested =
+                matches!(self.table.records.get(&key), Some(State::Requested { .. }));
             assert!(
                 is_requested,
                 "a lease is requested for {key}, which has one"
@@ -119,7 +112,7 @@ impl World {
     /// A batch uses the lease of a record, and may find that it is stale or lost.
     fn use_lease(&mut self, key: StockKey, kindly: bool) -> bool {
         self.now += Duration::from_nanos(1);
-        let Admission::Under(lease) = self.table.admit(&waiter(key), self.now, self.now) else {
+        let Admission::Under(lease) = self.table.admit(key, self.now, self.now) else {
             return false;
         };
         let fence = lease.fence().get();
@@ -134,13 +127,13 @@ impl World {
         } else {
             self.rng.random_range(0..10)
         } {
-            0 => self.table.replace(&waiter(key), 0, self.now),
+            0 => self.table.replace(key, 0, self.now),
             1 => {
                 let floor = fence + 1_000;
                 self.floors.insert(key, floor);
-                self.table.replace(&waiter(key), floor, self.now);
+                self.table.replace(key, floor, self.now);
                 // Another request of the same batch may have reported this already.
-                self.table.replace(&waiter(key), floor, self.now);
+                self.table.replace(key, floor, self.now);
             }
             _ => {}
         }
@@ -150,7 +143,7 @@ impl World {
     async fn step(&mut self) {
         let key = self.record();
         match self.rng.random_range(0..10) {
-            0..=1 => self.table.want(&waiter(key), self.now, self.now),
+            0..=1 => self.table.want(key, self.now, self.now),
             2..=4 => self.answer(false).await,
             5..=7 => drop(self.use_lease(key, false)),
             8 => self.table.release_unused(self.now, |needed| needed == key),
@@ -194,7 +187,7 @@ async fn each_record_has_one_lease_and_gets_it_in_the_end() {
 async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
     let mut world = World::new(0);
     let key = world.record();
-    world.table.want(&waiter(key), world.now, world.now);
+    world.table.want(key, world.now, world.now);
     world.take_wanted();
     world.answer(true).await;
     world.now += Duration::from_secs(1);
@@ -207,42 +200,6 @@ async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
 }
 
 #[tokio::test]
-async fn a_forwarded_copy_begins_only_under_the_lease_that_it_names() {
-    let mut world = World::new(0);
-    let key = world.record();
-    let admit_copy = |world: &mut World, token| {
-        let role = Role::Copy {
-            token,
-            until: world.now,
-        };
-        let copy = Leasing {
-            role,
-            ..waiter(key)
-        };
-        world.table.admit(&copy, world.now, world.now)
-    };
-    let admission = admit_copy(&mut world, 7);
-    assert!(matches!(
-        admission,
-        Admission::Fails(Failure::OtherLease { token: None })
-    ));
-    assert!(world.table.is_empty(), "a copy has requested a lease");
-
-    world.table.want(&waiter(key), world.now, world.now);
-    world.take_wanted();
-    world.answer(true).await;
-    let Admission::Fails(Failure::OtherLease { token: Some(token) }) = admit_copy(&mut world, 7)
-    else {
-        panic!("a copy with another token was not returned");
-    };
-    assert!(matches!(admit_copy(&mut world, token), Admission::Under(_)));
-    assert!(matches!(
-        admit_copy(&mut world, token + 1),
-        Admission::Fails(_)
-    ));
-}
-
-#[tokio::test]
 async fn without_a_quorum_no_job_waits_and_the_nodes_are_asked_only_now_and_then() {
     let mut world = World::new(0);
     let table = &mut world.table;
@@ -250,7 +207,7 @@ async fn without_a_quorum_no_job_waits_and_the_nodes_are_asked_only_now_and_then
     for (pauses, requests) in [(0, 0), (1, 1)] {
         let now = world.now + pauses * QUORUM_RETRY;
         for variant in 1..=RECORDS {
-            let admission = table.admit(&waiter(StockKey::new(variant, 0).unwrap()), now, now);
+            let admission = table.admit(StockKey::new(variant, 0).unwrap(), now, now);
             assert!(matches!(admission, Admission::WithoutLease));
         }
         assert_eq!(table.take_wanted().len(), requests);

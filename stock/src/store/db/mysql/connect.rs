@@ -13,6 +13,7 @@ use super::{server, status, topology};
 use crate::store::db::setbacks::Setbacks;
 use crate::store::db::timeout::within;
 use crate::store::{Access, StoreError, Writers};
+use crate::timing::{QUEUED_LOCK_TIMEOUT, SHARED_LOCK_TIMEOUT};
 
 /// How long a new connection, or a free one, is awaited.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,7 +30,7 @@ pub(super) enum Purpose {
 impl Purpose {
     pub(super) const ALL: [Self; 2] = [Self::Transactions, Self::SingleStatements];
 
-    /// Its number of connections. Writers that wait for rows leave half of them to reads.
+    /// Its number of connections. Transactions that wait for rows leave half of them to reads.
     pub(super) fn share(self, access: Access) -> u32 {
         let half = access.connections / 2;
         match self {
@@ -106,11 +107,11 @@ impl Setup {
     }
 
     fn settings(&self) -> String {
-        // Writers with leases have other rows to write meanwhile. MySQL waits for a second at least.
         let lock_wait = match self.access.writers {
-            Writers::Queue => 5,
-            Writers::HoldLeases => 1,
+            Writers::Queue => QUEUED_LOCK_TIMEOUT.as_secs(),
+            Writers::HoldLeases => SHARED_LOCK_TIMEOUT.as_secs(),
         };
+        let table_wait = QUEUED_LOCK_TIMEOUT.as_secs();
         let mode = match self.mode {
             Mode::ReadWrite => "READ WRITE",
             Mode::ReadOnly => "READ ONLY",
@@ -126,7 +127,7 @@ impl Setup {
              SET NAMES utf8mb4, time_zone = '+00:00', lc_messages = 'en_US', \
              autocommit = {autocommit}, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', \
              unique_checks = 1, sql_safe_updates = 0, sql_big_selects = 1, sql_select_limit = 18446744073709551615, \
-             wait_timeout = {silence}, lock_wait_timeout = 5, innodb_lock_wait_timeout = {lock_wait} \
+             wait_timeout = {silence}, lock_wait_timeout = {table_wait}, innodb_lock_wait_timeout = {lock_wait} \
              /*M! , check_constraint_checks = 1 */"
         )
     }

@@ -13,12 +13,12 @@ use sqlx::{AssertSqlSafe, Executor as _};
 use super::topology::refuses_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
-use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
 /// Named locks belong to the server, not to the database, and have at most 64 characters. MySQL 9 has no MD5.
 const LOCK: &str = "SELECT GET_LOCK(CONCAT('stock:', SHA2(DATABASE(), 224)), ?)";
 
-/// How many seconds one attempt waits for the lock. It must be less than [`ANSWER_TIMEOUT`].
+/// How many seconds one attempt waits for the lock. It must be less than [`DATABASE_TIMEOUT`].
 const LOCK_WAIT: u32 = 2;
 
 /// MariaDB's limit for statements would also end the change of a large table.
@@ -56,7 +56,7 @@ async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
 
 async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
     let query = sqlx::query_scalar::<_, Option<i64>>(LOCK).bind(LOCK_WAIT);
-    match within(ANSWER_TIMEOUT, query.fetch_one(connection)).await {
+    match within(DATABASE_TIMEOUT, query.fetch_one(connection)).await {
         Err(error) if refuses_named_locks(&error) => {
             tracing::warn!(
                 "the server has no named locks: let only one instance migrate at a time"

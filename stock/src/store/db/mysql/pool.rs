@@ -11,7 +11,7 @@ use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup};
 use super::status::Status;
 use crate::store::db::refusals::{Latest, Refusals};
 use crate::store::db::setbacks::Setbacks;
-use crate::store::db::timeout::{ANSWER_TIMEOUT, PING_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use crate::store::{Access, StoreError};
 
 /// A connection that was used within this time is not tested. If it is closed all the same, its session replaces it.
@@ -20,8 +20,8 @@ pub(super) const TRUSTED: Duration = Duration::from_secs(1);
 /// All connections to one host. They are made when they are needed.
 #[derive(Debug, Clone)]
 pub(super) struct Link {
-    writers: Connections,
-    readers: Connections,
+    transactions: Connections,
+    reads: Connections,
     /// See [`Status::identity`].
     pub(super) identity: String,
 }
@@ -45,7 +45,7 @@ impl Link {
     ) -> Self {
         let refusals = Refusals::default();
         let abandoned = CancellationToken::new();
-        let [writers, readers] = Purpose::ALL.map(|purpose| {
+        let [transactions, reads] = Purpose::ALL.map(|purpose| {
             let setup = Setup {
                 access,
                 purpose,
@@ -60,28 +60,29 @@ impl Link {
             }
         });
         Self {
-            writers,
-            readers,
+            transactions,
+            reads,
             identity: status.identity(options.get_database().unwrap_or_default()),
         }
     }
 
     pub(super) fn connections(&self, purpose: Purpose) -> &Connections {
         match purpose {
-            Purpose::Transactions => &self.writers,
-            Purpose::SingleStatements => &self.readers,
+            Purpose::Transactions => &self.transactions,
+            Purpose::SingleStatements => &self.reads,
         }
     }
 
     /// Fails the statements that wait for this host, and all later ones.
     pub(super) fn abandon(&self) {
-        self.writers.abandoned.cancel();
+        self.transactions.abandoned.cancel();
     }
 
     /// Closes the connections, after their open transactions have ended.
     pub(super) async fn close(self) {
-        let closed = async { tokio::join!(self.writers.pool.close(), self.readers.pool.close()) };
-        let _ = tokio::time::timeout(ANSWER_TIMEOUT, closed).await;
+        let closed =
+            async { tokio::join!(self.transactions.pool.close(), self.reads.pool.close()) };
+        let _ = tokio::time::timeout(DATABASE_TIMEOUT, closed).await;
     }
 }
 

@@ -4,7 +4,7 @@ use sqlx::mysql::MySqlPool;
 use sqlx::{Connection as _, Row as _};
 
 use crate::store::StoreError;
-use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
 /// Servers that can skip locked rows and unpack JSON.
 const NEEDED: &str = "MySQL 8.0.13 or MariaDB 10.6, or later";
@@ -64,7 +64,7 @@ pub(in crate::store) async fn durability_warnings(
     // Detached, because the pool would test it without a time limit when it returns.
     let mut connection = pool.acquire().await?.detach();
     let row = within(
-        ANSWER_TIMEOUT,
+        DATABASE_TIMEOUT,
         sqlx::query(DURABILITY).fetch_one(&mut connection),
     )
     .await?;

@@ -11,7 +11,7 @@ use crate::store::conflict::Cause;
 use crate::store::db::literals::filled;
 use crate::store::db::row::Row;
 use crate::store::db::statement::{Statement, Value};
-use crate::store::db::timeout::{ANSWER_TIMEOUT, within};
+use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
 
 /// Statements share a round trip up to this many bytes, which every server accepts.
 const SHARED_BYTES: usize = 1 << 20;
@@ -99,7 +99,7 @@ async fn receive(
     mut results: Results<'_>,
     responses: &mut Vec<Response>,
 ) -> Result<(), sqlx::Error> {
-    within(ANSWER_TIMEOUT, async {
+    within(DATABASE_TIMEOUT, async {
         let mut rows = Vec::new();
         while let Some(result) = results.try_next().await? {
             match result {

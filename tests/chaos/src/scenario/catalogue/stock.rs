@@ -290,14 +290,14 @@ pub(super) fn all() -> Vec<Scenario> {
             holds: WHOLE,
             ..scenario(
                 "stock-writer",
-                "four `stock serve` forward a hot record to its writer, which is cut off, frozen, shut down and killed, while the \
-                 record sells out and is restocked, and lock nodes fail and are flushed",
+                "four `stock serve` forward mixed baskets and payments to the writer, which is cut off, frozen, shut down and \
+                 killed, while an article sells out and is restocked, and lock nodes fail and are flushed",
                 45,
                 StockStage {
                     servers: Servers::Forgetful,
                     instances: &[Instance::Linked; 4],
                     buyers: 20,
-                    records: 8,
+                    records: crate::scenario::stock::sale::RECORDS,
                     opening: 10,
                     work: Work::Sale,
                     ..services(writer::plan)

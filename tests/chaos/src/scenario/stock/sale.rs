@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
+use rand::seq::IteratorRandom as _;
 use rand::{RngExt, SeedableRng};
 use tokio::time::sleep;
 
@@ -14,16 +15,19 @@ use crate::clock::now;
 use crate::instance::{Line, Part, Question, WholeOrder};
 use crate::record::{Record, Verdict};
 
-/// The variant that is in every order.
-pub(super) const HOT: u64 = 1;
+/// The variant that is in most orders, and sells out.
+const HOT: u64 = 1;
+
+/// The number of variants.
+pub(crate) const RECORDS: u64 = 8;
 
 /// How many buyers go on with a shop's other business during the sale.
 pub(super) const SHOPS: u64 = 4;
 
-/// Orders the hot variant at one instance, sometimes with another one, and pays every other order.
+/// Orders mixed baskets at one instance. Pays two of three orders, with their lines or without, and refunds those that
+/// lack the hot variant, so that the others never sell out.
 pub(super) async fn rush(
     buyer: u64,
-    records: u64,
     seed: u64,
     counters: Arc<[Counter]>,
     record: Arc<Record>,
@@ -36,12 +40,22 @@ pub(super) async fn rush(
             return;
         }
         let order = format!("{seed}-{buyer}-{number}");
-        let mut lines = vec![line(HOT)];
-        if rng.random_ratio(1, 4) {
-            lines.push(line(rng.random_range(HOT + 1..=records)));
+        let has_hot = rng.random_ratio(2, 3);
+        let others = rng.random_range(usize::from(!has_hot)..=2);
+        let others = (HOT + 1..=RECORDS).sample(&mut rng, others);
+        let variants = others.into_iter().chain(has_hot.then_some(HOT));
+        let lines: Vec<_> = variants.map(line).collect();
+        let mut verbs = vec![("lock", lines.clone())];
+        match number % 3 {
+            0 => verbs.push(("reserve", lines)),
+            1 => verbs.push(("reserve", Vec::new())),
+            _ => {}
         }
-        let verbs = [("lock", lines), ("reserve", Vec::new())];
-        for (verb, lines) in verbs.into_iter().take(1 + number % 2) {
+        if !has_hot {
+            let undo = if verbs.len() > 1 { "release" } else { "unlock" };
+            verbs.push((undo, Vec::new()));
+        }
+        for (verb, lines) in verbs {
             let question = Question::Order(WholeOrder {
                 id: format!("{order}-{verb}"),
                 order: order.clone(),
@@ -63,7 +77,7 @@ pub(super) async fn rush(
     }
 }
 
-/// Adds units of the hot variant, at this instance first.
+/// Adds units of each variant, at this instance first.
 pub(super) async fn deliver(
     units: u64,
     instance: usize,
@@ -72,7 +86,7 @@ pub(super) async fn deliver(
 ) {
     let question = Question::Change {
         id: format!("delivery-{}", now()),
-        parts: vec![Part::new(HOT, "add", units)],
+        parts: Vec::from_iter((HOT..=RECORDS).map(|variant| Part::new(variant, "add", units))),
     };
     let mut rng = StdRng::seed_from_u64(units);
     record.takes(carry_through(0, question, &counters, instance, &mut rng).await);

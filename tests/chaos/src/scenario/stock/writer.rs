@@ -1,4 +1,4 @@
-//! Faults of the instance that is the writer of the hot record when they begin.
+//! Faults of the instance that is the writer when they begin.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 use testkit::{Port, Proxy, SqlServer};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::sale::{HOT, deliver};
+use super::sale::deliver;
 use super::{Counter, DATABASE, StockWorld};
 use crate::faults::Fault;
 use crate::faults::client::{How as MemberHow, Member, MemberFault};
@@ -79,8 +79,8 @@ pub(crate) enum How {
 pub(crate) enum Restock {
     /// The fault meets a running sale.
     Before,
-    /// The other instances refuse buyers during the fault. The writer comes back to new units, and to copies of these
-    /// requests.
+    /// The other instances refuse buyers during the fault. The writer comes back to new units, and to the forwarded
+    /// messages of these requests.
     AtTheEnd,
 }
 
@@ -115,7 +115,11 @@ impl WriterFault {
 
     /// The running instance that a majority of lock nodes names, if there is one.
     async fn find_writer(&self) -> anyhow::Result<Option<usize>> {
-        let key = format!("lock:product_stock:{HOT}:0");
+        let shop = "SELECT number FROM stock_facts WHERE name = 'shop'";
+        let Some(Some(shop)) = self.database.query(DATABASE, shop).await?.concat().pop() else {
+            return Ok(None);
+        };
+        let key = format!("lock:product_stock:writer:{shop}");
         let command = ["GET", &key];
         let values = self
             .nodes

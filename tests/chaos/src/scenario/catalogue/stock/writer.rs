@@ -1,4 +1,4 @@
-//! The plan for the faults of a hot record's writer.
+//! The plan for the faults of the writer.
 
 use std::time::Duration;
 

@@ -1,0 +1,133 @@
+//! Decides which requests go to the writer, from the recent requests of this instance. No I/O, no clock.
+//!
+//! A record is *busy* if several requests have changed it within the last seconds. Requests with a busy record are
+//! forwarded. The others run here, unless mixed baskets are common: those take quiet records to the writer too, so a local
+//! transaction would mostly wait for the writer's row locks.
+
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
+
+use crate::domain::operation::StockKey;
+
+/// All counts are halved after this time.
+const HALF_LIFE: Duration = Duration::from_secs(1);
+
+/// The count from which a record is busy. An order, its payment and a retry stay below it.
+const BUSY: u32 = 4;
+
+/// Mixed baskets are common if one request in so many has both a busy record and a quiet one.
+const COMMON: u32 = 10;
+
+/// The counts of recent requests.
+#[derive(Debug)]
+pub(super) struct BusyRecords {
+    counts: HashMap<StockKey, u32>,
+    requests: u32,
+    mixed_baskets: u32,
+    halved_at: Instant,
+}
+
+impl BusyRecords {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            counts: HashMap::new(),
+            requests: 0,
+            mixed_baskets: 0,
+            halved_at: now,
+        }
+    }
+
+    /// Counts a request with these records. Returns whether it belongs to the writer.
+    pub(super) fn count(&mut self, keys: &[StockKey], now: Instant) -> bool {
+        self.decay(now);
+        let mut busy = 0;
+        for key in keys {
+            let count = self.counts.entry(*key).or_default();
+            *count += 1;
+            busy += usize::from(*count >= BUSY);
+        }
+        self.requests += 1;
+        self.mixed_baskets += u32::from(0 < busy && busy < keys.len());
+        busy > 0 || self.mixed_baskets >= BUSY.max(self.requests / COMMON)
+    }
+
+    /// The busy records, the busiest first.
+    pub(super) fn list(&mut self, now: Instant) -> Vec<StockKey> {
+        self.decay(now);
+        let mut busy: Vec<_> = self
+            .counts
+            .iter()
+            .filter(|(_, count)| **count >= BUSY)
+            .collect();
+        busy.sort_unstable_by_key(|(key, count)| (std::cmp::Reverse(**count), **key));
+        busy.into_iter().map(|(key, _)| *key).collect()
+    }
+
+    fn decay(&mut self, now: Instant) {
+        let elapsed = now.saturating_duration_since(self.halved_at);
+        if elapsed < HALF_LIFE {
+            return;
+        }
+        let halvings =
+            u32::try_from(elapsed.as_millis() / HALF_LIFE.as_millis()).unwrap_or(u32::MAX);
+        let halve = |count: &mut u32| *count = count.checked_shr(halvings).unwrap_or(0);
+        self.counts.values_mut().for_each(halve);
+        self.counts.retain(|_, count| *count > 0);
+        halve(&mut self.requests);
+        halve(&mut self.mixed_baskets);
+        self.halved_at = now;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys<const N: usize>(variants: [u64; N]) -> [StockKey; N] {
+        variants.map(|variant| StockKey::new(variant, 0).unwrap())
+    }
+
+    #[test]
+    fn one_busy_record_is_enough_however_small_its_share() {
+        let now = Instant::now();
+        let mut records = BusyRecords::new(now);
+        for cold in 1..1_000 {
+            assert!(!records.count(&keys([cold]), now));
+        }
+        let baskets = (1_000..1_010).map(|cold| records.count(&keys([0, cold]), now));
+        let baskets = Vec::from_iter(baskets);
+        assert!(!baskets[0] && baskets[9], "{baskets:?}");
+        assert_eq!(records.list(now), keys([0]));
+    }
+
+    #[test]
+    fn quiet_records_follow_mixed_baskets_but_not_a_flash_sale() {
+        let now = Instant::now();
+        for is_mixed in [false, true] {
+            let mut records = BusyRecords::new(now);
+            for quiet in 1..100 {
+                records.count(&keys([0, quiet])[..1 + usize::from(is_mixed)], now);
+            }
+            assert_eq!(records.count(&keys([100]), now), is_mixed);
+        }
+    }
+
+    #[test]
+    fn a_quiet_shop_has_no_busy_record() {
+        let start = Instant::now();
+        let mut records = BusyRecords::new(start);
+        for second in 0..100 {
+            assert!(!records.count(&keys([1, 2]), start + second * HALF_LIFE));
+        }
+    }
+
+    #[test]
+    fn a_record_cools_down_without_requests() {
+        let start = Instant::now();
+        let mut records = BusyRecords::new(start);
+        for _ in 0..10_000 {
+            records.count(&keys([1]), start);
+        }
+        assert!(!records.count(&keys([1]), start + 60 * HALF_LIFE));
+    }
+}

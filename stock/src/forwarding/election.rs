@@ -1,0 +1,209 @@
+//! Elects the writer: the one instance that has the lease `lock:product_stock:writer:{shop}`.
+//!
+//! The election runs in the background, and only while this instance has requests for busy records. No request waits for
+//! it. The lease decides only where requests run, so two writers at once cost speed, and never a unit.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::RwLock;
+use redlock::{Guard, LockState, Redlock};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::identity::OWNER_PREFIX;
+use super::member::Member;
+use super::peer::Peer;
+use crate::domain::code::Code;
+use crate::engine::{Failure, Verdict};
+use crate::store::StoreError;
+use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
+
+/// After this time without a request for a busy record, an instance releases the lease or forgets its holder.
+const IDLE: Duration = Duration::from_secs(2);
+
+/// How long the number of the shop is used before it is read again. A restore can change it.
+const SHOP_NUMBER_TTL: Duration = Duration::from_secs(30);
+
+/// The writer, as this instance knows it.
+#[derive(Debug, Clone)]
+pub(super) enum Writer {
+    /// Each instance commits its own requests.
+    None,
+    ThisInstance,
+    Other(Peer),
+}
+
+/// What requests and the task of the election share.
+#[derive(Debug)]
+pub(super) struct Election {
+    writer: RwLock<Writer>,
+    work: Notify,
+    resignation: Notify,
+}
+
+impl Election {
+    pub(super) fn new() -> Self {
+        Self {
+            writer: RwLock::new(Writer::None),
+            work: Notify::new(),
+            resignation: Notify::new(),
+        }
+    }
+
+    pub(super) fn writer(&self) -> Writer {
+        self.writer.read().clone()
+    }
+
+    pub(super) fn is_writer(&self) -> bool {
+        matches!(*self.writer.read(), Writer::ThisInstance)
+    }
+
+    /// Notes a request for a busy record. That starts an election, or keeps the writer in office.
+    pub(super) fn note_work(&self) {
+        self.work.notify_one();
+    }
+
+    /// Gives up the lease if the verdict of a local transaction shows that this instance cannot commit.
+    pub(super) fn note_verdict(&self, verdict: &Verdict) {
+        let cannot_commit = [
+            Code::StoreUnavailable,
+            Code::StoreReadOnly,
+            Code::StoreFull,
+            Code::OutcomeUnknown,
+        ];
+        if matches!(verdict, Err(Failure::Error(error)) if cannot_commit.contains(&error.code())) {
+            self.resign();
+        }
+    }
+
+    /// Gives up the lease, if this instance has it.
+    pub(super) fn resign(&self) {
+        self.resignation.notify_waiters();
+    }
+
+    /// Takes part in elections, for ever.
+    pub(super) async fn run(&self, member: Arc<Member>, redlock: Redlock) {
+        member.registered.wait().await;
+        let mut candidate = Candidate {
+            member,
+            redlock,
+            shop: None,
+            peer: None,
+        };
+        loop {
+            self.work.notified().await;
+            while self.take_part(&mut candidate).await {}
+            *self.writer.write() = Writer::None;
+        }
+    }
+
+    /// Finds the writer or becomes it, and waits until the next election is due. Returns whether there is still work.
+    async fn take_part(&self, candidate: &mut Candidate) -> bool {
+        let outcome = candidate.elect().await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot elect a writer");
+            Outcome::Undecided
+        });
+        match outcome {
+            Outcome::Won(lease) => self.serve(lease, &candidate.member).await,
+            Outcome::Lost(peer) => *self.writer.write() = Writer::Other(peer),
+            Outcome::Undecided => *self.writer.write() = Writer::None,
+        }
+        // At random, so that two instances that have split the vote do not meet again.
+        sleep(ELECTION_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
+        self.has_work().await
+    }
+
+    /// Is the writer until the work or the lease ends, or the instance resigns.
+    async fn serve(&self, lease: Guard, member: &Member) {
+        // NOTE: this must come before the check for a shutdown, or a resignation in between is missed.
+        let resignation = self.resignation.notified();
+        let working = async {
+            while !member.is_leaving() && self.has_work().await {
+                sleep(ELECTION_INTERVAL).await;
+            }
+        };
+        tracing::debug!("this instance is the writer");
+        *self.writer.write() = Writer::ThisInstance;
+        let has_resigned = tokio::select! {
+            () = resignation => !member.is_leaving(),
+            () = working => false,
+            _ = lease.lost() => false,
+        };
+        *self.writer.write() = Writer::None;
+        drop(lease);
+        if has_resigned {
+            sleep(RESIGNATION).await;
+        }
+    }
+
+    async fn has_work(&self) -> bool {
+        timeout(IDLE, self.work.notified()).await.is_ok()
+    }
+}
+
+enum Outcome {
+    Won(Guard),
+    Lost(Peer),
+    /// The lock nodes have no quorum, the vote was split, or the holder is no instance of this database.
+    Undecided,
+}
+
+/// What an instance remembers between elections.
+struct Candidate {
+    member: Arc<Member>,
+    redlock: Redlock,
+    /// The number of the shop, and when it was read.
+    shop: Option<(u64, Instant)>,
+    /// The latest other writer, with its connections.
+    peer: Option<Peer>,
+}
+
+impl Candidate {
+    async fn elect(&mut self) -> Result<Outcome, StoreError> {
+        let shop = self.shop_number().await?;
+        let name = format!("lock:product_stock:writer:{shop}");
+        // Unlike an inspection, a watch does not wait for a node that hangs.
+        match self.redlock.watch(&*name).changed().await {
+            LockState::Held { owner, .. } => self.follow(&owner, shop).await,
+            LockState::Free if !self.member.is_leaving() => {
+                let request = self.redlock.try_lock(name);
+                let lease = request.owner(&*self.member.identity.owner).await;
+                Ok(lease.map_or(Outcome::Undecided, Outcome::Won))
+            }
+            _ => Ok(Outcome::Undecided),
+        }
+    }
+
+    async fn shop_number(&mut self) -> Result<u64, StoreError> {
+        if let Some((number, read_at)) = self.shop
+            && read_at.elapsed() < SHOP_NUMBER_TTL
+        {
+            return Ok(number);
+        }
+        let number = self.member.store.shop_number().await?;
+        self.shop = Some((number, Instant::now()));
+        Ok(number)
+    }
+
+    /// Finds the instance that has the lease. Only the database says where it listens.
+    async fn follow(&mut self, owner: &str, shop: u64) -> Result<Outcome, StoreError> {
+        let name = owner.strip_prefix(OWNER_PREFIX).unwrap_or_default();
+        if name == self.member.identity.name() {
+            // This instance has lost the lease, and some nodes still have the key.
+            return Ok(Outcome::Undecided);
+        }
+        if let Some(peer) = self.peer.as_ref().filter(|peer| peer.name() == name) {
+            return Ok(Outcome::Lost(peer.clone()));
+        }
+        let Some(endpoint) = self.member.store.find_instance(name).await? else {
+            // The holder belongs to another database with the same number, such as a staging shop that was made from a
+            // backup. This shop draws a new number, and so gets a lease of its own.
+            self.member.store.forget_shop_number(shop).await?;
+            self.shop = None;
+            return Ok(Outcome::Undecided);
+        };
+        let peer = Peer::new(self.member.clone(), name, endpoint);
+        Ok(Outcome::Lost(self.peer.insert(peer).clone()))
+    }
+}

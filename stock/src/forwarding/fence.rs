@@ -1,0 +1,58 @@
+//! The sender's side of the forwarding fence, which stops requests that a silent writer may still have.
+//!
+//! An example: the writer freezes with an order for a sold-out article. After a second the sender rejects the order
+//! itself. Then a delivery arrives, and the writer wakes up. Without the fence it would now commit the rejected order.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::failpoint::planted;
+use crate::store::{Store, StoreError};
+
+/// How often the fence is raised while that conflicts with the commits of another Galera node.
+const ATTEMPTS: u32 = 5;
+
+/// What a sender knows of the fence in the database.
+#[derive(Debug, Default)]
+pub(super) struct Fence {
+    /// The latest value that a writer has reported. It may be outdated: then the writer returns the request.
+    value: AtomicU64,
+    /// The largest value of a request without a response, until the fence is above it.
+    in_doubt: Mutex<Option<u64>>,
+}
+
+impl Fence {
+    /// The value for the next forwarded request.
+    pub(super) fn value(&self) -> u64 {
+        self.value.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn correct(&self, value: u64) {
+        self.value.store(value, Ordering::Relaxed);
+    }
+
+    /// Notes that a request with this value may still take effect.
+    pub(super) fn doubt(&self, value: u64) {
+        if !planted("forwarding-fence-skipped") {
+            let mut in_doubt = self.in_doubt.lock();
+            *in_doubt = in_doubt.max(Some(value));
+        }
+    }
+
+    /// Returns when no request in doubt can take effect any more.
+    pub(super) async fn end_doubt(&self, store: &Store) -> Result<(), StoreError> {
+        let Some(value) = *self.in_doubt.lock() else {
+            return Ok(());
+        };
+        let mut attempts = 1;
+        while let Err(error) = Box::pin(store.raise_fence_above(value)).await {
+            if attempts == ATTEMPTS || !matches!(error, StoreError::Conflict(_)) {
+                return Err(error);
+            }
+            attempts += 1;
+        }
+        self.in_doubt.lock().take_if(|largest| *largest <= value);
+        Ok(())
+    }
+}

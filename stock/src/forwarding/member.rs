@@ -1,0 +1,82 @@
+//! This instance, as the other instances know it from the database.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::SetOnce;
+
+use super::advertise::Advertised;
+use super::identity::Identity;
+use crate::store::Store;
+
+/// The pause between two renewals of this instance's row. A restored database lacks the row until then.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The pause after a registration has failed.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct Member {
+    pub(super) identity: Identity,
+    pub(super) store: Arc<Store>,
+    /// Whether it sends orders over TLS only.
+    pub(super) needs_tls: bool,
+    /// Set once the database has its row. Until then other instances neither reach it nor accept its requests.
+    pub(super) registered: SetOnce<()>,
+    is_leaving: AtomicBool,
+}
+
+impl Member {
+    /// `None` if the system has no random numbers for a key.
+    pub(super) fn new(store: Arc<Store>, advertised: &Advertised) -> Option<Self> {
+        Some(Self {
+            identity: Identity::new()?,
+            store,
+            needs_tls: advertised.certificate.is_some(),
+            registered: SetOnce::new(),
+            is_leaving: AtomicBool::new(false),
+        })
+    }
+
+    /// Notes that the instance shuts down.
+    pub(super) fn leave(&self) {
+        self.is_leaving.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    /// Writes the row of this instance, again and again.
+    pub(super) async fn stay_registered(&self, advertised: Advertised) {
+        let mut has_failed = false;
+        loop {
+            match self.register(&advertised).await {
+                Ok(()) => {
+                    let _ = self.registered.set(());
+                    has_failed = false;
+                }
+                Err(error) if !has_failed => {
+                    tracing::warn!(
+                        "cannot tell other instances the address of this one: {error:#}"
+                    );
+                    has_failed = true;
+                }
+                Err(_) => {}
+            }
+            let pause = if has_failed {
+                RETRY_INTERVAL
+            } else {
+                RENEWAL_INTERVAL
+            };
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    async fn register(&self, advertised: &Advertised) -> anyhow::Result<()> {
+        let endpoint = advertised.endpoint(self.store.url()).await?;
+        let name = self.identity.name();
+        Ok(self.store.register_instance(name, &endpoint).await?)
+    }
+}

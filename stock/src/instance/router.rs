@@ -1,0 +1,54 @@
+//! The place in an instance's stack at which the service can send jobs to another instance.
+
+use std::sync::{Arc, Weak};
+
+use parking_lot::RwLock;
+
+use crate::domain::request::Request;
+use crate::domain::unit_of_work::Answer;
+use crate::engine::{Job, Verdict};
+use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
+use crate::store::Store;
+
+/// Passes jobs to the sender of a running service, and otherwise to the local repository.
+///
+/// An instance opens before its service has an address, so the sender comes later.
+#[derive(Debug)]
+pub(crate) struct Router {
+    pub(crate) local: Arc<dyn StockRepository>,
+    sender: RwLock<Option<Weak<dyn StockRepository>>>,
+}
+
+impl Router {
+    pub(super) fn new(local: Arc<dyn StockRepository>) -> Self {
+        let sender = RwLock::new(None);
+        Self { local, sender }
+    }
+
+    /// Passes later jobs to this sender, until it is dropped.
+    pub(crate) fn attach(&self, sender: Weak<dyn StockRepository>) {
+        *self.sender.write() = Some(sender);
+    }
+}
+
+impl StockRepository for Router {
+    fn store(&self) -> &Arc<Store> {
+        self.local.store()
+    }
+
+    fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>> {
+        Box::pin(public_view(self.run(Job::new(request))))
+    }
+
+    fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
+        match self.sender.read().as_ref().and_then(Weak::upgrade) {
+            Some(sender) => Box::pin(async move { sender.run(job).await }),
+            None => self.local.run(job),
+        }
+    }
+
+    /// Background jobs are never forwarded.
+    fn run_together(&self, jobs: Vec<Job>) -> BoxFuture<'_, Vec<Verdict>> {
+        self.local.run_together(jobs)
+    }
+}

@@ -1,0 +1,98 @@
+//! The two rows of `stock_facts` that forwarding needs: the number of the shop, and the forwarding fence.
+//!
+//! A forwarded request names the value of the fence that its sender knows. It commits only while the fence has that
+//! value. So a sender that raises the fence stops all its earlier requests, wherever they still wait.
+
+use super::db::row::Row;
+use super::db::statement::{Sql, Statement};
+use super::{DatabaseUrl, Store, StoreError, Transaction, facts};
+use crate::domain::operation::MAX_INTEGER;
+
+const SHOP: &str = "shop";
+
+/// A missing row counts as 0.
+const FENCE: &str = "forwarding_fence";
+
+const INSERT: Sql = Sql::same("INSERT INTO stock_facts (name, number) VALUES (?, ?)");
+
+const INSERT_IF_MISSING: Sql = Sql {
+    mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON DUPLICATE KEY UPDATE number = number",
+    sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?) ON CONFLICT DO NOTHING",
+};
+
+const DELETE: Sql = Sql::same("DELETE FROM stock_facts WHERE name = ? AND number = ?");
+
+/// Always changes the row. So its commit is durable, even if another sender has just raised the fence.
+const RAISE: Sql = Sql {
+    mysql: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
+        ON DUPLICATE KEY UPDATE number = GREATEST(number + 1, ?)",
+    sqlite: "INSERT INTO stock_facts (name, number) VALUES (?, ?)
+        ON CONFLICT DO UPDATE SET number = MAX(number + 1, ?)",
+};
+
+impl Store {
+    /// A random number that tells this database from those of other shops. The first call draws it.
+    pub(crate) async fn shop_number(&self) -> Result<u64, StoreError> {
+        if let Some(number) = self.find(facts::read(SHOP), number).await?.pop() {
+            return Ok(number);
+        }
+        let drawn = rand::random_range(1..=MAX_INTEGER);
+        self.execute(Statement::new(
+            &INSERT_IF_MISSING,
+            [SHOP.into(), drawn.into()],
+        ))
+        .await?;
+        let stored = self.find(facts::read(SHOP), number).await?.pop();
+        Ok(stored.unwrap_or(drawn))
+    }
+
+    /// Deletes the number of the shop, unless another instance has replaced it already.
+    pub(crate) async fn forget_shop_number(&self, number: u64) -> Result<(), StoreError> {
+        let delete = Statement::new(&DELETE, [SHOP.into(), number.into()]);
+        self.execute(delete).await.map(drop)
+    }
+
+    /// Raises the forwarding fence above a value. Afterwards a request that names this value has either
+    /// committed, or never will.
+    pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
+        let raise = |values: Vec<u64>| async move {
+            let least = values.into_iter().max().unwrap_or_default() + 1;
+            let raise = Statement::new(&RAISE, [FENCE.into(), least.into(), least.into()]);
+            if matches!(self.url, DatabaseUrl::Sqlite(_)) {
+                return self.execute(raise).await.map(drop);
+            }
+            // The statement commits by itself, so an instance that freezes cannot keep the row locked.
+            let mut session = self.reads.session().await?;
+            session.execute(raise).await?;
+            session.back();
+            Ok(())
+        };
+        self.shared.fence.run(&[value], raise).await.map(drop)
+    }
+}
+
+impl Transaction {
+    /// Commits if the forwarding fence has this value. Otherwise it fails with a conflict.
+    ///
+    /// The check deletes the row with this value, and inserts it again. If the row has another value, the insert fails,
+    /// and the server skips the COMMIT behind it. The check is a write because only writes conflict between Galera nodes.
+    /// It shares the round trip of the COMMIT, so a writer that freezes never has the row locked.
+    pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
+        let check = [&DELETE, &INSERT].map(|sql| Statement::new(sql, [FENCE.into(), value.into()]));
+        self.commit_after(&check).await
+    }
+}
+
+/// A statement that reads the forwarding fence, without a lock.
+pub(super) fn read_fence() -> Statement<'static> {
+    facts::read(FENCE)
+}
+
+/// The value in the rows that [`read_fence`] has found.
+pub(super) fn fence(rows: &[Row]) -> Result<u64, StoreError> {
+    rows.first().map_or(Ok(0), number)
+}
+
+fn number(row: &Row) -> Result<u64, StoreError> {
+    row.unsigned("number")
+}

@@ -1,0 +1,60 @@
+//! A rejected request never takes effect, however late its forwarded message reaches the writer.
+//!
+//! The tests play the slow network: they deliver the message themselves, at the worst moment.
+
+use serde_json::json;
+use testkit::Mode;
+
+use super::intruders::{forward, member_of};
+use crate::support::shop::{Pair, SENT, Shop, figure, until_forwarded};
+
+/// Returns the units that are locked after an order was rejected.
+async fn locked_by_a_late_message(planted_bug: &str) -> u64 {
+    let pair = Pair::in_shop(Shop::open().await, &[], &[("STOCK_BUGS", planted_bug)]).await;
+    let sender = &pair.sender.client;
+    let network = member_of(&pair.shop, &pair.writer).await;
+    until_forwarded(sender, 1).await;
+    let fence = pair.shop.fact("forwarding_fence").await.unwrap_or(0);
+
+    pair.link.set(Mode::BlackHoleRequests);
+    let sent = figure(sender, SENT).await;
+    let order = sender.change(1, "lock", json!({"request_id": "late", "quantity": 107}));
+    order.await.is_problem(409, "insufficient_stock");
+    assert_eq!(figure(sender, SENT).await, sent + 1.0);
+
+    sender.change(1, "add", json!({"quantity": 7})).await.ok();
+    forward(&network, "late", ("lock", 107), fence).await.ok();
+    let locked = "SELECT locked_stock FROM product_stocks WHERE variant_id = 1";
+    pair.shop.number(locked).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_that_arrives_after_the_rejection_changes_nothing() {
+    assert_eq!(locked_by_a_late_message("").await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sender_that_skips_the_fence_is_caught() {
+    assert_eq!(
+        locked_by_a_late_message("forwarding-fence-skipped").await,
+        107
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fence_that_rises_during_the_transaction_stops_its_commit() {
+    let pair = Pair::open().await;
+    let network = member_of(&pair.shop, &pair.writer).await;
+    let gate = pair.shop.gate("late").await;
+    let raise = async {
+        pair.shop.until_at_gate().await;
+        // This would time out if the writer had the fence locked while it waits.
+        let raise = "INSERT INTO stock_facts VALUES ('forwarding_fence', 1) ON DUPLICATE KEY UPDATE number = 1";
+        pair.shop.database.query(raise).await.unwrap();
+        gate.open().await;
+    };
+    let (reply, ()) = tokio::join!(forward(&network, "late", ("lock", 1), 0), raise);
+    assert_eq!(reply.ok(), json!([{"OtherFence": 1}]));
+    let logged = "SELECT COUNT(*) FROM product_stock_logs WHERE request_id = 'late'";
+    assert_eq!(pair.shop.number(logged).await, Some(0));
+}

@@ -1,0 +1,82 @@
+//! The lease of a record makes instances wait for other programs, but not for each other.
+
+use std::time::Duration;
+
+use futures_util::future::{join_all, select_all};
+use serde_json::json;
+use testkit::eventually;
+
+use crate::support::backends::locks;
+use crate::support::shop::{Pair, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
+
+const LEASE: &str = "lock:product_stock:1:0";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_waits_for_another_program_at_every_instance_and_delays_no_other_record() {
+    let pair = Pair::open().await;
+    let [writer, sender] = [&pair.writer.client, &pair.sender.client];
+    let _buyers = [keep_hot(writer, 1), keep_hot(sender, 1)];
+    until_forwarded(sender, 1).await;
+    let program = locks(&pair.shop.nodes);
+    let guard = program.lock(LEASE).wait(SOON).await.unwrap();
+
+    let add = |client: &crate::support::service::Client| {
+        let client = client.clone();
+        tokio::spawn(async move { client.change(1, "add", json!({"quantity": 1})).await })
+    };
+    let mut deliveries = [writer, sender].map(add);
+    // The writer still decides the requests for another record.
+    until_forwarded(sender, 2).await;
+    let early = tokio::time::timeout(Duration::from_secs(1), select_all(&mut deliveries));
+    assert!(early.await.is_err(), "a change has not waited for the lock");
+    drop(guard);
+    for delivery in join_all(deliveries).await {
+        delivery.unwrap().ok();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_has_the_token_of_the_record_for_a_forwarded_change() {
+    let pair = Pair::open().await;
+    let sender = &pair.sender.client;
+    let program = locks(&pair.shop.nodes);
+    let token = async || program.lock(LEASE).wait(SOON).await.unwrap().fence().get();
+    until_forwarded(sender, 1).await;
+    let before = token().await;
+    let sent = figure(sender, SENT).await;
+    sender.change(1, "add", json!({"quantity": 1})).await.ok();
+    assert_eq!(figure(sender, SENT).await, sent + 1.0);
+    let newest = "SELECT fence FROM product_stock_logs ORDER BY id DESC LIMIT 1";
+    let logged = pair.shop.number(newest).await.unwrap();
+    assert!(before < logged && logged < token().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
+    let shop = Shop::open().await;
+    let settings = [("STOCK_REQUEST_TIMEOUT", "5"), ("STOCK_ADVERTISE", "off")];
+    let instances = [
+        shop.instance(&settings[..1]).await,
+        shop.instance(&settings).await,
+    ];
+    instances[0].client.make(1, 100).await;
+    let program = locks(&shop.nodes);
+    let buyer = keep_hot(&instances[0].client, 1);
+    let mut present = None;
+    eventually(SOON, async || {
+        present = program.inspect(LEASE).await.holder();
+        present.is_some()
+    })
+    .await;
+    drop(buyer);
+    for owner in [&present.unwrap(), "stock-writer/of-an-older-version"] {
+        let _kept = program.lock(LEASE).owner(owner).wait(SOON).await.unwrap();
+        for instance in &instances {
+            instance
+                .client
+                .change(1, "lock", json!({"quantity": 1}))
+                .await
+                .ok();
+        }
+    }
+}

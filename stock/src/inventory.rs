@@ -36,7 +36,7 @@ pub use self::line::Line;
 pub use self::lists::Selection;
 pub use self::name::RecordName;
 pub use self::order::{LockOrder, MoveOrder, Order};
-pub use self::order_status::{LineStatus, OrderStatus};
+pub use self::order_status::{ExpiredLine, LineStatus, OrderStatus, OrderTotals};
 pub use self::requests::EarlierAnswer;
 
 use self::skus::SkuCache;

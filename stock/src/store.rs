@@ -94,6 +94,7 @@ struct SharedQueries {
     variants_of_skus: SharedQuery<Sku, HashMap<Sku, Binding>>,
     skus_of_variants: SharedQuery<Id, HashMap<Id, Binding>>,
     holds_of_requests: SharedQuery<Arc<Request>, HashMap<OrderId, Vec<HoldRow>>>,
+    holds_of_orders: SharedQuery<OrderId, Vec<HoldRow>>,
     holds: SharedQuery<(u64, OrderId), HashMap<(u64, OrderId), Hold>>,
     fence: SharedQuery<u64, ()>,
 }

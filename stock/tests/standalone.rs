@@ -2,6 +2,7 @@
 //! of one process, so a test that sets failpoints or reads metrics begins with `own_process!();`.
 
 mod cache;
+mod checkout;
 mod compatibility;
 mod domain;
 mod expiry;

@@ -23,6 +23,8 @@ pub(crate) enum Contender {
     WithoutLockNodes,
     /// `redlock` without TLS to the database. It takes part only if the others use TLS.
     WithoutTls,
+    /// `redlock`, whose buyers lock with `replace`. It takes part in shop-web.
+    Replace,
     /// The floor of HTTP: axum reads and writes the same JSON, and does nothing else.
     BareAxum,
     /// `redlock` in the program of `--baseline`.

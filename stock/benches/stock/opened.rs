@@ -60,6 +60,7 @@ impl Opened {
             }
             Contender::WithoutLockNodes
             | Contender::WithoutTls
+            | Contender::Replace
             | Contender::BareAxum
             | Contender::Baseline => {
                 bail!("{} is measured only over HTTP", orders.contender)

@@ -2,6 +2,7 @@
 
 use stock::request::RequestId;
 
+use super::contender::Contender;
 use super::orders::Orders;
 use super::scene::Asks;
 
@@ -22,7 +23,7 @@ pub(super) struct Checkout {
 }
 
 impl Checkout {
-    /// A new order with one unit of each article, as the manual's recipe sends it.
+    /// A new order with one unit of each article.
     pub(super) fn new(orders: &Orders, articles: &[usize]) -> Self {
         let id = RequestId::make();
         let (customer, limit) = match orders.scene.asks {
@@ -34,8 +35,14 @@ impl Checkout {
             format!(r#"{{"sku":"SKU-{variant}","quantity":1{limit}}}"#)
         };
         let lines = Vec::from_iter(articles.iter().map(line)).join(",");
-        let lock =
-            format!(r#"{{"request_id":"{id}"{customer},"expires_in":900,"lines":[{lines}]}}"#);
+        let replace = if orders.contender == Contender::Replace {
+            r#","replace":true"#
+        } else {
+            ""
+        };
+        let lock = format!(
+            r#"{{"request_id":"{id}"{customer}{replace},"expires_in":900,"lines":[{lines}]}}"#
+        );
         let payment = format!(r#"{{"request_id":"{id}-paid","lines":[{lines}]}}"#);
         Self {
             lock: post(&format!("orders/{id}/lock"), &lock),

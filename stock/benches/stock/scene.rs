@@ -201,6 +201,7 @@ impl Scene {
             Contender::Redlock => true,
             Contender::RowLock => self.is_shop() || (!self.burst && self.asks == Asks::Units),
             Contender::WithoutLockNodes | Contender::WithoutTls => self.is_shop(),
+            Contender::Replace => self.shape == Shape::Web && self.arrivals == 0,
             Contender::Resident => {
                 is_plain || self.burst || [Self::HTTP, Self::HTTP_SOLD_OUT].contains(&self)
             }

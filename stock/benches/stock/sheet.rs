@@ -163,7 +163,7 @@ impl Sheet {
 fn compared(contender: Contender) -> Option<[Contender; 2]> {
     match contender {
         Contender::Redlock => None,
-        Contender::Resident => Some([contender, Contender::Redlock]),
+        Contender::Resident | Contender::Replace => Some([contender, Contender::Redlock]),
         _ => Some([Contender::Redlock, contender]),
     }
 }

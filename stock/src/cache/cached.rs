@@ -22,13 +22,14 @@ use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
 use crate::store::{Creation, MAX_PAGE, Store};
 
-/// A record that took longer to read is not written to Redis, because newer versions may have expired there since.
-const FRESH: Duration = Duration::from_secs(5);
+/// A record whose read took longer than this is not written to Redis. A newer version may have been cached and have expired
+/// during the read, and the old one must not take its place.
+const SLOW_READ: Duration = Duration::from_secs(5);
 
 /// After this time, a transaction with an unknown outcome has ended.
-const INVALIDATE: Duration = Duration::from_secs(30);
+const DOUBT_ENDS: Duration = Duration::from_secs(30);
 
-/// A repository with a cache: reads of single records are answered by the nearest level that has them.
+/// A repository with a cache: a read of one record tries this process, then Redis, then the database.
 ///
 /// Not for the resident repository, whose records are in Redis anyway.
 #[derive(Debug, Clone)]
@@ -87,7 +88,7 @@ impl Cached {
         timeout(within, self.shared.pending.emptied()).await.is_ok()
     }
 
-    /// Waits until Redis answers and messages from other instances arrive. False if that takes longer than `within`.
+    /// Waits until Redis responds and messages from other instances arrive. False if that takes longer than `within`.
     ///
     /// # Cancel safety
     ///
@@ -110,7 +111,7 @@ impl Cached {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::Store`]. Without an answer of Redis all records come from the database.
+    /// [`RepositoryError::Store`]. If Redis does not respond, all records come from the database.
     pub async fn warm(&self, keys: &[StockKey]) -> Result<Warmed, RepositoryError> {
         let mut warmed = Warmed::default();
         for keys in keys.chunks(MAX_PAGE as usize) {
@@ -142,7 +143,7 @@ impl Cached {
         Ok(warmed)
     }
 
-    /// Reads these records from Redis. Leaves out those of which this instance knows a newer version.
+    /// Reads these records from Redis. A record is `None` if Redis lacks it, or if this instance knows a newer version.
     async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
         let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
             return vec![None; keys.len()];
@@ -174,7 +175,7 @@ impl Cached {
     async fn read_beyond_process(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
-            // A read that began before this caller came may bring an older version.
+            // The caller has joined a query in flight, which may predate a version that this instance has already shown.
             Ok(found) if found.record.version < min_version => self.fetch_from_database(key).await,
             found => found,
         }
@@ -197,7 +198,7 @@ impl Cached {
         let asked = Instant::now();
         let record = self.inner.get(key).await?;
         self.shared.local.put(record, stamp);
-        if asked.elapsed() < FRESH {
+        if asked.elapsed() < SLOW_READ {
             self.shared.send(key, Some(record));
         }
         Ok(Read {
@@ -228,7 +229,7 @@ impl Cached {
     /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
     async fn learn(&self, verdict: &Verdict, keys: Vec<StockKey>, stamp: ReadStamp) {
         match verdict {
-            // The records of a retry may be old.
+            // A retry gets the records of its first response. They may be old, so they are not cached.
             Ok(answer) if answer.replayed => {
                 for record in &answer.records {
                     self.note_version(record.key, record.version);
@@ -243,7 +244,7 @@ impl Cached {
                 rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
                 ..
             }) => {}
-            // The repository of another program does not say which records it has seen.
+            // A `StockRepository` from another crate does not report the records that made it reject the request.
             Err(Failure::Refused { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.catch_up(keys)).await;
             }
@@ -258,7 +259,9 @@ impl Cached {
         self.shared.local.raise(key, version);
     }
 
-    /// Notes that a caller was told that this record exists. Later reads join none that may have missed it.
+    /// Notes that a caller was told that this record exists.
+    ///
+    /// Later reads start a new query, because a query in flight may predate the record and return "not found".
     pub(crate) fn exists(&self, record: &StockRecord) {
         // No version is older than 0, so a large import need not push other records out of the cache.
         if record.version > 0 {
@@ -267,7 +270,9 @@ impl Cached {
         self.shared.single_flight.cut(record.key);
     }
 
-    /// Keeps those of these records that the cache lacks. So the buyers of a sold-out article cause no writes to Redis.
+    /// Caches the records that a rejection has seen, so that a read after "sold out" does not show units.
+    ///
+    /// Records that the cache already has are skipped. So the buyers of a sold-out article cause no writes to Redis.
     fn keep_news(&self, records: &[StockRecord], stamp: ReadStamp) {
         for record in records {
             if self.shared.local.get(record.key) != Some(*record) {
@@ -276,11 +281,10 @@ impl Cached {
         }
     }
 
-    /// Reads records of which the database has newer versions than this cache may know. The other
-    /// instances learn of them, too.
+    /// Reads these records from the database and caches them, because a rejection suggests that the cache is outdated.
     async fn catch_up(&self, keys: Vec<StockKey>) {
         let stamp = self.shared.local.stamp();
-        match timeout(FRESH, self.inner.store().read_many(&keys)).await {
+        match timeout(SLOW_READ, self.inner.store().read_many(&keys)).await {
             Ok(Ok(rows)) => {
                 let rows = rows.iter().filter(|row| row.resident_epoch.is_none());
                 let records: Vec<_> = rows.map(|row| row.record).collect();
@@ -295,7 +299,10 @@ impl Cached {
         self.shared.single_flight.cut(record.key);
     }
 
-    /// Drops records whose last change has an unknown outcome: now, and again when its transaction has ended.
+    /// Drops records whose last change has an unknown outcome.
+    ///
+    /// The transaction may still commit after a read has cached the old record again. So the records are dropped a second
+    /// time, when the transaction has certainly ended.
     fn invalidate(&self, keys: Vec<StockKey>) {
         let shared = self.shared.clone();
         let drop_them = move || {
@@ -307,7 +314,7 @@ impl Cached {
         };
         drop_them();
         tokio::spawn(async move {
-            tokio::time::sleep(INVALIDATE).await;
+            tokio::time::sleep(DOUBT_ENDS).await;
             drop_them();
         });
     }

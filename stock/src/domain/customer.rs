@@ -14,6 +14,22 @@ pub(crate) struct CustomerRow {
     pub(crate) check: Option<Check>,
 }
 
+impl CustomerRow {
+    /// The row that a replacement adds for this revision of an order's cart.
+    ///
+    /// Two replacements of a new order may have no record in common, so row locks cannot order them. If they miss each
+    /// other, both add the same revision, and the primary key rejects the slower one. The row belongs to neither a real
+    /// order nor a real customer, so older versions never read it.
+    pub(crate) fn revision(order_id: &OrderId, position: u64) -> Self {
+        Self {
+            order_id: order_id.of_revisions(),
+            position,
+            customer: Customer::stored("no customer".to_owned()),
+            check: None,
+        }
+    }
+}
+
 /// A check of a limit that has let a request pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Check {

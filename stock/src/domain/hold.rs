@@ -244,6 +244,9 @@ pub(crate) fn apply(
             quantity: quantity.get(),
         });
     };
+    if change.is_mark() {
+        return Ok((before, row.held, None));
+    }
     // The hold is checked first, because its errors are more precise: if it has expired, the levels may lack the units
     // too.
     let hold = Hold::after(hold, row.record.id, order_id, change)?;

@@ -1,8 +1,11 @@
 //! A hold with its totals: what has become of its units.
 //!
-//! The *lost* units of an order and a variant rise with each expiry, and fall with each lock in any warehouse. A
-//! transaction may write only the holds of the records that it has locked. So a lock notes in its own hold how many lost
-//! units of other holds it has `replaced`, and [`lost_units`] sets the two numbers off against each other.
+//! An order remembers its expired units as *lost*, so that a late payment can take them again. A new lock of the variant
+//! makes up for lost units, in whichever warehouse it happens.
+//!
+//! A transaction may write only the holds of the records that it has locked. Suppose two units expire in warehouse 0, and
+//! the order locks one again in warehouse 1. The first hold keeps `lost = 2`, and the second gets `replaced = 1`.
+//! [`lost_units`] subtracts: one unit is still lost.
 
 use crate::domain::hold::{Hold, HoldState};
 use crate::domain::operation::{Id, MAX_INTEGER, Operation, StockKey};
@@ -106,6 +109,14 @@ impl HoldRow {
             Some(_) => self.hold.held.locked + self.hold.held.reserved + self.returnable(),
             None => self.ordered,
         }
+    }
+
+    /// Whether the hold has paid units, or has had some. Without totals, a closed hold may have been shipped.
+    pub(super) fn may_be_paid(&self) -> bool {
+        let was_shipped = self
+            .totals
+            .map_or(self.hold.state == HoldState::Closed, |it| it.shipped > 0);
+        self.hold.held.reserved > 0 || was_shipped
     }
 
     /// Whether the hold has a part in the lost units of its variant.

@@ -25,17 +25,21 @@ pub struct OrderRequest {
     pub reason: Option<Reason>,
     /// The reference of each change.
     pub reference: Option<Reference>,
-    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock or an extension.
+    /// The units that a verb moves, if not all: 1 to [`MAX_ORDER_RECORDS`] lines. Not for a lock, an extension or a
+    /// cancellation.
     pub lines: Option<Vec<OrderLine>>,
     /// Only for a lock: 1 to 64 visible ASCII characters. The first lock of an order fixes its customer, or none.
     pub customer: Option<String>,
+    /// Only for a lock: its lines become all that the order has locked, and its expired units are given up. While nothing
+    /// is paid, such a lock may also give the order a customer.
+    pub replace: bool,
 }
 
 /// What happens to an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Verb {
-    /// The order was placed: locks its lines, in addition to what it holds.
+    /// The order was placed: locks its lines, in addition to what it holds or [instead](OrderRequest::replace).
     Lock {
         /// 1 to [`MAX_ORDER_RECORDS`] lines.
         lines: Vec<OrderLine>,
@@ -55,6 +59,9 @@ pub enum Verb {
     Extend(ExpiresIn),
     /// Shipped units came back, and are available again. Needs [`lines`](OrderRequest::lines).
     Return,
+    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the expired ones. Succeeds for a
+    /// known order in any state.
+    Cancel,
 }
 
 /// Units of a variant that an order locks in one warehouse, or moves.
@@ -138,6 +145,7 @@ impl OrderRequest {
             reference: None,
             lines: None,
             customer: None,
+            replace: false,
         }
     }
 
@@ -165,7 +173,11 @@ impl OrderRequest {
     pub(crate) fn request(&self) -> Result<Request, InvalidRequest> {
         let customer = self.customer.as_deref().map(Customer::new).transpose()?;
         let changes = match &self.verb {
+            Verb::Lock { lines, .. } if self.replace && lines.is_empty() => {
+                return Err(InvalidRequest::EmptyCart);
+            }
             Verb::Lock { lines, expires_in } => self.locks(lines, *expires_in)?,
+            _ if self.replace => return Err(InvalidRequest::ReplaceWithoutLock),
             _ if customer.is_some() => return Err(InvalidRequest::CustomerWithoutLock),
             _ => Vec::new(),
         };
@@ -175,6 +187,7 @@ impl OrderRequest {
             step: self.step(),
             lines: self.portions()?,
             customer,
+            supersedes: self.replace || self.verb == Verb::Cancel,
             keys: Vec::new(),
         }));
         Ok(request)
@@ -184,7 +197,7 @@ impl OrderRequest {
         let (operation, expires_in) = match self.verb {
             Verb::Lock { .. } => return None,
             Verb::Reserve => (Operation::Reserve, None),
-            Verb::Unlock => (Operation::Unlock, None),
+            Verb::Unlock | Verb::Cancel => (Operation::Unlock, None),
             Verb::Release => (Operation::Release, None),
             Verb::Deduct => (Operation::Deduct, None),
             Verb::Extend(time) => (Operation::Lock, Some(time)),
@@ -203,7 +216,9 @@ impl OrderRequest {
         match (&self.verb, &self.lines) {
             (Verb::Return, None) => Err(InvalidRequest::Lines { count: 0 }),
             (_, None) => Ok(Vec::new()),
-            (Verb::Lock { .. } | Verb::Extend(_), Some(_)) => Err(InvalidRequest::LinesWithoutMove),
+            (Verb::Lock { .. } | Verb::Extend(_) | Verb::Cancel, Some(_)) => {
+                Err(InvalidRequest::LinesWithoutMove)
+            }
             (_, Some(lines)) => {
                 check_count(lines)?;
                 lines.iter().map(OrderLine::portion).collect()

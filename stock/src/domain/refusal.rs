@@ -98,6 +98,18 @@ impl Refusal {
         }
     }
 
+    /// The largest quantity that would have succeeded, if too few units are available.
+    pub(crate) fn available(&self) -> Option<u64> {
+        match *self {
+            Self::Levels(LevelsError::InsufficientStock { available, .. }) => Some(available),
+            Self::Kept {
+                available, keep, ..
+            } => Some(available.saturating_sub(keep)),
+            Self::NoWarehouse { most, .. } => Some(most),
+            _ => None,
+        }
+    }
+
     /// The code of this error.
     #[must_use]
     pub fn code(&self) -> Code {

@@ -124,6 +124,11 @@ impl Request {
         self.order.as_ref().map_or(&[], |order| &order.lines)
     }
 
+    /// Whether the request replaces or cancels what its order has locked.
+    pub(crate) fn supersedes(&self) -> bool {
+        self.order.as_ref().is_some_and(|order| order.supersedes)
+    }
+
     /// The customer that the request names.
     pub(crate) fn customer(&self) -> Option<&Customer> {
         self.order.as_ref()?.customer.as_ref()

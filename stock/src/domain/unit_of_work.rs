@@ -12,6 +12,7 @@ mod limits;
 mod lines;
 mod losses;
 mod rejection;
+mod replace;
 mod state;
 mod whole_order;
 
@@ -226,11 +227,13 @@ fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), Rejected> 
     Ok(())
 }
 
-/// Locks the lines of an order, moves some of its units, or moves all that it holds now.
+/// Locks or replaces the lines of an order, cancels it, moves some of its units, or moves all that it holds now.
 fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
     let request = draft.request;
     let customer = draft.customer_of(order)?;
     match &order.step {
+        None if order.supersedes => draft.replace_cart(order)?,
+        Some(step) if order.supersedes => draft.cancel(order, step)?,
         None => {
             apply_all(draft, &request.changes)?;
             let lost_lines = draft.lost_lines(order);
@@ -255,23 +258,32 @@ fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejecte
 /// Whether the request asks for the same as the one that wrote these entries.
 fn is_retry(request: &Request, entries: &[Entry]) -> bool {
     let fingerprint = request.fingerprint();
-    let Some((order, step)) = request.order.as_ref().zip(request.step()) else {
+    let order = request.order.as_deref();
+    let step = request.step();
+    if let Some(fingerprint) = &fingerprint
+        && (step.is_some() || request.supersedes())
+    {
+        // These entries depend on what the order held, so their fingerprint covers the whole request.
+        let is_same = |entry: &Entry| {
+            entry
+                .note
+                .asked
+                .as_ref()
+                .is_some_and(|it| it.ends_with(fingerprint))
+        };
+        return entries.iter().all(is_same);
+    }
+    let Some((order, step)) = order.zip(step) else {
         let mut both = entries.iter().zip(&request.changes);
         return entries.len() == request.changes.len()
             && both.all(|(entry, change)| entry.is_of(change, fingerprint.as_deref()));
     };
-    entries.iter().all(|entry| match &fingerprint {
-        // That of a step has everything.
-        Some(fingerprint) => {
-            (entry.note.asked.as_ref()).is_some_and(|it| it.ends_with(fingerprint))
-        }
-        None => {
-            let logged = &entry.change;
-            entry.is_of(
-                &step.change(&order.order_id, logged.key, logged.quantity),
-                None,
-            )
-        }
+    entries.iter().all(|entry| {
+        let logged = &entry.change;
+        entry.is_of(
+            &step.change(&order.order_id, logged.key, logged.quantity),
+            None,
+        )
     })
 }
 

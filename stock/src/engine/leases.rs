@@ -95,7 +95,7 @@ impl LeaseKeeper {
             }
             LeaseResponse::HeldByInstance { .. }
             | LeaseResponse::Refused(RepositoryError::LockContended { .. }) => {
-                self.note_quorum(now)
+                self.note_quorum(now);
             }
             LeaseResponse::NoRecord | LeaseResponse::Refused(_) => {}
         }

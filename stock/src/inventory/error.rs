@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::order_status::OrderTotals;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::note::InvalidText;
@@ -24,6 +25,7 @@ pub struct Error {
     line: Option<usize>,
     /// What has become of the order that lacks the units.
     history: Option<Box<str>>,
+    order: Option<Box<OrderTotals>>,
 }
 
 /// The cause of an [`Error`].
@@ -111,6 +113,29 @@ impl Error {
             ErrorKind::AlreadyExists { record } => Some(record.key),
             _ => None,
         }
+    }
+
+    /// What has become of the order's units, if a request to move them was rejected. So a program can tell a second payment
+    /// from one for a cancelled order. `None` for an order with more than 500 records.
+    #[must_use]
+    pub fn order(&self) -> Option<OrderTotals> {
+        self.order.as_deref().copied()
+    }
+
+    /// The largest quantity with which the line would have succeeded, if too few units are available.
+    #[must_use]
+    pub fn available(&self) -> Option<u64> {
+        match self.kind() {
+            ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused {
+                reason, ..
+            })) => reason.available(),
+            _ => None,
+        }
+    }
+
+    pub(super) fn with_totals(mut self, totals: OrderTotals) -> Self {
+        self.order = Some(Box::new(totals));
+        self
     }
 
     /// The order that lacks the units, if that is the cause.
@@ -208,6 +233,7 @@ impl From<ErrorKind> for Error {
             kind: Box::new(kind),
             line: None,
             history: None,
+            order: None,
         }
     }
 }

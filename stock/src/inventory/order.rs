@@ -6,10 +6,16 @@ use super::Inventory;
 use super::call::{Call, Options};
 use super::error::Error;
 use super::line::Line;
+use super::order_status::ExpiredLine;
+use crate::domain::code::Code;
+use crate::domain::hold_row::LostLine;
 use crate::domain::order::{OrderRequest, Verb};
 use crate::domain::request::{ExpiresIn, InvalidRequest, OrderId};
 use crate::domain::unit_of_work::{Answer, Done};
 use crate::repository::{BoxFuture, run_order};
+
+/// The advice for a lock under a used id. Without `replace`, a new id would lock the cart a second time.
+const CHANGED_CART: &str = "to change a cart, send all of it with a new id and with `replace`";
 
 /// An order of up to 500 records. Each of its requests is all or nothing.
 ///
@@ -29,7 +35,8 @@ use crate::repository::{BoxFuture, run_order};
 ///
 /// let order = inventory.order("42");
 /// let minutes = Duration::from_secs(900);
-/// order.lock([("TEE-M", 2)]).expires_in(minutes).request_id("42-lock").await?;
+/// order.lock([("TEE-M", 1)]).replace().expires_in(minutes).request_id("42-cart-1").await?;
+/// order.lock([("TEE-M", 2)]).replace().expires_in(minutes).request_id("42-cart-2").await?;
 /// order.reserve().lines([("TEE-M", 2)]).request_id("42-paid").await?;
 /// order.deduct().request_id("42-shipped").reference("parcel 7").await?;
 /// order.return_lines([("TEE-M", 1)]).request_id("42-returned").await?;
@@ -52,6 +59,7 @@ pub struct LockOrder {
     lines: Vec<Line>,
     expires_in: Option<Duration>,
     customer: Option<String>,
+    replace: bool,
 }
 
 /// The action of the other methods of [`Order`]. Its answer has a record for each hold that was moved, sorted by key.
@@ -85,22 +93,31 @@ impl Inventory {
     /// Like [`apply_order`](Self::apply_order), with all that is known of the result.
     pub(crate) async fn run_order(&self, request: OrderRequest) -> Result<Done, Error> {
         let keys = request.line_keys();
-        match run_order(self.repository(), request).await {
-            Ok(done) => Ok(done),
-            Err(failure) => Err(self.explain(Error::of_failure(failure, &keys)).await),
-        }
+        let order_id = request.order_id.clone();
+        let is_lock = matches!(request.verb, Verb::Lock { .. });
+        let error = match run_order(self.repository(), request).await {
+            Ok(done) => return Ok(done),
+            Err(failure) => Error::of_failure(failure, &keys),
+        };
+        Err(match error.code() {
+            Code::RequestConflict if is_lock => error.with_history(Some(CHANGED_CART.to_owned())),
+            // A late payment can also fail for lack of stock.
+            Code::InsufficientStock if !is_lock => self.add_totals(error, &order_id).await,
+            _ => self.explain(error).await,
+        })
     }
 }
 
 impl<'a> Order<'a> {
-    /// The order was placed: locks these lines, in addition to what it holds. A line is a pair of SKU and quantity, or
-    /// a [`Line`].
+    /// The order was placed: locks these lines, in addition to what it holds. For a cart that can change, add
+    /// [`replace`](Call::replace). A line is a pair of SKU and quantity, or a [`Line`].
     pub fn lock(&self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Call<'a, LockOrder> {
         let lock = LockOrder {
             order_id: self.id.clone(),
             lines: lines.into_iter().map(Into::into).collect(),
             expires_in: None,
             customer: None,
+            replace: false,
         };
         Call::new(self.inventory, lock)
     }
@@ -114,7 +131,15 @@ impl<'a> Order<'a> {
         self.call(Ok(Verb::Reserve))
     }
 
-    /// The order was cancelled before it was paid: unlocks all its locked units.
+    /// The order is over: unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped units stay
+    /// shipped. A later payment fails, and a later [lock](Self::lock) opens the order again.
+    ///
+    /// Succeeds for a known order in any state, and fails with `not_found` for an unknown one.
+    pub fn cancel(&self) -> Call<'a, MoveOrder> {
+        self.call(Ok(Verb::Cancel))
+    }
+
+    /// Unlocks all its locked units. Unlike after [`cancel`](Self::cancel), a late payment can still take expired units.
     pub fn unlock(&self) -> Call<'a, MoveOrder> {
         self.call(Ok(Verb::Unlock))
     }
@@ -172,6 +197,27 @@ impl Call<'_, LockOrder> {
         self
     }
 
+    /// Makes the lines all that the order has locked. If that fails, the order keeps what it had.
+    ///
+    /// Units that the order holds already stay its own, even if the article is sold out. Paid units are not touched. All
+    /// lines get the new expiry, and units that expired earlier are given up. The answer has a record for each line, and
+    /// then one for each record that has left the cart.
+    pub fn replace(mut self) -> Self {
+        self.action.replace = true;
+        self
+    }
+
+    /// Sends the lock. Returns its answer, and the units that the order has lost by expiry and not locked again.
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Call`].
+    pub async fn with_expired(self) -> Result<(Answer, Vec<ExpiredLine>), Error> {
+        let done = self.inventory.run_order(self.request().await?).await?;
+        let line = |LostLine { key, quantity }| ExpiredLine { key, quantity };
+        Ok((done.answer, done.lost_lines.into_iter().map(line).collect()))
+    }
+
     /// Checks the call and looks up its SKUs. Returns its request without sending it.
     pub(crate) async fn request(&self) -> Result<OrderRequest, Error> {
         let options = self.options()?;
@@ -181,6 +227,7 @@ impl Call<'_, LockOrder> {
         };
         let mut request = order_request(options, &self.action.order_id, verb)?;
         request.customer.clone_from(&self.action.customer);
+        request.replace = self.action.replace;
         Ok(request)
     }
 }
@@ -195,7 +242,8 @@ impl<'a> IntoFuture for Call<'a, LockOrder> {
 }
 
 impl Call<'_, MoveOrder> {
-    /// Moves just these units, all or nothing. By default the call moves all that the order holds. Not for an extension.
+    /// Moves just these units, all or nothing. By default the call moves all that the order holds. Not for an extension
+    /// or a cancellation.
     pub fn lines(mut self, lines: impl IntoIterator<Item = impl Into<Line>>) -> Self {
         self.action.lines = Some(lines.into_iter().map(Into::into).collect());
         self

@@ -7,7 +7,7 @@ use super::error::Error;
 use super::order::Order;
 use super::reads::Awaited;
 use crate::domain::hold::Held;
-use crate::domain::hold_row::{HoldRow, history};
+use crate::domain::hold_row::{HoldRow, Totals, history};
 use crate::domain::operation::StockKey;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{Sku, WithSku};
@@ -47,6 +47,60 @@ pub struct LineStatus {
     pub expired: Option<u64>,
     /// The total of returned units.
     pub returned: Option<u64>,
+}
+
+/// What has become of all units of an order. The five totals are `None` once an older version has changed a hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OrderTotals {
+    /// The units that are ordered and not paid yet.
+    pub locked: u64,
+    /// The units that are paid and not shipped yet.
+    pub reserved: u64,
+    /// The total of deducted units.
+    pub shipped: Option<u64>,
+    /// The total of unlocked units, including those that were taken out of the cart.
+    pub cancelled: Option<u64>,
+    /// The total of released units.
+    pub refunded: Option<u64>,
+    /// The total of expired units, including those that were locked again.
+    pub expired: Option<u64>,
+    /// The total of returned units.
+    pub returned: Option<u64>,
+}
+
+impl OrderTotals {
+    fn of(holds: &[HoldRow]) -> Self {
+        let held = |units: fn(Held) -> u64| {
+            holds
+                .iter()
+                .fold(0, |sum, row| units(row.hold.held).saturating_add(sum))
+        };
+        let total = |units: fn(Totals) -> u64| {
+            holds
+                .iter()
+                .try_fold(0, |sum, row| Some(units(row.totals?).saturating_add(sum)))
+        };
+        Self {
+            locked: held(|held| held.locked),
+            reserved: held(|held| held.reserved),
+            shipped: total(|totals| totals.shipped),
+            cancelled: total(|totals| totals.cancelled),
+            refunded: total(|totals| totals.refunded),
+            expired: total(|totals| totals.expired),
+            returned: total(|totals| totals.returned),
+        }
+    }
+}
+
+/// Units of a record that have expired, and that the order has not locked again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExpiredLine {
+    /// The record.
+    pub key: StockKey,
+    /// `None` if an older version has changed the hold.
+    pub quantity: Option<u64>,
 }
 
 impl Order<'_> {
@@ -93,13 +147,23 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
 }
 
 impl Inventory {
-    /// If an order lacks the units for a request, adds to the error what has become of them. The error stays as it is if
-    /// the order cannot be read.
+    /// If an order lacks the units for a request, adds to the error what has become of them.
     pub(super) async fn explain(&self, error: Error) -> Error {
-        let Some(order_id) = error.order_id() else {
-            return error;
-        };
-        let holds = Box::pin(self.store().all_holds(order_id)).await;
-        error.with_history(holds.ok().flatten().and_then(|holds| history(&holds)))
+        match error.order_id().cloned() {
+            Some(order_id) => self.add_totals(error, &order_id).await,
+            None => error,
+        }
+    }
+
+    /// Adds the totals of an order to an error. If they cannot be read, the error is that of the read: a rejection without
+    /// its totals could make a shop refund an order that is paid.
+    pub(super) async fn add_totals(&self, error: Error, order_id: &OrderId) -> Error {
+        match Box::pin(self.store().all_holds(order_id)).await {
+            Ok(Some(holds)) => error
+                .with_totals(OrderTotals::of(&holds))
+                .with_history(history(&holds)),
+            Ok(None) => error,
+            Err(failed) => failed.into(),
+        }
     }
 }

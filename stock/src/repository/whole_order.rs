@@ -23,7 +23,7 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     order: OrderRequest,
 ) -> Verdict {
     let request = order.request()?;
-    if request.step().is_some() || request.customer().is_some() {
+    if request.step().is_some() || request.customer().is_some() || request.supersedes() {
         // Redis may have locks of the order or of its customer, of any record.
         repository.write_back(&[]).await?;
     }
@@ -69,6 +69,9 @@ async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, 
 /// The rows that the step needs if the order has these holds. Empty if the step would be rejected: only a transaction
 /// can say so, because the request may be a retry.
 fn rows_of_holds(order: &WholeOrder, step: &Step, holds: &[&HoldRow]) -> Vec<StockKey> {
+    if order.is_cancellation() {
+        return order.records_to_end(holds);
+    }
     if !order.lines.is_empty() {
         return order.records_of_lines(holds);
     }

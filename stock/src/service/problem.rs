@@ -2,6 +2,7 @@
 
 mod code;
 mod detail;
+mod totals;
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use utoipa::openapi::PathItem;
 
 pub(super) use self::code::Code;
 use self::detail::shortened;
+use self::totals::Totals;
 use super::record::Record;
 use crate::domain::note::InvalidText;
 use crate::domain::operation::{Id, StockKey};
@@ -73,6 +75,14 @@ pub(super) struct ProblemBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     record: Option<Record>,
+    /// With `insufficient_stock`: the largest quantity with which the line would have succeeded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    available: Option<u64>,
+    /// What has become of the order's units, if a request to move them was rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    order: Option<Totals>,
 }
 
 impl Problem {
@@ -92,6 +102,8 @@ impl Problem {
             sku: None,
             line: None,
             record: None,
+            available: None,
+            order: None,
         };
         Self {
             body: Box::new(body),
@@ -233,6 +245,8 @@ impl From<Error> for Problem {
             }
             _ => plain(),
         };
+        problem.body.available = error.available();
+        problem.body.order = error.order().map(Totals::from);
         if let Some(history) = error.history() {
             problem.body.detail = format!("{}; {history}", problem.body.detail);
         }

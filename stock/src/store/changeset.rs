@@ -69,30 +69,41 @@ impl Transaction {
             let mut other_holds = hold_search.of_large_orders();
             other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
             // NOTE: the order of the reads matters, because other transactions commit between them.
+            // - The revisions of a cart come before its holds. If another replacement commits in between, this transaction
+            //   has an outdated revision, and its insert fails.
             // - A customer's rows come before the holds of that customer's other orders. If another order commits in
             //   between, this transaction has an outdated turn, and its insert fails.
             // - The log comes after the holds. If a simultaneous retry of a payment has just moved the units, this
             //   transaction finds the retry's log entries, and does not reject the payment.
             let groups = [
                 Vec::from_iter(lock.take()),
+                Vec::from_iter(customer_search.of_revisions()),
                 Vec::from_iter(hold_search.of_small_orders()),
                 customer_search.statements(),
                 other_holds,
                 vec![log::of_requests(&ids)],
                 Vec::from_iter(needs.fence.then(writer_facts::read_fence)),
             ];
-            let [rows, holds, customers, other_holds, logged, fence] =
-                match self.run_groups(groups).await {
-                    Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
-                        return Ok(None);
-                    }
-                    found => found?,
-                };
+            let [
+                rows,
+                revisions,
+                holds,
+                customers,
+                other_holds,
+                logged,
+                fence,
+            ] = match self.run_groups(groups).await {
+                Err(error) if wait != LockWait::Long && error.is_statement_timeout() => {
+                    return Ok(None);
+                }
+                found => found?,
+            };
             locked_rows.extend(read_all(&rows, records::stock_row)?);
             let mut holds = read_all(&holds, hold_row)?;
             let lacks_holds = hold_search.narrow(&holds);
             holds.extend(read_all(&other_holds, hold_row)?);
-            let customer_rows = read_all(&customers, customers::customer_row)?;
+            let mut customer_rows = read_all(&customers, customers::customer_row)?;
+            customer_rows.extend(read_all(&revisions, customers::customer_row)?);
             if !customer_search.widen(&holds, &customer_rows) && !lacks_holds {
                 return Ok(Some(Locked {
                     rows: locked_rows,

@@ -1,4 +1,5 @@
-//! The table `stock_customer_orders`: the customer of an order, and the checks of its limits.
+//! The table `stock_customer_orders`: the customer of an order, the checks of its limits, and the
+//! [revisions](CustomerRow::revision) of its cart.
 //!
 //! A check adds a row with the customer's next turn, which the database refuses if another transaction has taken that
 //! turn. So checks exclude each other, also on different nodes of a cluster.
@@ -82,6 +83,15 @@ impl<'a> CustomerSearch<'a> {
         }
     }
 
+    /// The statement for the revisions of the carts that the requests replace, if there are any.
+    pub(super) fn of_revisions(&self) -> Option<Statement<'static>> {
+        let orders = self.requests.iter().filter_map(|it| it.order.as_ref());
+        let replaced = orders.filter(|order| order.is_replacement());
+        let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.of_revisions()));
+        let rows = names.iter().map(|name| [Hex(name.as_str())]);
+        (!names.is_empty()).then(|| Statement::new(&OF_ORDERS, []).rows(rows))
+    }
+
     pub(super) fn statements(&self) -> Vec<Statement<'static>> {
         let mut statements = Vec::new();
         if !self.orders.is_empty() {
@@ -139,14 +149,16 @@ impl<'a> CustomerSearch<'a> {
 /// A statement that adds these rows, if there are any. Sorted rows make deadlocks rare.
 pub(super) fn insert(rows: &[CustomerRow]) -> Option<Statement<'_>> {
     let mut rows = Vec::from_iter(rows);
-    rows.sort_by_key(|row| &row.customer);
+    rows.sort_by_key(|row| (&row.customer, &row.order_id));
     let values = rows.iter().map(|row| values(row)).collect();
     (!rows.is_empty()).then(|| Statement::new(&INSERT, [Value::Tuples(values)]))
 }
 
 /// A statement that removes the rows of these orders.
 pub(super) fn delete<'a>(orders: impl Iterator<Item = &'a OrderId>) -> Statement<'static> {
-    Statement::new(&DELETE, []).rows(orders.map(|order_id| [Hex(order_id.as_str())]))
+    let names =
+        Vec::from_iter(orders.flat_map(|order_id| [order_id.clone(), order_id.of_revisions()]));
+    Statement::new(&DELETE, []).rows(names.iter().map(|name| [Hex(name.as_str())]))
 }
 
 fn values(row: &CustomerRow) -> Vec<Value<'_>> {

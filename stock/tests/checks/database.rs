@@ -1,5 +1,6 @@
 //! Checks that hold on SQLite, MariaDB and MySQL alike.
 
+mod carts;
 mod fences;
 mod inventory;
 mod order_model;

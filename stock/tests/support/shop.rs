@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use testkit::{Port, Proxy, RedisServer, SqlDatabase, eventually};
@@ -198,16 +199,19 @@ impl Pair {
     }
 }
 
-/// Asks for too many units until the writer decides such a request. The record is busy then, for about two seconds.
+/// Asks for too many units until the writer decides such requests. The record is busy then, for some seconds.
 pub(crate) async fn until_forwarded(sender: &Client, variant: u64) {
-    eventually(SOON, async || {
-        let before = figure(sender, SENT).await;
-        let decided_here = figure(sender, BEGUN).await;
-        for _ in 0..16 {
-            let refused = sender.change(variant, "lock", json!({"quantity": 1_000_000}));
-            refused.await.is_problem(409, "insufficient_stock");
+    let burst = async || {
+        let too_many = || sender.change(variant, "lock", json!({"quantity": 1_000_000}));
+        for rejected in join_all((0..16).map(|_| too_many())).await {
+            rejected.is_problem(409, "insufficient_stock");
         }
-        figure(sender, SENT).await >= before + 16.0 && figure(sender, BEGUN).await == decided_here
+    };
+    eventually(SOON, async || {
+        burst().await;
+        let decided_here = figure(sender, BEGUN).await;
+        burst().await;
+        figure(sender, BEGUN).await == decided_here
     })
     .await;
 }

@@ -154,8 +154,8 @@ async fn each_shape_of_orders_is_sold_and_counted() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "0 5 2\n5\n1 1 3\n").unwrap();
     let scenes = ["shop-limited", "shop-web", "shop-steady", "shop-history"];
-    let said = measure_with(&scenes, scenes.len(), |plan| {
-        plan.contenders = vec![Contender::Redlock];
+    let said = measure_with(&scenes, scenes.len() + 1, |plan| {
+        plan.contenders = vec![Contender::Redlock, Contender::Replace];
         plan.history = History::read(&file).unwrap();
     });
     let said = said.await;

@@ -163,6 +163,13 @@ impl Change {
         self.intent == Intent::WholeOrder && self.operation == Operation::Lock
     }
 
+    /// Whether the change moves nothing, and only puts a cancellation into the log.
+    pub(crate) fn is_mark(&self) -> bool {
+        self.intent == Intent::WholeOrder
+            && self.operation == Operation::Unlock
+            && self.quantity.get() == 0
+    }
+
     /// What the log keeps of the change beside its entry. `None` if the entry says everything.
     pub(crate) fn note(&self) -> Option<Note> {
         let default_reason = || (self.intent == Intent::Remove).then(Reason::removed);

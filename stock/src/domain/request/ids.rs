@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use sha2::{Digest as _, Sha256};
+
 use super::invalid::{InvalidRequest, MAX_EXPIRES_IN, MAX_ID};
 
 /// The prefix of requests that unlock expired holds. Clients cannot use such an id, so they cannot block these
@@ -82,6 +84,16 @@ impl OrderId {
     /// [`InvalidRequest::Id`].
     pub fn new(text: &str) -> Result<Self, InvalidRequest> {
         Ok(Self(checked("order id", text)?))
+    }
+
+    /// The name under which the revisions of this order's cart are stored. It has a space, so no order has it as its id.
+    pub(crate) fn of_revisions(&self) -> Self {
+        let name = format!("cart {self}");
+        if name.len() <= MAX_ID {
+            return Self::stored(name);
+        }
+        let digest = Sha256::digest(self.as_str());
+        Self::stored(format!("long cart {}", hex::encode(&digest[..16])))
     }
 
     /// An id from the database.

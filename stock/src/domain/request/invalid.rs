@@ -49,6 +49,12 @@ pub enum InvalidRequest {
     CustomerWithoutLock,
     #[error("`lines` is only for reserve, unlock, release, deduct and return")]
     LinesWithoutMove,
+    #[error("`replace` is only for the lock of an order")]
+    ReplaceWithoutLock,
+    #[error(
+        "0 lines in one order; expected 1 to {MAX_ORDER_RECORDS}. For an empty cart, cancel the order"
+    )]
+    EmptyCart,
     #[error(transparent)]
     Text(#[from] InvalidText),
     #[error(transparent)]

@@ -20,6 +20,8 @@ pub(crate) struct WholeOrder {
     pub(crate) lines: Vec<Portion>,
     /// Only if the request locks lines.
     pub(crate) customer: Option<Customer>,
+    /// Whether the request ends what earlier requests have locked. It is a replacement then, or with a step a cancellation.
+    pub(crate) supersedes: bool,
     /// The records that are locked for the order's holds, beside those of the request's changes.
     pub(crate) keys: Vec<StockKey>,
 }
@@ -54,9 +56,47 @@ impl Portion {
 }
 
 impl WholeOrder {
+    pub(crate) fn is_replacement(&self) -> bool {
+        self.supersedes && self.step.is_none()
+    }
+
+    pub(crate) fn is_cancellation(&self) -> bool {
+        self.supersedes && self.step.is_some()
+    }
+
     /// NOTE: the digested text must never change, because retries are compared with stored fingerprints.
     pub(super) fn fingerprint(&self, changes: &[Change]) -> Option<String> {
         let asked = match (&self.step, &self.customer) {
+            (None, customer) if self.supersedes => {
+                let line = |line: &Change| {
+                    let warehouse_ids =
+                        Vec::from_iter(line.candidates().map(|key| key.warehouse_id.get()));
+                    let limit = line.limit.map(Quantity::get);
+                    (
+                        line.key.variant_id.get(),
+                        warehouse_ids,
+                        line.quantity.get(),
+                        line.kept(),
+                        limit,
+                    )
+                };
+                let first = changes.first()?;
+                serde_json::json!([
+                    self.order_id.as_str(),
+                    "replace",
+                    first.reason.as_ref().map(Reason::as_str),
+                    first.reference.as_ref().map(Reference::as_str),
+                    first.expires_in.map(ExpiresIn::get),
+                    customer.as_ref().map(Customer::as_str),
+                    Vec::from_iter(changes.iter().map(line)),
+                ])
+            }
+            (Some(step), _) if self.supersedes => serde_json::json!([
+                self.order_id.as_str(),
+                "cancel",
+                step.reason.as_ref().map(Reason::as_str),
+                step.reference.as_ref().map(Reference::as_str),
+            ]),
             (None, Some(customer)) => {
                 let limits = changes.iter().map(|it| it.limit.map(Quantity::get));
                 serde_json::json!([customer.as_str(), Vec::from_iter(limits)])

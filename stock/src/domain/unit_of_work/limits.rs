@@ -6,6 +6,7 @@ use super::draft::{Applied, Draft};
 use super::rejection::{Rejected, Rejection};
 use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold::Refusal;
+use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, Operation};
 use crate::domain::request::{Customer, OrderId, WholeOrder};
 
@@ -13,16 +14,18 @@ use crate::domain::request::{Customer, OrderId, WholeOrder};
 type Limits = BTreeMap<Id, u64>;
 
 impl Draft<'_> {
-    /// The customer of the order: the stored one, or else the one that its first lock names. Must be called before any
-    /// change is applied.
+    /// The customer of the order: the stored one, or else the one that the request names. That must be the first lock of the
+    /// order, or a replacement while nothing is paid. Must be called before any change is applied.
     pub(super) fn customer_of(&self, order: &WholeOrder) -> Result<Option<Customer>, Rejection> {
         let rows = self.state.customer_rows(&order.order_id);
         let stored = rows.first().map(|row| &row.customer);
         let Some(named) = &order.customer else {
             return Ok(stored.cloned());
         };
-        let is_new = || !self.holds_of(&order.order_id).iter().any(|it| it.is_placed);
-        if stored.map_or_else(is_new, |stored| stored == named) {
+        let fixes_customer =
+            |row: &&HoldRow| row.is_placed && (!order.supersedes || row.may_be_paid());
+        let may_get_one = || !self.holds_of(&order.order_id).iter().any(fixes_customer);
+        if stored.map_or_else(may_get_one, |stored| stored == named) {
             return Ok(Some(named.clone()));
         }
         Err(Rejection::OtherCustomer {
@@ -108,14 +111,19 @@ impl Draft<'_> {
                 };
                 refusal = Some(Rejection::refused(lock.record.key, reason).at(lock.line));
             }
-            *units = units.saturating_sub(lock.entry.change.quantity.get());
+            let line = self.request.changes.get(lock.line);
+            let quantity = line.map_or(lock.entry.change.quantity, |line| line.quantity);
+            *units = units.saturating_sub(quantity.get());
         }
         refusal.map_or(Ok(()), Err)
     }
 
-    /// The changes that have locked units.
+    /// The changes that have locked units. In a replacement each line counts, even if the order had its units already.
     fn locks(&self) -> impl DoubleEndedIterator<Item = &Applied> {
         self.edits.applied.iter().filter(|applied| {
+            if self.request.supersedes() {
+                return applied.line < self.request.changes.len();
+            }
             let change = &applied.entry.change;
             change.action == Operation::Lock && change.quantity.get() > 0
         })

@@ -128,8 +128,14 @@ impl Draft<'_> {
             let quantity = line.quantity(missing)?;
             let lock = Change::lock_in(portion.variant_id, &portion.warehouse_ids, quantity);
             let key = portion.first_key();
-            self.lock_and_pay(line, lock.map_err(|_| Rejection::NotFound { key })?)?;
-            missing = 0;
+            lost.retain(|(key, _)| portion.warehouse_ids.contains(&key.warehouse_id));
+            let is_spread = lost.len() > 1 && missing <= lost.iter().map(|(_, units)| units).sum();
+            match self.lock_and_pay(line, lock.map_err(|_| Rejection::NotFound { key })?) {
+                Ok(()) => missing = 0,
+                // No warehouse has all the units. In time, the line would have paid the holds of several.
+                Err(Rejection::Refused { .. }) if is_spread => {}
+                Err(rejection) => return Err(rejection),
+            }
         }
         // The records that have the units come first.
         let kept = portion.keep.map_or(0, Quantity::get);

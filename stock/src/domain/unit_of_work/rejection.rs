@@ -52,6 +52,9 @@ pub enum Rejection {
     #[error("the first lock of order {order_id} has named another customer, or none")]
     #[non_exhaustive]
     OtherCustomer { order_id: OrderId },
+    #[error("order {order_id} was never locked, or was pruned")]
+    #[non_exhaustive]
+    UnknownOrder { order_id: OrderId },
 }
 
 impl Rejection {
@@ -67,7 +70,7 @@ impl Rejection {
     #[must_use]
     pub fn code(&self) -> Code {
         match self {
-            Self::NotFound { .. } => Code::NotFound,
+            Self::NotFound { .. } | Self::UnknownOrder { .. } => Code::NotFound,
             Self::Resident { .. } => Code::Resident,
             Self::Refused { reason, .. } => reason.code(),
             Self::Conflict { .. } => Code::RequestConflict,

@@ -63,7 +63,11 @@ impl Step {
 impl WholeOrder {
     /// Refuses a lock that leaves the order with too many records.
     pub(super) fn check_size(&self, count: usize) -> Result<(), Rejection> {
-        check_size(&self.order_id, count, MAX_ORDER_RECORDS)
+        self.check_size_within(count, MAX_ORDER_RECORDS)
+    }
+
+    pub(super) fn check_size_within(&self, count: usize, most: usize) -> Result<(), Rejection> {
+        check_size(&self.order_id, count, most)
     }
 
     /// Has the request start over unless it has locked all `needed` records. `locked` must be sorted.

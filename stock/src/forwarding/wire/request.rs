@@ -25,6 +25,8 @@ struct WireOrder {
     lines: Vec<WireLine>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     customer: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    supersedes: bool,
     keys: Vec<Key>,
 }
 
@@ -109,6 +111,7 @@ impl WireOrder {
             step,
             lines,
             customer,
+            supersedes,
             keys,
         }: &WholeOrder,
     ) -> Self {
@@ -117,6 +120,7 @@ impl WireOrder {
             step: step.clone().map(Action::of),
             lines: lines.iter().map(WireLine::of).collect(),
             customer: customer.as_ref().map(|id| id.as_str().to_owned()),
+            supersedes: *supersedes,
             keys: keys.iter().copied().map(of_key).collect(),
         }
     }
@@ -131,6 +135,7 @@ impl WireOrder {
                 .map(WireLine::parse)
                 .collect::<Option<_>>()?,
             customer: optional(self.customer, |id| Customer::new(&id).ok())?,
+            supersedes: self.supersedes,
             keys: self.keys.into_iter().map(key).collect::<Option<_>>()?,
         })
     }

@@ -29,7 +29,7 @@ impl Route {
     }
 
     fn of_changes(request: &Request) -> Self {
-        if request.customer().is_some() || !request.lines().is_empty() {
+        if request.customer().is_some() || !request.lines().is_empty() || request.supersedes() {
             return Self::Released;
         }
         if let Some(step) = request.step() {

@@ -119,13 +119,17 @@ impl Visitor<'_> for NumberVisitor {
     }
 }
 
-/// The id of an order: a string, or a whole number, which stands for its digits.
+/// The id of an order or a customer: a string, or a whole number, which stands for its digits.
 #[derive(Debug)]
 pub(super) struct OrderIdInput(String);
 
 impl OrderIdInput {
     pub(super) fn check(&self) -> Result<OrderId, Problem> {
         Ok(OrderId::new(&self.0)?)
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        &self.0
     }
 }
 

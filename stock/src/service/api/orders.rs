@@ -12,7 +12,7 @@ use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::bodies::{Lines, OrderExtension, OrderLock, OrderMove, OrderReturn};
+use self::bodies::{Lines, OrderCancellation, OrderExtension, OrderLock, OrderMove, OrderReturn};
 use self::responses::{ExpiredLine, OrderBody, OrderRecords};
 use super::answer::Records;
 use super::input::{self, Body, IdempotencyKey, InPath, InQuery, SentKeys};
@@ -38,6 +38,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
         .routes(routes!(deduct_order))
         .routes(routes!(return_order))
         .routes(routes!(extend_order))
+        .routes(routes!(cancel_order))
 }
 
 /// An order.
@@ -90,11 +91,13 @@ async fn read_order(
 
 /// Lock the lines of an order
 ///
-/// The order was placed. All lines are locked or none, in addition to what the order holds. An order has at most 500
-/// records. A line with a `limit` fails with `limit_exceeded` if the customer would have more units of its product.
+/// Send the whole cart with `replace`, whenever it changes. The lines are then all that the order has locked, and units
+/// that it holds already stay its own. Without `replace`, the lines are locked in addition to what the order holds.
+///
+/// If a line fails, the order keeps what it had. An order has at most 500 records. A line with a `limit` fails with `limit_exceeded` if the customer would have more units of its product.
 #[utoipa::path(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
-    responses((status = 200, description = "The record after each line", body = OrderRecords, headers(
+    responses((status = 200, description = "The record after each line. With `replace`, the records that have left the cart follow", body = OrderRecords, headers(
         ("stock-request-id" = String, description = "The id of this request in the change log"),
         ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
     )))
@@ -151,7 +154,16 @@ verb! {
 }
 
 verb! {
-    /// Cancel an order that is not paid
+    /// Cancel an order
+    ///
+    /// Unlocks its locked units, releases the paid ones, and gives up the expired ones. Shipped units stay shipped. A known
+    /// order gets 200 in any state. A later payment gets 409, and a later lock opens the order again.
+    cancel_order, "/v1/orders/{order_id}/cancel", OrderCancellation, |_, order| Ok(order.cancel()),
+    {"request_id": "order-44-cancel"}
+}
+
+verb! {
+    /// Unlock units that are not paid
     ///
     /// Unlocks the lines. Without lines, it unlocks all locked units, and passes over expired holds. Paid units stay
     /// reserved.

@@ -72,15 +72,19 @@ fn changes_an_order(route: &str, path: &str) -> bool {
         "/v1/orders/{order_id}",
     ];
     let operation = path.rsplit('/').next().unwrap_or_default();
-    let is_return = route == "/v1/orders/{order_id}/return";
-    is_return || (subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation))
+    let only_for_orders = [
+        "/v1/orders/{order_id}/cancel",
+        "/v1/orders/{order_id}/return",
+    ];
+    only_for_orders.contains(&route)
+        || (subjects.contains(&subject) && ORDER_OPERATIONS.contains(&operation))
 }
 
 fn forbidden(scope: Scope, request: &str) -> Problem {
     let allowed = match scope {
         Scope::Read => "read and list records".to_owned(),
         Scope::Order => format!(
-            "read records, orders, holds and earlier requests, return orders, and {}",
+            "read records, orders, holds and earlier requests, cancel and return orders, and {}",
             ORDER_OPERATIONS.join(", ")
         ),
         Scope::Monitor => "send GET requests".to_owned(),

@@ -16,6 +16,9 @@ use crate::store::{Store, StoreError};
 /// An order with more holds is large.
 const LARGE: usize = 200;
 
+/// The most holds that one query reads to explain the rejections of several orders. Beyond that, each order gets a query.
+const MAX_SHARED_HOLDS: usize = 2 * MAX_ORDER_RECORDS;
+
 /// How much the limit grows if many small orders exceed it.
 const GROWTH: usize = 4;
 
@@ -56,6 +59,9 @@ macro_rules! of_one_order {
 
 const OPEN: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed = 0 AND state = 'open'");
 const LAPSED: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed > 0");
+
+/// Reads all holds of the order, so only a replacement or a cancellation uses it.
+const WITH_LOSSES: Sql = of_one_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
 /// A closed hold, if there is one. It has the customer, and shows that not all holds have expired.
 const SAMPLE: Sql = of_one_order!("WHERE h.order_id = ? LIMIT 1");
@@ -99,6 +105,7 @@ impl<'a> HoldSearch<'a> {
     pub(in crate::store) fn of_large_orders(&self) -> Vec<Statement<'a>> {
         let mut variants = BTreeSet::<(&OrderId, Id)>::new();
         let mut whole = BTreeSet::new();
+        let mut superseded = BTreeSet::new();
         for request in self.requests.iter().filter(|_| !self.large.is_empty()) {
             let changes = request.changes.iter();
             variants.extend(changes.filter_map(|it| Some((it.hold_of()?, it.key.variant_id))));
@@ -110,12 +117,18 @@ impl<'a> HoldSearch<'a> {
                         .map(|it| (&order.order_id, it.variant_id)),
                 );
                 whole.insert(&order.order_id);
+                superseded.extend(order.supersedes.then_some(&order.order_id));
             }
         }
         let mut statements = Vec::new();
         for &order_id in whole.intersection(&self.large) {
             let of_order = |sql| Statement::new(sql, [order_id.as_str().into()]);
             statements.extend([&SAMPLE, &OPEN, &LAPSED].map(of_order));
+            statements.extend(
+                superseded
+                    .contains(order_id)
+                    .then(|| of_order(&WITH_LOSSES)),
+            );
         }
         variants.retain(|(order_id, _)| self.large.contains(order_id));
         if !variants.is_empty() {
@@ -200,8 +213,30 @@ impl Store {
         &self,
         order_id: &OrderId,
     ) -> Result<Option<Vec<HoldRow>>, StoreError> {
-        let statement = of_orders([order_id].into_iter(), MAX_ORDER_RECORDS);
-        let holds = self.find(statement, hold_row).await?;
+        let read = |orders: Vec<OrderId>| async move {
+            let orders = BTreeSet::from_iter(&orders);
+            self.find(of_orders(orders.into_iter(), MAX_SHARED_HOLDS), hold_row)
+                .await
+        };
+        let found = self
+            .shared
+            .holds_of_orders
+            .run(std::slice::from_ref(order_id), read)
+            .await?;
+        let holds = if found.len() > MAX_SHARED_HOLDS {
+            self.find(
+                of_orders([order_id].into_iter(), MAX_ORDER_RECORDS),
+                hold_row,
+            )
+            .await?
+        } else {
+            Vec::from_iter(
+                found
+                    .iter()
+                    .filter(|row| row.hold.order_id == *order_id)
+                    .cloned(),
+            )
+        };
         Ok((holds.len() <= MAX_ORDER_RECORDS).then_some(holds))
     }
 }

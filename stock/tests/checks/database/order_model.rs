@@ -23,7 +23,7 @@ use crate::support::backends::Backend;
 use crate::support::records::explained;
 use crate::support::service::Client;
 
-const STEPS: u64 = 500;
+const STEPS: u64 = 700;
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
 /// The units in each warehouse. The first one sells out.
@@ -33,7 +33,13 @@ const STOCKS: [u64; 2] = [12, 200];
 const STEPS_OF_AN_ORDER: u64 = 20;
 
 /// What a run must have met, so that it shows something.
-const CASES: [&str; 9] = [
+const CASES: [&str; 15] = [
+    "cancel",
+    "cancel without units",
+    "cancel: not_found",
+    "replace",
+    "replace: insufficient_stock",
+    "replace: limit_exceeded",
     "late payment",
     "lock with expired",
     "lock: limit_exceeded",
@@ -85,6 +91,12 @@ struct Run<'a> {
 /// What the model has made of a request: the model after it and the `expired` of the response, or an error code.
 type Expected = Result<(Model, Vec<(Key, u64)>), &'static str>;
 
+#[derive(PartialEq)]
+enum Lock {
+    Add,
+    Replace,
+}
+
 impl Run<'_> {
     async fn create_records(&mut self) {
         for variant in VARIANTS {
@@ -101,8 +113,8 @@ impl Run<'_> {
     }
 
     async fn act(&mut self, order: u64) {
-        match self.random.random_range(0..20) {
-            0..5 => self.lock(order).await,
+        match self.random.random_range(0..26) {
+            0..5 => self.lock(order, Lock::Add).await,
             5 => self.lock_in_basket(order).await,
             6..9 => self.expire(order).await,
             9..13 => self.move_units(order, "reserve").await,
@@ -110,11 +122,13 @@ impl Run<'_> {
             14 => self.move_units(order, "release").await,
             15..17 => self.move_units(order, "deduct").await,
             17..19 => self.move_units(order, "return").await,
+            19..23 => self.lock(order, Lock::Replace).await,
+            23..25 => self.cancel(order).await,
             _ => self.retry().await,
         }
     }
 
-    async fn lock(&mut self, order: u64) {
+    async fn lock(&mut self, order: u64, kind: Lock) {
         // Customers change with the orders, and most locks name the usual one of their order.
         let customers = [None, Some("ann"), Some("bob"), Some("eve")];
         let usual = customers[usize::try_from(order).unwrap() % customers.len()];
@@ -135,11 +149,23 @@ impl Run<'_> {
         }
         // No two locks give their holds the same time.
         let time = 10_000 + 1_000 * self.step;
-        let body = json!({"customer": customer, "expires_in": time, "lines": self.spelled(&lines)});
+        let body = json!({"customer": customer, "expires_in": time, "lines": self.spelled(&lines), "replace": kind == Lock::Replace});
         let mut model = self.model.clone();
-        let expected = model.lock(order, customer, &lines, time);
+        let expected = match kind {
+            Lock::Add => model.lock(order, customer, &lines, time),
+            Lock::Replace => model
+                .replace(order, customer, &lines, time)
+                .map(|()| Vec::new()),
+        };
         let expected = expected.map(|expired| (model, expired));
         self.send(&format!("orders/{order}/lock"), body, expected)
+            .await;
+    }
+
+    async fn cancel(&mut self, order: u64) {
+        let mut model = self.model.clone();
+        let expected = model.cancel(order).map(|()| (model, Vec::new()));
+        self.send(&format!("orders/{order}/cancel"), json!({}), expected)
             .await;
     }
 
@@ -219,7 +245,12 @@ impl Run<'_> {
     async fn send(&mut self, route: &str, mut body: Value, expected: Expected) {
         body["request_id"] = json!(format!("step-{}", self.step));
         let path = format!("/v1/{route}");
-        let verb = route.rsplit('/').next().unwrap();
+        let endpoint = route.rsplit('/').next().unwrap();
+        let verb = if body["replace"] == true {
+            "replace"
+        } else {
+            endpoint
+        };
         let answer = self.client().post(&path, body.clone()).await;
         let case = format!("{path} {body}: {}", answer.body);
         let (model, expired) = match expected {
@@ -266,6 +297,7 @@ impl Run<'_> {
         self.seen.insert(match verb {
             "reserve" if entries.iter().any(|it| it.action == "lock") => "late payment".to_owned(),
             "lock" if !expired.is_empty() => "lock with expired".to_owned(),
+            "cancel" if entries[0].quantity == 0 => "cancel without units".to_owned(),
             verb => verb.to_owned(),
         });
         self.model = model;

@@ -38,7 +38,7 @@ async fn shop(backend: &Backend) -> Inventory {
 }
 
 /// Ends the time of all holds, and waits until an instance has unlocked them.
-async fn expire_all(backend: &Backend) {
+pub(super) async fn expire_all(backend: &Backend) {
     let timed = "WHERE expires_at IS NOT NULL";
     let overdue = format!("UPDATE stock_holds SET expires_at = '2020-01-01 00:00:00.000' {timed}");
     backend.by_hand(&overdue).await;

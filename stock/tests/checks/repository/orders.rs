@@ -192,6 +192,26 @@ async fn an_order_is_extended_without_moving_units(subject: &Subject) {
     assert_eq!(order.hold(paid).await.ends_at(), None);
 }
 
+#[apply(on_every_repository)]
+async fn a_cart_is_replaced_and_cancelled(subject: &Subject) {
+    let [a, b] = two_records(subject, 10).await;
+    let order = Order::new(subject);
+    order.done(lock_lines(&[(a, 2), (b, 1)])).await;
+    let mut cart = order.request(lock_lines(&[(b, 10)]));
+    cart.replace = true;
+    let replaced = subject.repositories[0].apply_order(cart).await;
+    assert_eq!(
+        levels_of(&replaced.expect("replaced")),
+        [(0, 10, 0), (10, 0, 0)]
+    );
+    order.done(Verb::Reserve).await;
+    order.done(lock_lines(&[(a, 1)])).await;
+    let cancelled = subject.repositories[0]
+        .apply_order(order.request(Verb::Cancel))
+        .await;
+    assert_eq!(levels_of(&cancelled.expect("cancelled")), [(10, 0, 0); 2]);
+}
+
 /// Makes one change just before the first request that it passes on.
 #[derive(Debug)]
 struct Overtaken {

@@ -19,11 +19,20 @@ async fn both(site: &Site) -> anyhow::Result<[Instance; 2]> {
     Ok([old, site.serve(stock(), &[]).await?])
 }
 
+/// The releases before e679729 have no totals, and so no late payments.
+fn pays_late() -> anyhow::Result<bool> {
+    Ok(!(is_release("cbd55d1")? || is_release("171aedf")? || is_release("94fae6b")?))
+}
+
 /// This release refuses later migrations, and has neither the feed nor `/v1/requests`.
 fn is_cbd55d1() -> anyhow::Result<bool> {
+    is_release("cbd55d1")
+}
+
+fn is_release(name: &str) -> anyhow::Result<bool> {
     let program = programs::of_release("stock")?;
     let commit = program.parent().and_then(|folder| folder.file_name());
-    Ok(commit.is_some_and(|commit| commit.to_string_lossy().starts_with("cbd55d1")))
+    Ok(commit.is_some_and(|commit| commit.to_string_lossy().starts_with(name)))
 }
 
 #[tokio::test]
@@ -72,7 +81,7 @@ async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Re
     Ok(())
 }
 
-/// Two present instances forward to each other, and take turns with the release.
+/// Two present instances forward to each other, and sell beside the release.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn no_version_starves_at_a_hot_record() -> anyhow::Result<()> {
@@ -257,14 +266,22 @@ async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
     old.expect(&create("1/0", 1, 20)).await?;
 
     // The release leaves the levels of this hold as they were.
+    let is_counted = pays_late()?;
+    let known_or = |known: Value, unknown| if is_counted { known } else { unknown };
     new.expect(&line("a", "touched/lock", 1, 2)).await?;
     old.expect(&order("b", "1/0/lock", 1, "touched")).await?;
     old.expect(&order("c", "1/0/unlock", 1, "touched")).await?;
-    assert_eq!(units(&new, "touched").await, unknown(2, 0));
+    assert_eq!(
+        units(&new, "touched").await,
+        known_or(json!([2, 0, [0, 1, 0, 0, 0]]), unknown(2, 0))
+    );
     new.expect(&line("d", "touched/reserve", 1, 2)).await?;
     old.expect(&order("e", "1/0/deduct", 1, "touched")).await?;
     new.expect(&line("f", "touched/deduct", 1, 1)).await?;
-    assert_eq!(units(&new, "touched").await, unknown(0, 0));
+    assert_eq!(
+        units(&new, "touched").await,
+        known_or(json!([0, 0, [2, 1, 0, 0, 0]]), unknown(0, 0))
+    );
 
     // The release must not be the one that unlocks this hold.
     drop(old);
@@ -284,6 +301,46 @@ async fn each_total_of_an_order_is_right_or_unknown() -> anyhow::Result<()> {
         let (seen, written) = (old.expect(&log).await?, new.expect(&log).await?);
         assert_knows(&seen["items"], &written["items"]);
     }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn the_release_reads_replaced_carts_and_cannot_pay_a_cancelled_order() -> anyhow::Result<()> {
+    let site = Site::start(Servers::MariaDb).await?;
+    let [old, new] = both(&site).await?;
+    old.expect(&create("1/0", 1, 20)).await?;
+    let cancel = |order: &str| {
+        post(
+            &format!("/v1/orders/{order}/cancel"),
+            json!({"request_id": format!("{order}-cancel")}),
+        )
+    };
+
+    old.expect(&order("a", "1/0/lock", 3, "open")).await?;
+    for (id, units) in [("more", 4), ("same", 4), ("fewer", 2)] {
+        let replaced = new
+            .expect(&with(line(id, "open/lock", 1, units), "replace", true))
+            .await?;
+        assert_eq!(replaced["records"][0]["locked_stock"], units);
+    }
+    new.expect(&cancel("open")).await?;
+    old.expect(&with(order("b", "1/0/lock", 2, "late"), "expires_in", 1))
+        .await?;
+    eventually(PATIENCE, async || units(&new, "late").await[0] == 0).await;
+    new.expect(&cancel("late")).await?;
+
+    for name in ["open", "late"] {
+        let mut payments = vec![order(&format!("{name}-single"), "1/0/reserve", 2, name)];
+        payments.extend(pays_late()?.then(|| line(name, &format!("{name}/reserve"), 1, 2)));
+        for payment in payments {
+            assert_eq!(old.ask(&payment).await?["status"], 409, "{payment}");
+        }
+    }
+    let log = get("/v1/stocks/1/0/logs");
+    let seen = old.expect(&log).await?;
+    assert_knows(&seen["items"], &new.expect(&log).await?["items"]);
+    assert_eq!(seen["items"][0]["after"]["available_stock"], 20, "{seen}");
     Ok(())
 }
 

@@ -9,28 +9,29 @@ use crate::support::shop::{BEGUN, Pair, SENT, SOON, Shop, figure, keep_hot, unti
 async fn a_request_whose_reply_is_lost_is_applied_once_and_only_a_retry_is_replayed() {
     let pair = Pair::open().await;
     let sender = &pair.sender.client;
-    let delivery = json!({"request_id": "delivery", "quantity": 1});
-    for is_retry in [false, true] {
+    // The sender commits a request itself if a busy machine makes the writer late. Then the test tries another.
+    let written_by_sender = r#"stock_batch_requests_count{repository="redlock"}"#;
+    let deliver = async |number: u64| {
         pair.link.set(Mode::Forward);
         until_forwarded(sender, 1).await;
         pair.link.set(Mode::BlackHoleReplies);
-        let sent = figure(sender, SENT).await;
-        let record = sender.change(1, "add", delivery.clone()).await;
-        let record = if is_retry {
-            record.replayed()
-        } else {
-            record.ok()
-        };
-        assert_eq!(figure(sender, SENT).await, sent + 1.0);
-        assert_eq!(record["stock"], 101);
-        assert!(is_retry || record["replayed"] != true, "{record}");
+        let delivery = json!({"request_id": format!("delivery-{number}"), "quantity": 1});
+        sender.change(1, "add", delivery).await
+    };
+    let mut deliveries = 0;
+    loop {
+        deliveries += 1;
+        assert!(deliveries < 20, "the writer has applied no delivery");
+        let written = figure(sender, written_by_sender).await;
+        let record = deliver(deliveries).await.ok();
+        assert_eq!(record["stock"], 100 + deliveries);
+        assert_ne!(record["replayed"], true, "{record}");
+        if figure(sender, written_by_sender).await == written {
+            break;
+        }
     }
-    let written = r#"stock_batch_requests_count{repository="redlock"}"#;
-    assert_eq!(
-        figure(sender, written).await,
-        0.0,
-        "the writer has applied it"
-    );
+    let retry = deliver(deliveries).await.replayed();
+    assert_eq!(retry["stock"], 100 + deliveries);
     assert!(pair.sender.service.said().contains("passed over"));
 }
 

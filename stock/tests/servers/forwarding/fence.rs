@@ -2,11 +2,26 @@
 //!
 //! The tests play the slow network: they deliver the message themselves, at the worst moment.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::Mode;
+use tokio::time::timeout;
 
 use super::intruders::{forward, member_of};
-use crate::support::shop::{Pair, SENT, Shop, figure, until_forwarded};
+use crate::support::service::Client;
+use crate::support::shop::{Pair, SENT, SOON, Shop, figure, until_forwarded};
+
+/// Forwards the order `late` until the writer does not give it back. Returns the reply.
+async fn decided(network: &Client, units: u64, fence: u64) -> Value {
+    let until_decided = async {
+        loop {
+            let reply = forward(network, "late", ("lock", units), fence).await.ok();
+            if reply != json!(["Returned"]) {
+                return reply;
+            }
+        }
+    };
+    timeout(SOON, until_decided).await.unwrap()
+}
 
 /// Returns the units that are locked after an order was rejected.
 async fn locked_by_a_late_message(planted_bug: &str) -> u64 {
@@ -23,7 +38,7 @@ async fn locked_by_a_late_message(planted_bug: &str) -> u64 {
     assert_eq!(figure(sender, SENT).await, sent + 1.0);
 
     sender.change(1, "add", json!({"quantity": 7})).await.ok();
-    forward(&network, "late", ("lock", 107), fence).await.ok();
+    decided(&network, 107, fence).await;
     let locked = "SELECT locked_stock FROM product_stocks WHERE variant_id = 1";
     pair.shop.number(locked).await.unwrap()
 }
@@ -53,8 +68,8 @@ async fn a_fence_that_rises_during_the_transaction_stops_its_commit() {
         pair.shop.database.query(raise).await.unwrap();
         gate.open().await;
     };
-    let (reply, ()) = tokio::join!(forward(&network, "late", ("lock", 1), 0), raise);
-    assert_eq!(reply.ok(), json!([{"OtherFence": 1}]));
+    let (reply, ()) = tokio::join!(decided(&network, 1, 0), raise);
+    assert_eq!(reply, json!([{"OtherFence": 1}]));
     let logged = "SELECT COUNT(*) FROM product_stock_logs WHERE request_id = 'late'";
     assert_eq!(pair.shop.number(logged).await, Some(0));
 }

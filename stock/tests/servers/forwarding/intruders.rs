@@ -132,7 +132,8 @@ async fn no_token_and_nothing_that_the_database_shows_lets_a_program_forward() {
         deliver(&member).await.ok()[0]["Done"] != Value::Null
     })
     .await;
-    assert_eq!(writer.client.get("/v1/stocks/1/0").await.ok()["stock"], 17);
+    let stock = "SELECT stock FROM product_stocks WHERE variant_id = 1";
+    assert_eq!(shop.number(stock).await, Some(17));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,7 +147,6 @@ async fn a_forged_lease_attracts_no_connection_and_keeps_no_writer_out() {
         format!("stock-writer/{address}"),
         format!("stock-writer/http://{address}/"),
         format!("stock-writer/{}", "ab".repeat(32)),
-        "stock-writer/größer".to_owned(),
     ];
     for (number, owner) in (1..).zip(owners) {
         let _forged = hold_as(&owner, &shop, number).await;

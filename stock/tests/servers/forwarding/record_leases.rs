@@ -62,14 +62,15 @@ async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
     instances[0].client.make(1, 100).await;
     let program = locks(&shop.nodes);
     let buyer = keep_hot(&instances[0].client, 1);
-    let mut present = None;
-    eventually(SOON, async || {
-        present = program.inspect(LEASE).await.holder();
-        present.is_some()
-    })
-    .await;
+    let holder = async || program.inspect(LEASE).await.holder();
+    let present = loop {
+        eventually(SOON, async || holder().await.is_some()).await;
+        if let Some(owner) = holder().await {
+            break owner;
+        }
+    };
     drop(buyer);
-    for owner in [&present.unwrap(), "stock-writer/of-an-older-version"] {
+    for owner in [&present, "stock-writer/of-an-older-version"] {
         let _kept = program.lock(LEASE).owner(owner).wait(SOON).await.unwrap();
         for instance in &instances {
             instance

@@ -29,6 +29,10 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
     let spread = |quantity: u64| json!({"lines": [{"variant_id": hot, "warehouse_ids": [1, 0], "quantity": quantity, "keep": 4}]});
     let part = |quantity: u64| json!({"lines": [{"variant_id": hot, "quantity": quantity}]});
     let limited = |quantity: u64| json!({"customer": format!("ann-{hot}"), "lines": [{"variant_id": hot, "quantity": quantity, "limit": 4}]});
+    let replaced = |mut body: Value| {
+        body["replace"] = json!(true);
+        body
+    };
     vec![
         (record("lock"), units(3), 200),
         (record("lock"), units(18), 409),
@@ -85,6 +89,14 @@ fn script(hot: u64) -> Vec<(String, Value, u16)> {
         (order("d", "deduct"), part(2), 200),
         (order("d", "return"), part(3), 409),
         (order("d", "return"), part(1), 200),
+        (order("f", "lock"), replaced(part(2)), 200),
+        (order("f", "lock"), replaced(cart(1, 1)), 200),
+        (order("f", "lock"), replaced(part(99)), 409),
+        (order("f", "lock"), replaced(spread(1)), 200),
+        (order("f", "cancel"), json!({"reason": "gone"}), 200),
+        (order("f", "cancel"), json!({}), 200),
+        (order("f", "reserve"), part(1), 409),
+        (order("unknown", "cancel"), json!({}), 404),
         (order("lost", "lock"), part(1), 200),
         (order("lost", "reserve"), part(4), 409),
         (order("lost", "reserve"), part(3), 200),

@@ -135,7 +135,9 @@ impl Counted {
         let mut counts = Vec::new();
         for crowd in [0..20, 20..ARTICLES] {
             self.statements.store(0, Ordering::SeqCst);
-            try_join_all(crowd.map(&request)).await.unwrap();
+            try_join_all(crowd.map(|number| request(number)))
+                .await
+                .unwrap();
             counts.push(self.statements.load(Ordering::SeqCst));
         }
         // A query for each request would add 180. The rest allows for background jobs, and for a few more transactions.

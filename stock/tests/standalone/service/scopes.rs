@@ -59,6 +59,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("POST /v1/orders/1/deduct", ORDER),
     ("POST /v1/orders/1/return", ORDER),
     ("POST /v1/orders/1/extend", ORDER),
+    ("POST /v1/orders/1/cancel", ORDER),
     ("POST /v1/stocks/1/1/add", ADMIN),
     ("POST /v1/stocks/1/1/%61dd", ADMIN),
     ("POST /v1/stocks/1/1/reset", ADMIN),
@@ -133,7 +134,7 @@ async fn a_route_without_a_scope_is_refused() {
     let running = Running::with_tokens(TOKENS).await;
     for token in ["read", "order", "monitor"] {
         let client = running.client.with_token(token);
-        for path in ["/v1/prices", "/v1/prices/1/lock", "/v1/orders/1/cancel"] {
+        for path in ["/v1/prices", "/v1/prices/1/lock", "/v1/orders/1/void"] {
             let refused = client.post(path, json!({})).await;
             refused.is_problem(403, "forbidden");
             let detail = refused.body["detail"].as_str().unwrap();

@@ -11,12 +11,14 @@ use crate::domain::sku::Sku;
 use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
 use crate::service::api::input::{Bounded, CheckedInUrl, Listed, SentKeys};
 use crate::service::api::lines::{each_line, record_name};
-use crate::service::api::numbers::{IdInput, Number};
+use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
 
 /// Makes a type for the body of a request: the given fields, and those of every request for an order.
+///
+/// NOTE: a new field goes last, because generated clients may take the fields by position.
 macro_rules! body {
-    ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
+    ($(#[$about:meta])* $name:ident { $($own:tt)* } $(and last { $($last:tt)* })?) => {
         #[derive(Debug, Deserialize, ToSchema)]
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
@@ -31,6 +33,7 @@ macro_rules! body {
             /// The number of a document. The log keeps it.
             #[schema(min_length = 1, max_length = 64)]
             reference: Option<String>,
+            $($($last)*)?
         }
 
         impl $name {
@@ -59,13 +62,23 @@ body! {
         #[schema(value_type = Vec<OrderLineInput>, min_items = 1, max_items = 500)]
         lines: Bounded<OrderLineInput>,
         /// Needed for a `limit`. The first lock of an order fixes its customer, or none. Later locks may leave it out.
-        #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
-        customer: Option<String>,
+        /// With `replace`, an order without a customer may get one while nothing is paid. A number stands for its digits.
+        #[schema(value_type = Option<String>, min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
+        customer: Option<OrderIdInput>,
         /// Seconds until the units are available again if the order is not paid. At most ten years.
         expires_in: Option<Number>,
         /// The `keep` of lines that have none.
         keep: Option<Number>,
+    } and last {
+        /// Makes `lines` all that the order has locked. Without it, they are locked in addition.
+        replace: Option<bool>,
     }
+}
+
+body! {
+    /// The end of an order.
+    #[schema(example = json!({"request_id": "order-44-cancel"}))]
+    OrderCancellation {}
 }
 
 body! {
@@ -100,6 +113,7 @@ impl CheckedInUrl for OrderLock {
     const FIELDS: &[&str] = &[
         "request_id",
         "expires_in",
+        "replace",
         "variant_id",
         "warehouse_id",
         "quantity",
@@ -107,6 +121,10 @@ impl CheckedInUrl for OrderLock {
 }
 
 impl CheckedInUrl for OrderMove {
+    const FIELDS: &[&str] = &["request_id"];
+}
+
+impl CheckedInUrl for OrderCancellation {
     const FIELDS: &[&str] = &["request_id"];
 }
 
@@ -188,7 +206,10 @@ impl OrderLock {
             call = call.expires_in(expires_in);
         }
         if let Some(customer) = &self.customer {
-            call = call.customer(customer);
+            call = call.customer(customer.as_str());
+        }
+        if self.replace == Some(true) {
+            call = call.replace();
         }
         Ok(call)
     }
@@ -222,6 +243,12 @@ impl OrderReturn {
 
     pub(super) fn lines(&self) -> Lines<'_> {
         Lines(&self.lines)
+    }
+}
+
+impl OrderCancellation {
+    pub(super) fn lines(&self) -> Lines<'_> {
+        Lines(&[])
     }
 }
 

@@ -1,5 +1,7 @@
 //! The rules of orders, as plainly as the manual has them.
 
+mod carts;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
@@ -84,23 +86,30 @@ impl Model {
         }
         order.is_placed = true;
         order.customer = order.customer.or(customer);
-        let mut named = BTreeMap::<u64, u64>::new();
         for line in lines {
             let key = self.lock_line(id, line, line.quantity)?;
             self.hold(id, key).time = Some(time);
+        }
+        self.check_limits(id, lines)?;
+        let holds = &mut self.order(id).holds;
+        holds.values_mut().for_each(|hold| hold.lapsed = false);
+        let lost = holds.iter().map(|(key, hold)| (*key, hold.lost));
+        Ok(lost.filter(|(_, units)| *units > 0).collect())
+    }
+
+    /// The order keeps the limits of these lines, and must obey them.
+    fn check_limits(&mut self, id: u64, lines: &[Line]) -> Result<(), Refused> {
+        let mut named = BTreeMap::<u64, u64>::new();
+        for line in lines {
             if let Some(limit) = line.limit {
                 let smallest = named.entry(product_of(line.variant)).or_insert(limit);
                 *smallest = limit.min(*smallest);
             }
         }
         self.order(id).limits.extend(named);
-        for line in lines {
-            self.check_limit(id, line.variant)?;
-        }
-        let holds = &mut self.order(id).holds;
-        holds.values_mut().for_each(|hold| hold.lapsed = false);
-        let lost = holds.iter().map(|(key, hold)| (*key, hold.lost));
-        Ok(lost.filter(|(_, units)| *units > 0).collect())
+        lines
+            .iter()
+            .try_for_each(|line| self.check_limit(id, line.variant))
     }
 
     /// Locks units in the first warehouse of the line that has them.
@@ -186,21 +195,24 @@ impl Model {
     }
 
     fn pay_late(&mut self, id: u64, line: &Line, mut missing: u64) -> Result<(), Refused> {
-        let mut before = self.holds_in(id, line.variant, &[]);
-        if line.warehouses.is_empty() {
-            before.sort_by_key(|(key, hold)| self.available[key] < hold.lost.min(missing));
-            for (key, hold) in &before {
-                let units = hold.lost.min(missing);
-                if self.available[key] < units {
-                    return Err("insufficient_stock");
-                }
-                self.change(id, *key, "lock", units);
-                self.change(id, *key, "reserve", units);
-                missing -= units;
+        let before = self.holds_in(id, line.variant, &[]);
+        let mut lost_in = self.holds_in(id, line.variant, &line.warehouses);
+        if !line.warehouses.is_empty() {
+            match self.lock_line(id, line, missing) {
+                Ok(key) => self.change(id, key, "reserve", std::mem::take(&mut missing)),
+                Err(_) if lost_in.len() > 1 => lost_in.sort_by_key(|(key, _)| *key),
+                Err(code) => return Err(code),
             }
-        } else {
-            let key = self.lock_line(id, line, missing)?;
-            self.change(id, key, "reserve", missing);
+        }
+        lost_in.sort_by_key(|(key, hold)| self.available[key] < hold.lost.min(missing));
+        for (key, hold) in lost_in {
+            let units = hold.lost.min(missing);
+            if self.available[&key] < units {
+                return Err("insufficient_stock");
+            }
+            self.change(id, key, "lock", units);
+            self.change(id, key, "reserve", units);
+            missing -= units;
         }
         for (key, earlier) in before {
             let hold = self.hold(id, key);
@@ -247,6 +259,10 @@ impl Model {
             "reserve" | "deduct" => {}
             _ => *self.available.get_mut(&key).unwrap() += units,
         }
+        self.log(id, key, verb, units);
+    }
+
+    fn log(&mut self, id: u64, key: Key, verb: &'static str, units: u64) {
         let holds = || self.orders.values().filter_map(|it| it.holds.get(&key));
         let locked = holds().map(|hold| hold.locked).sum();
         let reserved = holds().map(|hold| hold.reserved).sum();

@@ -1,0 +1,252 @@
+//! Ends what an order has locked: `replace` puts a new cart in its place, and a cancellation nothing.
+//!
+//! Both log only the difference. A cart that goes from three shirts to two has one entry, an `unlock` of one shirt. So the
+//! two other shirts never become available, and the order's totals count one cancelled unit.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::draft::Draft;
+use super::rejection::{Rejected, Rejection};
+use crate::domain::customer::CustomerRow;
+use crate::domain::hold::{Expiry, HoldState, Refusal};
+use crate::domain::hold_row::HoldRow;
+use crate::domain::levels::LevelsError;
+use crate::domain::operation::{Id, Operation, Quantity, StockKey};
+use crate::domain::request::{Change, Intent, MAX_CHANGES, Step, WholeOrder};
+
+/// Locked units of the order, by record, that no line of the new cart has taken.
+type Spare = BTreeMap<StockKey, u64>;
+
+impl WholeOrder {
+    /// The records whose holds a replacement or a cancellation has to write.
+    pub(crate) fn records_to_end(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
+        let is_affected = |row: &&&HoldRow| {
+            let held = row.hold.held;
+            held.locked > 0
+                || has_expired_units(row)
+                || (self.is_cancellation() && held.reserved > 0)
+        };
+        let mut keys = Vec::from_iter(holds.iter().filter(is_affected).map(|row| row.hold.key));
+        // A cancellation that moves nothing is logged in the order's first record.
+        if self.is_cancellation() && holds.iter().all(|row| row.hold.state != HoldState::Open) {
+            keys.splice(..0, holds.first().map(|row| row.hold.key));
+        }
+        keys
+    }
+}
+
+impl Draft<'_> {
+    /// Makes the lines of the request all that the order has locked. The log gets one entry for each line, in their order,
+    /// and then one for each record that has units left over.
+    pub(super) fn replace_cart(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
+        let lines = &self.request.changes;
+        self.give_up_expired_units(order)?;
+        let holds = self.holds_of(&order.order_id);
+        let mut spare =
+            Spare::from_iter(holds.iter().map(|row| (row.hold.key, row.hold.held.locked)));
+        let claims = claim(lines, &mut spare);
+        let last_lines: BTreeMap<Id, usize> =
+            lines.iter().map(|it| it.key.variant_id).zip(0..).collect();
+
+        for (index, (line, (claimed_key, claimed))) in lines.iter().zip(claims).enumerate() {
+            *spare.entry(claimed_key).or_default() += claimed;
+            let is_last = last_lines[&line.key.variant_id] == index;
+            let placed = self
+                .difference(line, &mut spare, is_last)
+                .and_then(|change| self.apply(index, &change));
+            let key = placed.map_err(|rejection| rejection.at(index))?;
+            if let Some(mut row) = self.hold(&order.order_id, key).cloned() {
+                row.hold.expiry = line.expires_in.map_or(Expiry::Never, Expiry::In);
+                self.put_hold(row);
+            }
+        }
+        if let Some(line) = lines.first() {
+            for (key, units) in spare.into_iter().filter(|(_, units)| *units > 0) {
+                self.apply(lines.len(), &part_of(line, key, Operation::Unlock, units)?)?;
+            }
+        }
+
+        let holds = self.holds_of(&order.order_id);
+        order.check_size(
+            holds
+                .iter()
+                .filter(|row| row.hold.state == HoldState::Open)
+                .count(),
+        )?;
+        let revisions = self.state.customer_rows(&order.order_id.of_revisions());
+        let next = revisions.last().map_or(0, |row| row.position + 1);
+        self.edits
+            .customer_rows
+            .push(CustomerRow::revision(&order.order_id, next));
+        Ok(())
+    }
+
+    /// Chooses the record of a line, and takes its spare units. Returns the change that the line needs beyond those.
+    ///
+    /// The last line of a variant also unlocks the units that are left over in its record.
+    fn difference(
+        &self,
+        line: &Change,
+        spare: &mut Spare,
+        is_last: bool,
+    ) -> Result<Change, Rejection> {
+        let quantity = line.quantity.get();
+        let key = self.record_for(line, spare)?;
+        let units = spare.entry(key).or_default();
+        let own = quantity.min(*units);
+        *units -= own;
+        if is_last && *units > 0 {
+            return part_of(line, key, Operation::Unlock, std::mem::take(units));
+        }
+        part_of(line, key, Operation::Lock, quantity - own)
+    }
+
+    /// The record that can give a line all its units, counting the order's own. Records in which it has most come first.
+    fn record_for(&self, line: &Change, spare: &Spare) -> Result<StockKey, Rejection> {
+        let quantity = line.quantity.get();
+        let keep = line.kept();
+        let offer = |key| {
+            Some((
+                key,
+                quantity.min(units_in(spare, key)),
+                self.available(key)?,
+            ))
+        };
+        let mut offers = Vec::from_iter(line.candidates().filter_map(offer));
+        let &(first, own, available) = offers
+            .first()
+            .ok_or(Rejection::NotFound { key: line.key })?;
+        offers.sort_by_key(|&(_, own, _)| Reverse(own));
+        let mut most = 0;
+        for (key, own, available) in offers {
+            most = most.max(own + available.saturating_sub(keep));
+            if most >= quantity {
+                return Ok(key);
+            }
+        }
+        // The numbers include the order's own units, because the shop knows only its cart.
+        let refusal = match line.intent {
+            Intent::FirstOf(_) => Refusal::NoWarehouse { quantity, most },
+            _ if keep == 0 => LevelsError::InsufficientStock {
+                available: most,
+                quantity,
+            }
+            .into(),
+            _ => Refusal::Kept {
+                available: own + available,
+                quantity,
+                keep: keep.min(available),
+            },
+        };
+        Err(Rejection::refused(first, refusal))
+    }
+
+    /// Unlocks the locked units of an order, releases the paid ones, and gives up the expired ones.
+    pub(super) fn cancel(&mut self, order: &WholeOrder, step: &Step) -> Result<(), Rejection> {
+        let keys = self.give_up_expired_units(order)?;
+        order.check_size_within(keys.len(), MAX_CHANGES)?;
+        let mut moves = Vec::new();
+        for row in self.holds_of(&order.order_id) {
+            moves.push((row.hold.key, Operation::Unlock, row.hold.held.locked));
+            moves.push((row.hold.key, Operation::Release, row.hold.held.reserved));
+        }
+        moves.retain(|(_, _, units)| *units > 0);
+        if moves.is_empty() {
+            // The log must have the request, or its retry would end the order again after a later lock.
+            let order_id = order.order_id.clone();
+            let key = keys.first().ok_or(Rejection::UnknownOrder { order_id })?;
+            moves.push((*key, Operation::Unlock, 0));
+        }
+        for (key, operation, units) in moves {
+            let change = step.change(&order.order_id, key, quantity_of(key, units)?);
+            self.apply(
+                0,
+                &Change {
+                    operation,
+                    ..change
+                },
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Forgets the order's expired units, so that no late payment can take them. Returns the records that the request
+    /// has to end, after checking that it has locked their rows.
+    fn give_up_expired_units(&mut self, order: &WholeOrder) -> Result<Vec<StockKey>, Rejection> {
+        let holds = self.holds_of(&order.order_id);
+        let keys = order.records_to_end(&holds);
+        order.require_locked(&self.request.keys(), keys.iter().copied())?;
+        let expired = Vec::from_iter(
+            holds
+                .into_iter()
+                .filter(|row| has_expired_units(row))
+                .cloned(),
+        );
+        for mut row in expired {
+            row.hold.lapsed = false;
+            if let Some(totals) = &mut row.totals {
+                totals.lost = 0;
+                totals.replaced = 0;
+            }
+            self.put_hold(row);
+        }
+        Ok(keys)
+    }
+}
+
+/// Sets the order's own units aside for the lines. Returns a record and a number of units for each line.
+///
+/// Lines with fewer warehouses choose first. Otherwise a line for "warehouse 0 or 1" could take the only unit that a later
+/// line for "warehouse 0" can get.
+fn claim(lines: &[Change], spare: &mut Spare) -> Vec<(StockKey, u64)> {
+    let mut claims = Vec::from_iter(lines.iter().map(|line| (line.key, 0)));
+    let mut narrowest_first = Vec::from_iter(lines.iter().zip(&mut claims));
+    narrowest_first.sort_by_key(|(line, _)| line.candidates().count());
+    for (line, claim) in narrowest_first {
+        let own = |key| (key, line.quantity.get().min(units_in(spare, key)));
+        if let Some((key, units)) = line
+            .candidates()
+            .map(own)
+            .min_by_key(|(_, units)| Reverse(*units))
+        {
+            *claim = (key, units);
+            *spare.entry(key).or_default() -= units;
+        }
+    }
+    claims
+}
+
+/// The change that moves so many units for a line. A lock of no units only sets the time of the hold.
+fn part_of(
+    line: &Change,
+    key: StockKey,
+    operation: Operation,
+    units: u64,
+) -> Result<Change, Rejection> {
+    Ok(Change {
+        key,
+        operation,
+        quantity: quantity_of(key, units)?,
+        expires_in: line.expires_in.filter(|_| operation == Operation::Lock),
+        keep: None,
+        intent: if units == 0 {
+            Intent::WholeOrder
+        } else {
+            Intent::Plain
+        },
+        ..line.clone()
+    })
+}
+
+fn units_in(spare: &Spare, key: StockKey) -> u64 {
+    spare.get(&key).copied().unwrap_or(0)
+}
+
+fn has_expired_units(row: &HoldRow) -> bool {
+    row.hold.lapsed || row.has_losses()
+}
+
+fn quantity_of(key: StockKey, units: u64) -> Result<Quantity, Rejection> {
+    Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
+}

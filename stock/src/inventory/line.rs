@@ -61,7 +61,7 @@ impl Line {
 
     /// Whether the caller has said where the units are.
     pub(super) fn has_warehouse(&self) -> bool {
-        self.warehouse_ids.is_some() || self.name.has_warehouse.0
+        self.warehouse_ids.is_some() || self.name.has_warehouse
     }
 
     /// Looks up the SKUs, and checks the lines. An error names its line.

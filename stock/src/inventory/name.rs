@@ -15,28 +15,28 @@ use crate::domain::sku::Sku;
 /// assert_eq!(RecordName::from("TEE-M"), RecordName::sku("TEE-M").warehouse(0));
 /// let by_ids = RecordName::variant(42).warehouse(3);
 /// ```
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Eq)]
 #[must_use]
 pub struct RecordName {
     pub(super) variant: VariantName,
     pub(super) warehouse_id: u64,
-    pub(super) has_warehouse: IsSet,
+    /// Whether the caller has set the warehouse. A payment's line without one may mean any warehouse of the order.
+    pub(super) has_warehouse: bool,
 }
 
-/// Whether the caller has set the warehouse. It does not change which record is named, so comparisons ignore it.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct IsSet(pub(super) bool);
-
-impl PartialEq for IsSet {
-    fn eq(&self, _: &Self) -> bool {
-        true
+/// Two names are equal if they have the same SKU or variant, and the same warehouse. It does not matter whether
+/// warehouse 0 was set or is the default.
+impl PartialEq for RecordName {
+    fn eq(&self, other: &Self) -> bool {
+        self.variant == other.variant && self.warehouse_id == other.warehouse_id
     }
 }
 
-impl Eq for IsSet {}
-
-impl Hash for IsSet {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+impl Hash for RecordName {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.variant.hash(state);
+        self.warehouse_id.hash(state);
+    }
 }
 
 /// A variant as the caller has named it.
@@ -52,7 +52,7 @@ impl RecordName {
         Self {
             variant: VariantName::Sku(sku.into()),
             warehouse_id: 0,
-            has_warehouse: IsSet(false),
+            has_warehouse: false,
         }
     }
 
@@ -61,14 +61,14 @@ impl RecordName {
         Self {
             variant: VariantName::Id(variant_id),
             warehouse_id: 0,
-            has_warehouse: IsSet(false),
+            has_warehouse: false,
         }
     }
 
     /// Sets the warehouse. The default is 0.
     pub fn warehouse(mut self, warehouse_id: u64) -> Self {
         self.warehouse_id = warehouse_id;
-        self.has_warehouse = IsSet(true);
+        self.has_warehouse = true;
         self
     }
 

@@ -285,7 +285,7 @@ impl Observer {
         if self.instance.kind() != RepositoryKind::Redlock {
             return None;
         }
-        let (now, then, seconds) = self.since(1);
+        let (now, then, seconds) = self.since(WINDOW);
         let grown =
             |part: &str| now.since(then, &format!("stock_batch_requests_{part}{{{LABEL}}}"));
         let transactions = grown("count");

@@ -12,10 +12,10 @@ const STALE = 3_500; // after this many milliseconds without an event, the figur
 const DEMO_RECORDS = 3; // the demo shows only its latest articles
 const THEME = "stock-theme";
 const LEVELS = { local: "--green", redis: "--blue", database: "--gold" };
-const WORDS = { up: "votes", hung: "no answer", down: "no connection", not_voting: "does not vote" };
+const WORDS = { up: "votes", hung: "no response", down: "no connection", not_voting: "does not vote" };
 const ACTIONS = {
-  freeze: "The node stops answering, as if its network had failed",
-  unfreeze: "The node answers again",
+  freeze: "The node stops responding, as if its network had failed",
+  unfreeze: "The node responds again",
   kill: "The node ends, as if its machine had failed",
   restart: "The node starts again without its data",
 };
@@ -105,7 +105,8 @@ function card(node, index, hurtable) {
   name.title = node.name;
   name.textContent = node.name.replace(/^rediss?:\/\//, "");
   state.textContent = WORDS[node.state] ?? node.state;
-  const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((?:connection )?(.*)\)$/, "$1") ?? `answers in ${millis(node.round_ms)}`;
+  const reason = node.detail?.replace(`${node.name}: `, "").replace(/^no connection \((?:connection )?(.*)\)$/, "$1")
+    .replace("started recently, does not vote for another", "just started, votes in") ?? `responds in ${millis(node.round_ms)}`;
   more.textContent = more.title = node.round_ms === null ? `for ${duration(node.seconds)}: ${reason}` : reason;
   if (!buttons) return;
   const isDown = node.state === "down";
@@ -118,7 +119,7 @@ function card(node, index, hurtable) {
 function demo(room) {
   const [voting, , needed] = votes(room);
   isOver = room.demo?.is_over ?? false;
-  drawDemo(room.demo, voting < needed && room.repository === "redlock");
+  drawDemo(room.demo, room.records, voting < needed && room.repository === "redlock");
   // The instance behind this page sells nothing in the demo, so it has no locks.
   $("held-locks").hidden = Boolean(room.demo);
 }

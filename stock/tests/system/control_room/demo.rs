@@ -21,6 +21,21 @@ async fn open(args: &[&str], (width, height): (u32, u32)) -> (Child, Browser) {
     (playing.unattended(), browser)
 }
 
+/// Waits until the article on sale has unpaid units in the table, and compares its figures with those of the sale.
+async fn assert_sale_agrees_with_its_record(browser: &Browser) {
+    let both = "(() => {
+        const sale = document.querySelector('.sale:last-child');
+        const row = [...document.querySelectorAll('#records tr')].find((it) => sale.firstChild.textContent.endsWith(it.firstChild.textContent));
+        const [sold, unpaid, left] = ['sold', 'unpaid', 'left'].map((name) => row?.querySelector(`[data-name=${name}]`).textContent);
+        window.compared = [sale.textContent, `sold ${sold} of`, `${unpaid} unpaid · ${left} left`];
+        return row && unpaid !== '0';
+    })()";
+    browser.becomes(IN_THE_DEMO, both).await;
+    let texts = browser.run("return window.compared").await;
+    let [sale, sold, rest]: [String; 3] = serde_json::from_value(texts).unwrap();
+    assert!(sale.contains(&sold) && sale.contains(&rest), "{sale}; {sold}; {rest}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
     for size in [DESKTOP, super::PHONE] {
@@ -33,12 +48,13 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
         shows("#records a").await;
         let verdicts = "return [...document.querySelectorAll('.sale p :last-child')].map((it) => it.className)";
         assert_eq!(browser.run(verdicts).await, json!(["bad", "good"]));
-        let order = "return ['#sales', '#records', '#instances', '#nodes'].map((id) => \
+        let order = "return ['#sales', '#instances', '#nodes', '#records'].map((id) => \
                      document.querySelector(id).getBoundingClientRect().top).every((top, at, all) => at === 0 || top >= all[at - 1])";
         assert_eq!(browser.run(order).await, json!(true));
         let overflow =
             "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
         assert_eq!(browser.run(overflow).await, json!(0));
+        assert_sale_agrees_with_its_record(&browser).await;
         browser.picture(&format!("sale-{}", size.0)).await;
 
         // The demo itself never has more than one instance down.
@@ -61,7 +77,7 @@ async fn the_picture_of_the_front_page() {
     let (_demo, browser) = open(&[], (1_280, 875)).await;
     let failures = "['#instances .down', '#instances .writer', '#instances .forwarding', '#nodes .down']\
                     .every((it) => document.querySelector(it)) && document.querySelector('#throughput').dataset.seconds >= 20\
-                    && parseFloat(document.querySelector('.sale:last-child .sold').style.width) > 30";
+                    && parseFloat(document.querySelector('.sale:last-child .reserved').style.width) > 30";
     browser.becomes(IN_THE_DEMO, failures).await;
     let picture = browser.page.screenshot().await.unwrap();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/control-room.png");

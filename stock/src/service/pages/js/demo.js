@@ -8,6 +8,7 @@ import { figure } from "./parts.js";
  * @typedef {{title: string, sku: string, units: number, sold: number, left: number, oversold: number, orders: number,
  *   over_limit: number}} Sale
  */
+/** @typedef {import("./api.js").StockRecord} StockRecord */
 /** @typedef {"writer" | "forwarding" | "up" | "down"} State */
 /** @typedef {{text: string, is_over: boolean, sales: Sale[], orders_per_second?: number, instances?: State[]}} Demo */
 
@@ -24,9 +25,10 @@ const DETAILS = {
 
 /**
  * @param {Demo | null} demo Null in a service.
+ * @param {StockRecord[]} records The records that the page shows below the sales.
  * @param {boolean} lacksQuorum Whether too few lock nodes vote.
  */
-export function drawDemo(demo, lacksQuorum) {
+export function drawDemo(demo, records, lacksQuorum) {
   const states = demo?.instances ?? [];
   byId("demo").hidden = !demo;
   byId("fleet").hidden = states.length === 0;
@@ -34,7 +36,11 @@ export function drawDemo(demo, lacksQuorum) {
   const trouble = troubleOf(states, lacksQuorum);
   byId("story").textContent = trouble || demo.text;
   byId("story").className = trouble ? "bad" : "";
-  show(byId("sales"), ...demo.sales.map((it, index) => sale(it, index > 0 ? demo.orders_per_second : undefined)));
+  const [unprotected, ...others] = demo.sales;
+  const cards = others.map((it) => protectedSale(it, records, demo.orders_per_second));
+  show(byId("sales"), unprotectedSale(unprotected), ...cards);
+  // The buttons stand above the table of records, so that they do not move when it gets a row.
+  if (byId("demo").nextElementSibling !== byId("machines")) byId("demo").after(byId("machines"));
   states.forEach(instance);
 }
 
@@ -49,21 +55,42 @@ function troubleOf(states, lacksQuorum) {
   return "";
 }
 
+/** @param {Sale} sale */
+function unprotectedSale(sale) {
+  const note = sale.oversold > 0 ? "each instance sold the whole stock, and overwrote the others' sales" : "";
+  return card(sale, { sold: sale.sold, unpaid: 0, left: sale.left }, note);
+}
+
 /**
- * @param {Sale} figures
- * @param {number | undefined} rate Orders a second.
+ * The levels are those of the article's record, so that they agree with the table. Only the buyers know what is oversold.
+ * @param {Sale} sale
+ * @param {StockRecord[]} records
+ * @param {number | undefined} rate Paid orders a second, since the article went on sale.
  */
-function sale({ title, sku, units, sold, left, oversold, over_limit: overLimit }, rate) {
+function protectedSale(sale, records, rate) {
+  const record = records.find(({ sku }) => sku === sale.sku);
+  const units = record
+    ? { sold: record.reserved_stock, unpaid: record.locked_stock, left: record.available_stock }
+    : { sold: sale.sold, unpaid: 0, left: sale.left };
+  const notes = [`${figure(sale.over_limit)} orders of bots rejected`];
+  if (rate !== undefined) notes.push(`${figure(rate)} paid orders a second on average`);
+  return card(sale, units, notes.join(" · "));
+}
+
+/**
+ * @param {Sale} sale
+ * @param {{sold: number, unpaid: number, left: number}} units
+ * @param {string} note
+ */
+function card({ title, sku, units, oversold }, { sold, unpaid, left }, note) {
   const all = Math.max(1, units + oversold);
-  const parts = Object.entries({ sold: sold - oversold, left, over: oversold });
+  const parts = Object.entries({ reserved: Math.min(sold, units), locked: unpaid, available: left, over: oversold });
   const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((value / all) * 100).toFixed(2) }));
-  const details = [left > 0 ? `${figure(left)} left` : "sold out"];
-  if (rate !== undefined) details.push(`${figure(rate)} paid orders a second`);
-  if (overLimit > 0) details.push(`${figure(overLimit)} orders of bots rejected`);
+  const rest = left + unpaid > 0 ? `${figure(unpaid)} unpaid · ${figure(left)} left` : "sold out";
   return el("div", { class: "sale" }, el("h3", {}, `${title} · ${sku}`),
     el("p", {}, el("span", {}, `sold ${figure(sold)} of ${figure(units)}`),
       el("span", { class: oversold > 0 ? "bad" : "good" }, `oversold ${figure(oversold)}`)),
-    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, ...details.map((text) => el("li", {}, text))));
+    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, el("li", {}, rest), el("li", {}, note)));
 }
 
 /**

@@ -1,5 +1,6 @@
 // The view of a record: its levels, a chart of them, its open holds and its history.
 
+import { get } from "./api.js";
 import { levelChart } from "./chart.js";
 import { el } from "./dom.js";
 import { HOLDS_OF_RECORD, STATES, figure, localTime, nameOf, orderLink, panel, tiles } from "./parts.js";
@@ -7,6 +8,9 @@ import { listing, table } from "./table.js";
 
 /** @typedef {import("./api.js").Entry} Entry */
 /** @template T @typedef {import("./table.js").Listing<T>} Listing */
+
+/** How many entries of a long log the chart shows, beside those of the history. */
+const SAMPLES = 40;
 
 /** @type {import("./table.js").Column<Entry>[]} */
 const HISTORY = [
@@ -49,10 +53,13 @@ export async function recordView(variant, warehouse) {
   const path = `/v1/stocks/${record.variant_id}/${record.warehouse_id}`;
   /** @type {[Listing<import("./api.js").Hold>, Listing<Entry>]} */
   const [holds, log] = await Promise.all([listing(`${path}/holds`, {}), listing(`${path}/logs`, {})]);
+  const overview = log.more ? await samples(path, record.version) : [];
   const chart = el("div", { class: "chart" });
   const draw = () => {
+    const shown = [...log.items].reverse();
+    const entries = [...overview.filter(({ version }) => version < shown[0].version), ...shown];
     if (log.items.length === 0) chart.replaceChildren(el("p", { class: "none" }, "The log has no change of this record."));
-    else if (chart.clientWidth > 0) chart.replaceChildren(...levelChart([...log.items].reverse(), chart.clientWidth));
+    else if (chart.clientWidth > 0) chart.replaceChildren(...levelChart(entries, chart.clientWidth));
   };
   // Also called when the chart is first shown. A change of size during the call would count as a loop.
   new ResizeObserver(() => requestAnimationFrame(draw)).observe(chart);
@@ -60,11 +67,24 @@ export async function recordView(variant, warehouse) {
   const parts = [
     identity(record),
     tiles([...levels, { name: "in stock", value: figure(record.stock) }]),
-    panel("Levels", "during the history below", chart),
+    panel("Levels", "as far back as the log goes", chart),
     panel("Open holds", "", table(holds, HOLDS_OF_RECORD, { label: "Open holds", empty: "No order holds units." })),
     panel("History", "newest first", table(log, HISTORY, { label: "History", empty: "The log has no entry.", grown: draw })),
   ];
   return { title: nameOf(record), parts };
+}
+
+/**
+ * Reads single entries at even steps through a long log, oldest first. The latest page alone may cover only a moment.
+ * @param {string} path
+ * @param {number} version The record's present version.
+ * @returns {Promise<Entry[]>}
+ */
+async function samples(path, version) {
+  /** @type {(_: unknown, step: number) => Promise<import("./api.js").Page<Entry>>} */
+  const read = (_, step) => get(`${path}/logs`, { limit: 1, cursor: 1 + Math.floor((version * step) / SAMPLES) });
+  const pages = await Promise.all(Array.from({ length: SAMPLES }, read));
+  return pages.flatMap(({ items }) => items);
 }
 
 /**

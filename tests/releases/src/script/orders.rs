@@ -84,7 +84,22 @@ pub(super) fn stored() -> Vec<Value> {
             json!({"request_id": "moved", "operations": moved}),
         ),
     ];
-    [whole_orders, in_parts()].concat()
+    [whole_orders, in_parts(), carts()].concat()
+}
+
+/// A cart that changes and stays open, and one that is cancelled twice.
+fn carts() -> Vec<Value> {
+    let cart = |order: &str, revision: u32, lines: &[Value]| {
+        let replace = with(lock(order, lines), "replace", true);
+        with(replace, "request_id", format!("{order}-cart-{revision}"))
+    };
+    vec![
+        cart("changed", 1, &[line("MUG", 2), line("007", 1)]),
+        with(cart("changed", 2, &[line("MUG", 1)]), "customer", 17),
+        cart("ended", 1, &[line("MUG", 1)]),
+        noted(whole("ended", "cancel")),
+        with(whole("ended", "cancel"), "request_id", "ended-again"),
+    ]
 }
 
 /// An order with a customer and a limit, whose units go all ways.
@@ -165,6 +180,7 @@ pub(super) fn changes() -> Vec<Value> {
     vec![
         whole("cart", "reserve"),
         whole("cart", "deduct"),
+        whole("changed", "cancel"),
         whole("sold", "release"),
         lasting(whole("44", "extend")),
         whole("44", "unlock"),

@@ -12,7 +12,7 @@
 //! let inventory = Inventory::builder("sqlite:shop.db").open().await?;
 //! inventory.create("TEE-M", 10).await?;
 //!
-//! // Two shirts are locked for 15 minutes, and then paid. A request that is repeated with its id counts once.
+//! // Two shirts are locked for 15 minutes, and then paid. A retry with the same id counts once.
 //! let minutes = Duration::from_secs(15 * 60);
 //! inventory.order("42").lock([("TEE-M", 2)]).expires_in(minutes).request_id("42-lock").await?;
 //! inventory.order("42").reserve().request_id("42-paid").await?;
@@ -22,26 +22,27 @@
 //! ```
 //!
 //! A stock record has the units of a variant in a warehouse: available, locked for an order, or reserved for a paid
-//! one. Operations move units between these [`levels`]. Each request is all or nothing, and each change has a log entry
+//! one. Operations move units between these [`levels`](domain::levels). Each request is all or nothing, and each change has a log entry
 //! in the same transaction.
 //!
-//! | to | use |
-//! |---|---|
-//! | choose locks, cache and repository | [`Inventory::builder`] |
-//! | name a record in another warehouse, or by its ids | [`RecordName`] |
-//! | create many records | [`Inventory::create_all`] |
-//! | lock, pay, cancel or ship an order | [`Inventory::order`] |
-//! | book deliveries and losses | [`Inventory::add`], [`Inventory::remove`] |
-//! | carry out any operations together | [`Inventory::apply`] |
-//! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] |
-//! | tell a sold-out article from an outage | [`Error::code`] |
+//! [`Inventory`] is the only entry that most programs need:
 //!
-//! Locks only keep writers in order. The database keeps the stock correct: every writer locks the row, and updates it
-//! only if its version is unchanged. So a failed lock costs a retry, and never a unit. Each change stores the fencing
-//! token of its lease, so a writer with an older lease is refused and tries again.
+//! | to | use | it returns |
+//! |---|---|---|
+//! | open it, and choose locks and cache | [`Inventory::builder`] | [`Inventory`] |
+//! | create records | [`Inventory::create`], [`Inventory::create_all`] | [`StockRecord`](domain::record::StockRecord) |
+//! | read a record, by SKU or by [`RecordName`] | [`Inventory::get`] | [`StockRecord`](domain::record::StockRecord) |
+//! | lock, pay, cancel or ship an order | [`Inventory::order`] | [`Order`](inventory::Order), whose calls give an [`Answer`](domain::unit_of_work::Answer) |
+//! | book deliveries and losses | [`Inventory::add`], [`Inventory::remove`] | [`Adjustment`](inventory::Adjustment) |
+//! | apply any operations together | [`Inventory::apply`] | [`Answer`](domain::unit_of_work::Answer) |
+//! | list records, changes and holds | [`Inventory::list`], [`Inventory::log`], [`Inventory::open_holds`] | [`Page`](store::Page) |
+//! | tell a sold-out article from an outage | [`Error::code`] | [`Code`](domain::code::Code) |
 //!
-//! The modules, from the bottom: [`domain`] (plain data and arithmetic), [`store`] (the database), [`repository`]
-//! (requests on the database), [`instance`] (all parts together), [`inventory`] (the front door), [`service`] (HTTP).
+//! The database keeps the stock correct: every transaction locks the row, and updates it only if its version is unchanged.
+//! So a failed lock node costs a retry, and never a unit.
+//!
+//! [`inventory`] has the calls, and [`domain`] their plain data. The other modules are the parts that `Inventory` is built
+//! from, for programs that assemble their own.
 //!
 //! The default feature `service` has the HTTP service and the program `stock`. A program that needs only [`Inventory`]
 //! builds faster with `default-features = false`.
@@ -84,9 +85,10 @@ pub mod settings;
 pub mod store;
 mod timing;
 
-pub use self::domain::*;
 pub use self::inventory::{Error, ErrorKind, Inventory, Line, NewRecord, RecordName, Selection};
-pub use self::repository::error;
+// Short paths for these modules, such as `stock::levels`. The documentation shows each module only once.
+#[doc(hidden)]
+pub use self::{domain::*, repository::error};
 
 /// Runs the example of the README.
 #[cfg(doctest)]

@@ -19,6 +19,7 @@ mod lists;
 mod name;
 mod order;
 mod order_status;
+mod order_totals;
 mod reads;
 mod rename;
 mod requests;
@@ -36,7 +37,8 @@ pub use self::line::Line;
 pub use self::lists::Selection;
 pub use self::name::RecordName;
 pub use self::order::{LockOrder, MoveOrder, Order};
-pub use self::order_status::{ExpiredLine, LineStatus, OrderStatus, OrderTotals};
+pub use self::order_status::{LineStatus, OrderStatus};
+pub use self::order_totals::{ExpiredLine, OrderTotals};
 pub use self::requests::EarlierAnswer;
 
 use self::skus::SkuCache;

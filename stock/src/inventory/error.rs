@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::order_status::OrderTotals;
+use super::order_totals::OrderTotals;
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::note::InvalidText;

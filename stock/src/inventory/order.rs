@@ -6,7 +6,7 @@ use super::Inventory;
 use super::call::{Call, Options};
 use super::error::Error;
 use super::line::Line;
-use super::order_status::ExpiredLine;
+use super::order_totals::ExpiredLine;
 use crate::domain::code::Code;
 use crate::domain::hold_row::LostLine;
 use crate::domain::order::{OrderRequest, Verb};

@@ -5,9 +5,10 @@ use std::time::SystemTime;
 use super::Inventory;
 use super::error::Error;
 use super::order::Order;
+use super::order_totals::OrderTotals;
 use super::reads::Awaited;
 use crate::domain::hold::Held;
-use crate::domain::hold_row::{HoldRow, Totals, history};
+use crate::domain::hold_row::{HoldRow, history};
 use crate::domain::operation::StockKey;
 use crate::domain::request::OrderId;
 use crate::domain::sku::{Sku, WithSku};
@@ -47,60 +48,6 @@ pub struct LineStatus {
     pub expired: Option<u64>,
     /// The total of returned units.
     pub returned: Option<u64>,
-}
-
-/// What has become of all units of an order. The five totals are `None` once an older version has changed a hold.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct OrderTotals {
-    /// The units that are ordered and not paid yet.
-    pub locked: u64,
-    /// The units that are paid and not shipped yet.
-    pub reserved: u64,
-    /// The total of deducted units.
-    pub shipped: Option<u64>,
-    /// The total of unlocked units, including those that were taken out of the cart.
-    pub cancelled: Option<u64>,
-    /// The total of released units.
-    pub refunded: Option<u64>,
-    /// The total of expired units, including those that were locked again.
-    pub expired: Option<u64>,
-    /// The total of returned units.
-    pub returned: Option<u64>,
-}
-
-impl OrderTotals {
-    fn of(holds: &[HoldRow]) -> Self {
-        let held = |units: fn(Held) -> u64| {
-            holds
-                .iter()
-                .fold(0, |sum, row| units(row.hold.held).saturating_add(sum))
-        };
-        let total = |units: fn(Totals) -> u64| {
-            holds
-                .iter()
-                .try_fold(0, |sum, row| Some(units(row.totals?).saturating_add(sum)))
-        };
-        Self {
-            locked: held(|held| held.locked),
-            reserved: held(|held| held.reserved),
-            shipped: total(|totals| totals.shipped),
-            cancelled: total(|totals| totals.cancelled),
-            refunded: total(|totals| totals.refunded),
-            expired: total(|totals| totals.expired),
-            returned: total(|totals| totals.returned),
-        }
-    }
-}
-
-/// Units of a record that have expired, and that the order has not locked again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ExpiredLine {
-    /// The record.
-    pub key: StockKey,
-    /// `None` if an older version has changed the hold.
-    pub quantity: Option<u64>,
 }
 
 impl Order<'_> {

@@ -3,7 +3,7 @@
 use super::conflict::Cause;
 use super::customers::{self, CustomerSearch};
 use super::db::row::Row;
-use super::db::statement::Statement;
+use super::db::statement::{Statement, distinct};
 use super::holds::rows::{self, hold_row};
 use super::holds::search::HoldSearch;
 use super::records::{self, LockWait};
@@ -150,13 +150,6 @@ impl Transaction {
     pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
         self.save(&writes.into()).await
     }
-}
-
-pub(super) fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
-    let mut items: Vec<_> = items.collect();
-    items.sort_unstable();
-    items.dedup();
-    items
 }
 
 fn read_all<T>(

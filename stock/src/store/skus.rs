@@ -4,9 +4,8 @@ mod former;
 
 use std::collections::HashMap;
 
-use super::changeset::distinct;
 use super::db::row::Row;
-use super::db::statement::{Hex, Sql, Statement, unhex};
+use super::db::statement::{Hex, Sql, Statement, distinct, unhex};
 use super::{Store, StoreError};
 use crate::domain::operation::Id;
 use crate::domain::sku::Sku;

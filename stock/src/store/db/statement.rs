@@ -168,6 +168,14 @@ impl<'a> Statement<'a> {
     }
 }
 
+/// Sorts the keys for a statement, and removes duplicates. A join would find a row once for each of them.
+pub(in crate::store) fn distinct<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut items: Vec<_> = items.collect();
+    items.sort_unstable();
+    items.dedup();
+    items
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -33,7 +33,10 @@ async fn assert_sale_agrees_with_its_record(browser: &Browser) {
     browser.becomes(IN_THE_DEMO, both).await;
     let texts = browser.run("return window.compared").await;
     let [sale, sold, rest]: [String; 3] = serde_json::from_value(texts).unwrap();
-    assert!(sale.contains(&sold) && sale.contains(&rest), "{sale}; {sold}; {rest}");
+    assert!(
+        sale.contains(&sold) && sale.contains(&rest),
+        "{sale}; {sold}; {rest}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -80,7 +80,7 @@ pub struct Store {
     /// For single statements outside of a transaction.
     reads: Pool,
     shared: SharedQueries,
-    /// Set once a payment's lines named no warehouse, and its holds were not in the default one.
+    /// Set once this process has seen an order with a record outside the default warehouse.
     pub(crate) has_holds_elsewhere: AtomicBool,
     setbacks: Setbacks,
     /// How far the log had come at the latest head of the feed.

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::StockRepository;
+use super::{RepositoryError, StockRepository};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::order::OrderRequest;
@@ -36,34 +36,53 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     let mut job = job_with(&likely_rows(store, &request).await?);
     let mut needed = Vec::new();
     for _ in 1..ATTEMPTS {
+        note_warehouses(store, &job.keys);
         match repository.run(job).await {
             Err(Failure::NeedsRows { keys, .. }) => needed.extend(keys),
+            contended @ Err(Failure::Error(RepositoryError::LockContended { .. })) => {
+                // The job may have waited for a record that was a wrong guess. The client's retry must not guess again.
+                let holds = Box::pin(store.holds_for(&request))
+                    .await
+                    .unwrap_or_default();
+                note_warehouses(store, holds.iter().map(|row| &row.hold.key));
+                return contended;
+            }
             verdict => return verdict,
-        }
-        if has_line_without_warehouse(request.lines()) && needed.iter().any(is_elsewhere) {
-            store.has_holds_elsewhere.store(true, Ordering::Relaxed);
         }
         job = job_with(&needed);
     }
     repository.run(job).await
 }
 
-/// Returns the rows that a step probably moves units in. A lock needs none beside the rows of its changes.
-///
-/// Lines name their rows, so they cost no query. A line without a warehouse is taken to mean the default one, until that
-/// has been wrong once. Other steps read the order's holds.
+/// Returns the rows in which a step, such as a payment, probably moves units. Empty for a lock, whose lines name its rows.
 async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
     let Some((order, step)) = request.order.as_deref().zip(request.step()) else {
         return Ok(Vec::new());
     };
-    let is_vague = has_line_without_warehouse(&order.lines)
-        && store.has_holds_elsewhere.load(Ordering::Relaxed);
-    if order.lines.is_empty() || is_vague {
-        let holds = Box::pin(store.holds_for(request)).await?;
-        return Ok(rows_of_holds(order, step, &Vec::from_iter(&holds)));
+    if let Some(keys) = guess_rows(store, &order.lines) {
+        return Ok(keys);
     }
+    let holds = Box::pin(store.holds_for(request)).await?;
+    Ok(rows_of_holds(order, step, &Vec::from_iter(&holds)))
+}
+
+/// Returns the rows that the lines name, which saves a query. `None` if only the order's holds can tell:
+///
+/// - There are no lines.
+/// - A line names no warehouse, and the shop sells from other warehouses than the default one.
+/// - The lines name one variant in several warehouses. The order probably holds just one of these records, and a change
+///   of one record needs its lease. A job with several rows would take none.
+fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     let named = |line: &Portion| line.keys().chain([line.first_key()]).collect::<Vec<_>>();
-    Ok(order.lines.iter().flat_map(named).collect())
+    let keys: Vec<_> = lines.iter().flat_map(named).collect();
+    let first = keys.first()?;
+    let lacks_warehouse = lines.iter().any(|line| line.warehouse_ids.is_empty());
+    if lacks_warehouse && store.has_holds_elsewhere.load(Ordering::Relaxed) {
+        return None;
+    }
+    let is_one_record = keys.iter().all(|key| key == first);
+    let has_several_variants = keys.iter().any(|key| key.variant_id != first.variant_id);
+    (is_one_record || has_several_variants).then_some(keys)
 }
 
 /// The rows that the step needs if the order has these holds. Empty if the step would be rejected: only a transaction
@@ -79,10 +98,12 @@ fn rows_of_holds(order: &WholeOrder, step: &Step, holds: &[&HoldRow]) -> Vec<Sto
     changes.iter().map(|change| change.key).collect()
 }
 
-fn has_line_without_warehouse(lines: &[Portion]) -> bool {
-    lines.iter().any(|line| line.warehouse_ids.is_empty())
-}
-
-fn is_elsewhere(key: &StockKey) -> bool {
-    key.warehouse_id != Id::default()
+/// Notes if one of an order's records is outside the default warehouse.
+fn note_warehouses<'a>(store: &Store, keys: impl IntoIterator<Item = &'a StockKey>) {
+    if keys
+        .into_iter()
+        .any(|key| key.warehouse_id != Id::default())
+    {
+        store.has_holds_elsewhere.store(true, Ordering::Relaxed);
+    }
 }

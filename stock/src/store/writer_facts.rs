@@ -76,7 +76,8 @@ impl Transaction {
     ///
     /// The check deletes the row with this value, and inserts it again. If the row has another value, the insert fails,
     /// and the server skips the COMMIT behind it. The check is a write because only writes conflict between Galera nodes.
-    /// It shares the round trip of the COMMIT, so a writer that freezes never has the row locked.
+    /// It shares the round trip of the COMMIT, so a writer that freezes before or after it has no lock on the row. Only a
+    /// failed check keeps the row locked, until the rollback that follows.
     pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
         let check = [&DELETE, &INSERT].map(|sql| Statement::new(sql, [FENCE.into(), value.into()]));
         self.commit_after(&check).await

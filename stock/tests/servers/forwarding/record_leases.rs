@@ -7,6 +7,7 @@ use serde_json::json;
 use testkit::eventually;
 
 use crate::support::backends::locks;
+use crate::support::service::Client;
 use crate::support::shop::{Pair, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
 
 const LEASE: &str = "lock:product_stock:1:0";
@@ -20,7 +21,7 @@ async fn a_change_waits_for_another_program_at_every_instance_and_delays_no_othe
     let program = locks(&pair.shop.nodes);
     let guard = program.lock(LEASE).wait(SOON).await.unwrap();
 
-    let add = |client: &crate::support::service::Client| {
+    let add = |client: &Client| {
         let client = client.clone();
         tokio::spawn(async move { client.change(1, "add", json!({"quantity": 1})).await })
     };
@@ -80,4 +81,36 @@ async fn an_instance_does_not_wait_for_the_lease_of_another_even_a_dead_one() {
                 .ok();
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payment_waits_for_the_lease_of_the_record_that_its_order_holds_and_no_other() {
+    let shop = Shop::open().await;
+    let settings = [("STOCK_REQUEST_TIMEOUT", "4")];
+    let (seller, fresh) = tokio::join!(shop.instance(&settings), shop.instance(&settings));
+    let (seller, fresh) = (&seller.client, &fresh.client);
+    let records = [0, 1].map(|id| json!({"variant_id": 1, "warehouse_id": id, "stock": 9}));
+    seller
+        .post("/v1/stocks", json!({"records": records}))
+        .await
+        .ok();
+    let send = async |client: &Client, path: &str, warehouse_ids: &[u64]| {
+        let mut line = json!({"variant_id": 1, "quantity": 1});
+        if !warehouse_ids.is_empty() {
+            line["warehouse_ids"] = json!(warehouse_ids);
+        }
+        let body = json!({"request_id": path, "lines": [line]});
+        client.post(&format!("/v1/orders/{path}"), body).await
+    };
+    send(seller, "near/lock", &[0, 1]).await.ok();
+    send(seller, "far/lock", &[1]).await.ok();
+    send(seller, "also-far/lock", &[1]).await.ok();
+    let program = locks(&shop.nodes);
+    let _guard = program.lock(LEASE).wait(SOON).await.unwrap();
+
+    assert_eq!(send(seller, "near/reserve", &[0, 1]).await.status, 503);
+    send(seller, "far/reserve", &[]).await.ok();
+    // This instance has seen no other warehouse yet, so its first guess is wrong.
+    let is_paid = async || send(fresh, "also-far/reserve", &[]).await.status == 200;
+    eventually(SOON, is_paid).await;
 }

@@ -48,7 +48,11 @@ impl Checkout {
     pub(crate) fn set_cart(&self, order: &str, revision: u32, cart: &Cart) -> Result<Held> {
         let id = format!("{order}-cart-{revision}");
         if cart.is_empty() {
-            return self.cancel_as(order, &id).map(|()| Held::Yes);
+            // Unlike a cancellation, this leaves paid units alone. 409 means that nothing was locked.
+            return match self.post(order, "unlock", &json!({"request_id": id}))? {
+                (200 | 409, _) => Ok(Held::Yes),
+                (_, response) => Err(response.to_string().into()),
+            };
         }
         let body =
             json!({"request_id": id, "replace": true, "expires_in": 900, "lines": lines(cart)});
@@ -67,14 +71,15 @@ impl Checkout {
         }
     }
 
-    /// Handles a notice that `cart` was paid. It may be late, or the second one.
-    pub(crate) fn pay(&self, order: &str, cart: &Cart) -> Result<Payment> {
-        let body = json!({"request_id": format!("{order}-paid"), "lines": lines(cart)});
+    /// Handles a notice that `cart` was paid. It may be late, or the second one. `payment` is the provider's id.
+    pub(crate) fn pay(&self, order: &str, payment: &str, cart: &Cart) -> Result<Payment> {
+        let id = format!("{order}-paid");
+        let body = json!({"request_id": id, "reference": payment, "lines": lines(cart)});
         let (status, response) = self.post(order, "reserve", &body)?;
         let has_units = |total: &str| response["order"][total].as_u64() > Some(0);
         match status {
             200 => Ok(Payment::Keep),
-            // Another payment, for another cart, has paid the order.
+            // Another payment has paid the order.
             409 if response["code"] == "request_conflict" => Ok(Payment::Refund),
             409 if ["reserved", "shipped", "refunded"]
                 .into_iter()
@@ -87,13 +92,18 @@ impl Checkout {
         }
     }
 
-    /// Ends an order for good, paid or not.
-    pub(crate) fn cancel(&self, order: &str) -> Result<()> {
-        self.cancel_as(order, &format!("{order}-cancel"))
+    /// Handles a notice that a payment was refunded. The order goes on if another payment has paid it.
+    pub(crate) fn refunded(&self, order: &str, payment: &str, cart: &Cart) -> Result<()> {
+        match self.pay(order, payment, cart)? {
+            Payment::Keep => self.cancel(order),
+            Payment::Refund => Ok(()),
+        }
     }
 
-    fn cancel_as(&self, order: &str, request_id: &str) -> Result<()> {
-        match self.post(order, "cancel", &json!({"request_id": request_id}))? {
+    /// Ends an order for good, paid or not. The customer's next cart needs a new order id.
+    pub(crate) fn cancel(&self, order: &str) -> Result<()> {
+        let body = json!({"request_id": format!("{order}-cancel")});
+        match self.post(order, "cancel", &body)? {
             (200 | 404, _) => Ok(()),
             (_, response) => Err(response.to_string().into()),
         }
@@ -119,7 +129,10 @@ impl Checkout {
     }
 }
 
+/// The lines are sorted, so that each notice of a payment gives the same request.
 fn lines(cart: &Cart) -> Value {
+    let mut cart = cart.to_vec();
+    cart.sort();
     let line = |(sku, quantity): &(String, u64)| json!({"sku": sku, "quantity": quantity});
     cart.iter().map(line).collect()
 }

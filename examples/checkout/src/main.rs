@@ -25,9 +25,9 @@ fn main() -> Result<()> {
         println!("a cart of {quantity}: {held:?}");
     }
     for notice in ["the payment", "its second notice"] {
-        println!("{notice}: {:?}", shop.pay(order, &shirts(2))?);
+        println!("{notice}: {:?}", shop.pay(order, "pay-1", &shirts(2))?);
     }
-    shop.cancel(order)?;
+    shop.refunded(order, "pay-1", &shirts(2))?;
     println!("refunded: the shirts are on sale again");
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use rand::rngs::StdRng;
-use rand::seq::IteratorRandom as _;
+use rand::seq::{IteratorRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 use stock::expiry::HoldExpiry;
@@ -37,12 +37,18 @@ struct Order {
     revision: u32,
     /// The carts that were held. A customer can pay an older one in another tab.
     carts: Vec<Cart>,
-    paid: Option<Cart>,
-    is_refunded: bool,
     /// The customer has paid or left, so the cart changes no more.
     is_closed: bool,
 }
 
+/// Money that a customer has paid.
+struct Charge {
+    order: usize,
+    cart: Cart,
+    is_refunded: bool,
+}
+
+/// Each has the index of a charge.
 #[derive(Clone, Copy)]
 enum Notice {
     Paid(usize),
@@ -55,6 +61,7 @@ struct Day {
     shop: Checkout,
     random: StdRng,
     orders: Vec<Order>,
+    charges: Vec<Charge>,
     /// The provider delivers them in any order, and some twice.
     notices: Vec<Notice>,
     seen: BTreeSet<&'static str>,
@@ -80,6 +87,7 @@ async fn each_order_ends_with_exactly_what_was_paid_and_not_refunded() {
         },
         random: StdRng::seed_from_u64(seed),
         orders: Vec::new(),
+        charges: Vec::new(),
         notices: Vec::new(),
         seen: BTreeSet::new(),
     };
@@ -95,6 +103,7 @@ async fn each_order_ends_with_exactly_what_was_paid_and_not_refunded() {
         "empty cart",
         "expiry",
         "kept",
+        "paid twice",
         "refunded by the shop",
         "refunded first",
         "sold out",
@@ -131,9 +140,15 @@ impl Day {
         let recent = self.random.random_range(recent);
         match self.random.random_range(0..20) {
             0..6 => self.change_cart(id).await,
-            6..9 => self.try_card(id),
+            6..8 => self.try_card(id),
+            // The customer may have paid already, in another tab.
+            8 => self.try_card(recent),
             9..12 => self.expire(&recent.to_string(), step).await,
-            12 => self.refund(recent),
+            12 => {
+                if let Some(charge) = self.charges.iter().position(|it| it.order == recent) {
+                    self.refund(charge);
+                }
+            }
             13 => self.leave(id),
             14 => self.deliver_goods(step).await,
             _ => self.deliver_notice(),
@@ -174,9 +189,16 @@ impl Day {
         if self.random.random_ratio(3, 4)
             && let Some(cart) = order.carts.iter().rev().nth(tab)
         {
-            order.paid = Some(cart.clone());
+            if self.charges.iter().any(|charge| charge.order == id) {
+                self.seen.insert("paid twice");
+            }
             order.is_closed = true;
-            self.notices.push(Notice::Paid(id));
+            self.notices.push(Notice::Paid(self.charges.len()));
+            self.charges.push(Charge {
+                order: id,
+                cart: cart.clone(),
+                is_refunded: false,
+            });
         }
     }
 
@@ -188,10 +210,9 @@ impl Day {
     }
 
     /// The provider refunds a payment once, however often it is asked to.
-    fn refund(&mut self, id: usize) {
-        let order = &mut self.orders[id];
-        if order.paid.is_some() && !std::mem::replace(&mut order.is_refunded, true) {
-            self.notices.push(Notice::Refunded(id));
+    fn refund(&mut self, charge: usize) {
+        if !std::mem::replace(&mut self.charges[charge].is_refunded, true) {
+            self.notices.push(Notice::Refunded(charge));
         }
     }
 
@@ -203,21 +224,25 @@ impl Day {
         if self.random.random_ratio(2, 3) {
             self.notices.swap_remove(index);
         }
-        match notice {
-            Notice::Refunded(id) => block_in_place(|| self.shop.cancel(&id.to_string())).unwrap(),
-            Notice::Paid(id) => {
-                let order = &self.orders[id];
-                let cart = order.paid.as_ref().unwrap();
-                let payment = block_in_place(|| self.shop.pay(&id.to_string(), cart)).unwrap();
-                self.seen.insert(match payment {
-                    Payment::Keep => "kept",
-                    Payment::Refund if order.is_refunded => "refunded first",
-                    Payment::Refund => "refunded by the shop",
-                });
-                if payment == Payment::Refund {
-                    self.refund(id);
-                }
-            }
+        let (Notice::Paid(number) | Notice::Refunded(number)) = notice;
+        let charge = &mut self.charges[number];
+        charge.cart.shuffle(&mut self.random);
+        let (id, payment) = (charge.order.to_string(), format!("pay-{number}"));
+        if matches!(notice, Notice::Refunded(_)) {
+            return block_in_place(|| self.shop.refunded(&id, &payment, &charge.cart)).unwrap();
+        }
+        let payment = block_in_place(|| self.shop.pay(&id, &payment, &charge.cart)).unwrap();
+        self.seen.insert(match payment {
+            Payment::Keep if charge.is_refunded => "refunded first",
+            Payment::Keep => "kept",
+            Payment::Refund => "refunded by the shop",
+        });
+        // The shop empties the cart after each payment.
+        let order = &mut self.orders[charge.order];
+        order.revision += 1;
+        block_in_place(|| self.shop.set_cart(&id, order.revision, &[])).unwrap();
+        if payment == Payment::Refund {
+            self.refund(number);
         }
     }
 
@@ -262,9 +287,13 @@ impl Day {
     }
 
     async fn count(&self) {
-        for (id, order) in self.orders.iter().enumerate() {
-            let kept = order.paid.clone().filter(|_| !order.is_refunded);
-            let expected = BTreeMap::from_iter(kept.unwrap_or_default());
+        for id in 0..self.orders.len() {
+            let charges = self.charges.iter();
+            let kept = charges.filter(|charge| charge.order == id && !charge.is_refunded);
+            let mut expected = BTreeMap::new();
+            for (sku, quantity) in kept.flat_map(|charge| charge.cart.clone()) {
+                *expected.entry(sku).or_default() += quantity;
+            }
             assert_eq!(self.units(id, "reserved").await, expected, "order {id}");
         }
         let locked = self

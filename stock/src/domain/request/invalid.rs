@@ -52,7 +52,7 @@ pub enum InvalidRequest {
     #[error("`replace` is only for the lock of an order")]
     ReplaceWithoutLock,
     #[error(
-        "0 lines in one order; expected 1 to {MAX_ORDER_RECORDS}. For an empty cart, cancel the order"
+        "0 lines in one order; expected 1 to {MAX_ORDER_RECORDS}. For an empty cart, unlock the order"
     )]
     EmptyCart,
     #[error(transparent)]

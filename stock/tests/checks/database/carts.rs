@@ -152,7 +152,7 @@ async fn bad_carts_name_their_line_and_change_nothing(backend: &Backend) {
         );
     }
     for (path, body, advice) in [
-        ("1/lock", cart("empty", json!([])), "cancel the order"),
+        ("1/lock", cart("empty", json!([])), "unlock the order"),
         (
             "1/lock",
             json!({"request_id": "first", "lines": [good]}),

@@ -8,6 +8,7 @@ use clap::{Parser, ValueEnum};
 use testkit::{RedisServer, SqlServer};
 
 use super::baskets::{History, Shape};
+use super::chart;
 use super::contender::Contender;
 use super::copy::{self, Copied};
 use super::feed;
@@ -83,6 +84,10 @@ struct Arguments {
     /// Also writes all figures to this file, as JSON.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Also draws shop-hot, shop-web and shop-cold into this file, as SVG: on the last database, and with the first number
+    /// of instances.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["feed", "import", "copy"])]
+    chart: Option<PathBuf>,
     /// Passed by `cargo bench`.
     #[arg(long, hide = true)]
     bench: bool,
@@ -130,6 +135,10 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     }
     if let Some(path) = &arguments.json {
         std::fs::write(path, serde_json::to_vec_pretty(&sheets)?)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    if let Some((path, sheet)) = arguments.chart.as_ref().zip(sheets.last()) {
+        std::fs::write(path, chart::draw(sheet, arguments.instances[0].into())?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     if arguments.includes_import() {

@@ -20,6 +20,7 @@
 mod arguments;
 mod bare_axum;
 mod baskets;
+mod chart;
 mod child;
 mod conditional;
 mod connection;

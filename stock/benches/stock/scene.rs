@@ -129,12 +129,12 @@ impl Scene {
         ..Self::SHOP_HOT
     };
     /// Each order has one of many articles.
-    const SHOP_COLD: Self = Self {
+    pub(super) const SHOP_COLD: Self = Self {
         records: 5_000,
         ..Self::SHOP_HOT
     };
     /// The mixed baskets of a web shop.
-    const SHOP_WEB: Self = Self {
+    pub(super) const SHOP_WEB: Self = Self {
         shape: Shape::Web,
         ..Self::SHOP_COLD
     };

@@ -58,6 +58,12 @@ impl Sheet {
         }
     }
 
+    /// The median rate of the rounds. 0 if the contender was not measured.
+    pub(super) fn rate(&self, scene: Scene, contender: Contender) -> f64 {
+        let rounds = self.rounds_of(scene, contender).iter();
+        median(rounds.map(|round| round.rate).collect())
+    }
+
     fn rounds_of(&self, scene: Scene, contender: Contender) -> &[Measured] {
         let row = self
             .rows
@@ -223,10 +229,10 @@ fn table<const N: usize>(header: [&str; N]) -> Table {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn measured(rate: f64, p99: f64) -> Measured {
+    pub(in super::super) fn measured(rate: f64, p99: f64) -> Measured {
         let (drained, sustained) = (0.0, rate);
         Measured {
             rate,
@@ -243,7 +249,7 @@ mod tests {
         }
     }
 
-    fn sheet(redlock: [f64; 3]) -> Sheet {
+    pub(in super::super) fn sheet(redlock: [f64; 3]) -> Sheet {
         let mut sheet = Sheet {
             server: "MySQL".into(),
             clients: None,

@@ -1,6 +1,7 @@
 //! The project's own commands, run as `cargo xtask …`.
 
 mod api;
+mod archive;
 mod chaos;
 mod circles;
 mod command;
@@ -32,7 +33,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Install missing programs, then run doc tests and all tests.
+    /// Install missing programs, then test both crates on real servers. `--long` runs the other tests.
     Test(test::Options),
     /// Check formatting, dependencies, packages, clippy, documentation, and every crate and feature combination.
     Lint,
@@ -42,6 +43,8 @@ enum Verb {
     Beside(release::Beside),
     /// Record what a release offers, stores and answers, so that tests keep it working.
     Record(release::Record),
+    /// Build both programs, and pack them into `target/archive` with a checksum.
+    Archive(archive::Options),
     /// Run scenarios with faults on real processes, and check their invariants.
     Chaos(chaos::Options),
     /// Repeat seeds of the simulation, with or without a planted bug.
@@ -56,6 +59,7 @@ fn main() -> ExitCode {
         Verb::Api => api::update(),
         Verb::Beside(options) => release::run_beside(&options),
         Verb::Record(options) => release::record(&options),
+        Verb::Archive(options) => archive::build(&options).map(|()| ExitCode::SUCCESS),
         Verb::Lint => lint::check_all().map(|()| ExitCode::SUCCESS),
     };
     done.unwrap_or_else(|error| {

@@ -176,6 +176,9 @@ const WITHOUT_CONTAINERS: [&Need; 13] = [
     &PYTHON,
 ];
 
+/// What the short suite needs.
+pub(crate) const SHORT: [&Need; 2] = [&REDIS, &SQL];
+
 /// What the chaos scenarios need.
 pub(crate) const CHAOS: [&Need; 4] = [&REDIS, &SQL, &FAKETIME, &PYTHON];
 

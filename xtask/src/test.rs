@@ -1,11 +1,11 @@
-//! `cargo xtask test`: runs all tests that can run on this machine, and lists the others.
+//! `cargo xtask test`: runs the short suite, the long one, or chosen tests. Lists those that cannot run on this machine.
 
 use std::io::{BufRead, BufReader, IsTerminal};
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, ExitStatus, Stdio};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 
 use crate::command::{announce, cargo, install_while_building, root, run};
@@ -20,11 +20,15 @@ pub(crate) struct Options {
     /// uncommitted changes, or of both crates if there are none. Installs no system package.
     #[arg(long, conflicts_with = "require")]
     quick: bool,
+    /// Run all tests that the plain command leaves out: the model, the simulation, the other chaos
+    /// scenarios, the examples, and the tiers `system`, `containers` and `timed`.
+    #[arg(long, conflicts_with_all = ["quick", "runner"])]
+    long: bool,
     /// Fail if these tests cannot run, instead of skipping them.
     #[arg(long, value_enum)]
     require: Vec<Requirement>,
-    /// Arguments for `cargo nextest run`, such as a part of a test's name. Only what the chosen
-    /// tests need is installed, and doc tests are left out.
+    /// Arguments for `cargo nextest run`, such as a part of a test's name. They choose among all
+    /// tests. Only what the chosen tests need is installed, and doc tests are left out.
     #[arg(last = true, value_name = "ARGUMENTS")]
     runner: Vec<String>,
 }
@@ -41,6 +45,20 @@ const THREADS: &str = "NEXTEST_TEST_THREADS";
 /// The crates that `--quick` knows, each with the programs that its tests are in.
 const QUICK: [(&str, &[&str]); 2] = [("redlock", &["redlock-tests"]), ("stock", &["stock-tests"])];
 
+/// The short suite, as a filter of the runner. The long suite is its complement, so each test is in exactly one of them.
+const SHORT: &str = "(package(=redlock) | package(=stock)) & not test(/(^|::)(system|containers|timed)::/) \
+    | test(=system::scenarios::lock_killed) | test(=system::scenarios::stock_orders)";
+
+/// The targets that the short suite builds. NOTE: they must have every test that [`SHORT`] matches.
+const SHORT_TARGETS: [&str; 6] = [
+    "--lib",
+    "--bin=redlock",
+    "--bin=stock",
+    "--test=redlock-tests",
+    "--test=stock-tests",
+    "--test=chaos-tests",
+];
+
 /// Runs the chosen tests.
 ///
 /// # Errors
@@ -50,8 +68,14 @@ pub(crate) fn run_tests(options: &Options) -> anyhow::Result<ExitCode> {
     setup::nextest()?;
     if options.quick {
         run_quick(&options.runner)
+    } else if options.long {
+        run_long(options)
     } else if options.runner.is_empty() {
-        run_all(options)
+        ensure!(
+            options.require.is_empty(),
+            "the short suite has no container tests. Add --long, or leave out --require"
+        );
+        run_short()
     } else {
         run_chosen(options)
     }
@@ -87,13 +111,24 @@ fn run_quick(extra: &[String]) -> anyhow::Result<ExitCode> {
     Ok(code(command.status()?))
 }
 
-/// Installs missing programs, and runs all tests. The test runner comes last, so that its summary
+/// Installs Redis and MariaDB if they are missing, and runs the short suite.
+fn run_short() -> anyhow::Result<ExitCode> {
+    let packages = setup::packages_to_install(&needs::SHORT)?;
+    install_while_building(|| setup::install(&packages), || build_tests(&SHORT_TARGETS))?;
+    let mut command = runner("default");
+    let _servers = SharedServers::start(&[shared_servers::SQL], &mut command)?;
+    announce("tests; `cargo xtask test --long` runs the others");
+    command.args(SHORT_TARGETS).args(["--filterset", SHORT]);
+    Ok(code(command.status()?))
+}
+
+/// Installs missing programs, and runs the long suite. The test runner comes last, so that its summary
 /// ends the output.
-fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
+fn run_long(options: &Options) -> anyhow::Result<ExitCode> {
     let no_containers = why_no_containers(options)?;
     let packages = setup::packages_to_install(&needs::of_all(no_containers.is_none()))?;
     let install = || setup::install(&packages).and_then(|()| python::environment());
-    let python = install_while_building(install, build_tests)?;
+    let python = install_while_building(install, || build_tests(&[]))?;
     announce("doc tests");
     run(&mut cargo(&[
         "test",
@@ -107,7 +142,7 @@ fn run_all(options: &Options) -> anyhow::Result<ExitCode> {
         oldest_redis: Some(oldest_redis::provide()),
         no_containers,
     };
-    run_tests_with(options, &provided)
+    run_tests_with(&[format!("--filterset=not ({SHORT})")], &provided)
 }
 
 /// Runs the tests that the arguments choose, and installs only what these need.
@@ -133,7 +168,7 @@ fn run_chosen(options: &Options) -> anyhow::Result<ExitCode> {
             .then(oldest_redis::provide),
         no_containers,
     };
-    run_tests_with(options, &provided)
+    run_tests_with(&options.runner, &provided)
 }
 
 /// What the tests get. `None` where no chosen test needs it.
@@ -181,7 +216,8 @@ fn why_no_containers(options: &Options) -> anyhow::Result<Option<String>> {
     Ok(reason)
 }
 
-fn run_tests_with(options: &Options, provided: &Provided) -> anyhow::Result<ExitCode> {
+/// Runs the tests that these arguments of the runner choose.
+fn run_tests_with(choice: &[String], provided: &Provided) -> anyhow::Result<ExitCode> {
     let mut is_complete = provided.no_containers.is_none();
     let mut command = runner(if is_complete {
         "default"
@@ -196,7 +232,7 @@ fn run_tests_with(options: &Options, provided: &Provided) -> anyhow::Result<Exit
             .iter()
             .map(|python| ("TESTKIT_PYTHON", python)),
     );
-    let mut arguments = options.runner.clone();
+    let mut arguments = choice.to_vec();
     match &provided.oldest_redis {
         Some(Ok(source)) => source.pass_to(&mut command),
         Some(Err(_)) => {
@@ -211,21 +247,16 @@ fn run_tests_with(options: &Options, provided: &Provided) -> anyhow::Result<Exit
     if is_complete {
         return Ok(code(command.args(arguments).status()?));
     }
-    let chosen = selection::list(&options.runner)?;
+    let chosen = selection::list(choice)?;
     let not_run = |test| Some(format!("     NOT RUN {test}: {}", provided.lacks(test)?));
     let left_out: Vec<_> = chosen.iter().filter_map(not_run).collect();
     Ok(code(without(&left_out, command, &arguments)?))
 }
 
-/// Builds all tests before the doc tests run. `cargo test --doc` builds only the libraries, which leaves processors idle.
-fn build_tests() -> anyhow::Result<()> {
+/// Builds the tests of these targets, or all tests for an empty list.
+fn build_tests(targets: &[&str]) -> anyhow::Result<()> {
     announce("build");
-    run(&mut cargo(&[
-        "test",
-        "--workspace",
-        "--all-features",
-        "--no-run",
-    ]))
+    run(cargo(&["test", "--workspace", "--all-features", "--no-run"]).args(targets))
 }
 
 /// A runner that was ended by a signal has no exit code. This is a failure too.

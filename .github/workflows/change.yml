@@ -1,0 +1,41 @@
+# The checks of `.ci/run`, side by side.
+name: Change
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+env:
+  CARGO_PROFILE_DEV_DEBUG: "false"
+
+jobs:
+  # Debian has a package for each program that the tests need.
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [lint, test, test --long]
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1-bookworm
+      # Tests kill processes, whose orphans need a parent.
+      options: --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask ${{ matrix.command }}
+
+  # These tests start containers, so they cannot run inside one.
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: "cargo xtask test --require containers -- containers::"

@@ -74,6 +74,7 @@ impl Dialer {
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
+                    tls::install_provider();
                     progress.begin(Step::Delegated);
                     return self.delegate(info, config).await;
                 };

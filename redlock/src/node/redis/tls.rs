@@ -140,20 +140,24 @@ pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.to_owned()).map_err(io::Error::other)
 }
 
-/// Returns the crypto provider of the process, and installs one if it has none. rustls panics if
-/// several are compiled in and none is installed.
+/// Installs ring as the crypto provider of the process, unless there is one. Only connections that the redis crate opens
+/// need this. That crate makes rustls install a provider anyway, and rustls then panics if several are compiled in.
+pub(super) fn install_provider() {
+    // The error means that the process has a provider already.
+    let _ = ring().install_default();
+}
+
+/// Returns the crypto provider of the process, or else ring. It installs none, so the application still can.
 fn provider() -> Arc<CryptoProvider> {
-    loop {
-        if let Some(provider) = CryptoProvider::get_default() {
-            return Arc::clone(provider);
-        }
-        // Another thread may have installed one meanwhile.
-        #[allow(
-            deprecated,
-            reason = "ring lacks post-quantum key exchange, but builds quickly"
-        )]
-        let _ = rustls::crypto::ring::default_provider().install_default();
-    }
+    CryptoProvider::get_default().map_or_else(|| Arc::new(ring()), Arc::clone)
+}
+
+#[allow(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but builds quickly"
+)]
+fn ring() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {

@@ -4,9 +4,12 @@
     reason = "ring lacks post-quantum key exchange, but builds quickly"
 )]
 
+use redlock::RedisNode;
+use redlock::redis::{ClientTlsConfig, TlsCertificates};
 use rustls::crypto::{CryptoProvider, ring};
 use testkit::RedisServer;
 
+use crate::support::tls::TlsServer;
 use crate::support::{SECOND, connected, millis, over, own_process};
 
 /// Runs `test` in a separate process, because a provider is installed for the whole process.
@@ -74,6 +77,33 @@ fn the_provider_of_the_application_stays_when_tls_nodes_are_used() {
                 CryptoProvider::get_default().unwrap().cipher_suites.len(),
                 1
             );
+        },
+    );
+}
+
+#[test]
+fn an_application_can_install_its_own_provider_after_it_has_used_tls_nodes() {
+    in_own_process(
+        "an_application_can_install_its_own_provider_after_it_has_used_tls_nodes",
+        async || {
+            let tls = TlsServer::start().await;
+            let certificate = std::fs::read(&tls.cert).unwrap();
+            let certificates = TlsCertificates {
+                root_cert: Some(certificate.clone()),
+                client_tls: Some(ClientTlsConfig {
+                    client_cert: certificate,
+                    client_key: std::fs::read(&tls.key).unwrap(),
+                }),
+            };
+            for node in [
+                RedisNode::open(&format!("{}#insecure", tls.url)),
+                RedisNode::open_with_tls(&tls.url, &certificates),
+            ] {
+                let redlock = over(&[]).node(node.unwrap()).build().unwrap();
+                drop(redlock.lock("order:42").await.unwrap());
+            }
+            let installed = ring::default_provider().install_default();
+            assert!(installed.is_ok(), "the crate has installed a provider");
         },
     );
 }

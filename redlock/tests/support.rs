@@ -15,6 +15,7 @@ pub(crate) mod recipes;
 mod redis;
 pub(crate) mod rollouts;
 pub(crate) mod secrets;
+mod seed;
 pub(crate) mod simulated;
 mod time;
 pub(crate) mod tls;
@@ -28,4 +29,5 @@ pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{
     command, commands_run, in_container, keeps_the_rules, lock_keys, scripts_run, with_clock,
 };
-pub(crate) use self::time::{SECOND, median, millis, percentile};
+pub(crate) use self::seed::{seed, seeded_rng};
+pub(crate) use self::time::{SECOND, median, millis};

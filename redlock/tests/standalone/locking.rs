@@ -6,6 +6,7 @@ mod handover;
 mod long_holds;
 mod many_readers;
 mod options;
+mod round_trips;
 mod shared;
 mod turns;
 mod without_notices;

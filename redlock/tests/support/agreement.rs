@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use proptest::prelude::*;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{RngSeed, TestRunner};
 use redlock::node::suite::ask;
 use redlock::node::{Claim, KeyState, NodeError, Reply, Request};
 use redlock::{Cause, FencingToken, RedisNode, SimNetwork, SimNode};
@@ -253,6 +253,7 @@ pub(crate) async fn compare(server: RedisServer) {
         let fresh = AtomicU64::new(0);
         let mut runner = TestRunner::new(ProptestConfig {
             cases: 100,
+            rng_seed: RngSeed::Fixed(super::seed()),
             failure_persistence: None,
             ..Default::default()
         });

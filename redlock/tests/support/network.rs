@@ -14,7 +14,6 @@ pub(crate) const DEFAULT: Duration = millis(50);
 pub(crate) struct Network {
     pub(crate) servers: Vec<RedisServer>,
     proxies: Vec<Proxy>,
-    pub(crate) distance: Duration,
     node_timeout: Duration,
 }
 
@@ -30,7 +29,6 @@ impl Network {
         Self {
             servers,
             proxies,
-            distance,
             node_timeout,
         }
     }
@@ -47,15 +45,5 @@ impl Network {
             .nodes(self.urls())
             .restart_guard(RestartGuard::Off);
         builder.node_timeout(self.node_timeout).build().unwrap()
-    }
-
-    /// How many locks are measured. At a short distance single times vary more.
-    pub(crate) fn turns(&self) -> usize {
-        if self.distance < millis(1) { 100 } else { 20 }
-    }
-
-    /// Waits until every answer has arrived.
-    pub(crate) async fn quiet(&self) {
-        tokio::time::sleep(4 * self.distance).await;
     }
 }

@@ -3,12 +3,13 @@
 use std::cell::{Cell, RefCell};
 
 use futures_util::future::join_all;
+use rand::RngExt as _;
 use redlock::node::{NodeError, Peers, Request, Responder};
 use redlock::{Builder, Cause, Guard, Node, Redlock};
 use testkit::RedisServer;
 use tokio::time::{sleep, timeout};
 
-use crate::support::{SECOND, millis, unguarded};
+use crate::support::{SECOND, millis, seeded_rng, unguarded};
 
 /// How often the clients of each list must get the lock in [`contend`].
 const WINS: usize = 10;
@@ -74,6 +75,7 @@ pub(crate) async fn overlaps(old: &[Redlock], new: &[Redlock]) -> usize {
 pub(crate) async fn contend(old: &[Redlock], new: &[Redlock]) -> usize {
     let (wins, overlaps) = ([Cell::new(0), Cell::new(0)], Cell::new(0));
     let leases = RefCell::new(Vec::<redlock::Lease>::new());
+    let rng = RefCell::new(seeded_rng());
     let fight = async |list: usize, client: &Redlock| {
         while wins.iter().any(|wins| wins.get() < WINS) {
             if let Ok(guard) = client.try_lock("contended").await {
@@ -84,7 +86,8 @@ pub(crate) async fn contend(old: &[Redlock], new: &[Redlock]) -> usize {
                 wins[list].set(wins[list].get() + 1);
                 sleep(millis(3)).await;
             }
-            sleep(millis(rand::random_range(1..60))).await;
+            let pause = millis(rng.borrow_mut().random_range(1..60));
+            sleep(pause).await;
         }
     };
     let old = join_all(old.iter().map(|client| fight(0, client)));

@@ -2,5 +2,4 @@
 
 mod fairness;
 mod handover;
-mod latency;
 mod waiting;

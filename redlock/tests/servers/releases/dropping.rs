@@ -35,8 +35,10 @@ fn a_guard_whose_runtime_is_gone_can_be_dropped() {
         .block_on(redlock.lock("order:42").into_future())
         .unwrap();
     drop(inner);
+    assert_eq!(runtime.block_on(lock_keys(&servers)), ["order:42"]);
     drop(guard);
-    drop(redlock);
+    assert!(runtime.block_on(redlock.close(5 * SECOND)));
+    assert_eq!(runtime.block_on(lock_keys(&servers)), [""; 0]);
 }
 
 #[tokio::test]

@@ -6,7 +6,9 @@ use rand::RngExt;
 use redlock::LockError;
 use testkit::RedisServer;
 
-use crate::support::{SECOND, connected, impatient, lock_keys, median, millis, over, status};
+use crate::support::{
+    SECOND, connected, impatient, lock_keys, median, millis, over, seeded_rng, status,
+};
 
 /// A client that drops the futures of slow nodes would fail here: it sends their acquire, but never their release.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -39,9 +41,10 @@ async fn acquisitions_dropped_on_their_way_leave_no_key() {
         .await
         .unwrap();
     let usual = usual_time(&redlock).await;
+    let mut rng = seeded_rng();
     let mut acquired = 0;
     for attempt in 0..400 {
-        let patience = usual.mul_f64(rand::rng().random_range(0.0..2.0));
+        let patience = usual.mul_f64(rng.random_range(0.0..2.0));
         let request = redlock.try_lock(format!("dropped:{attempt}")).into_future();
         tokio::select! {
             biased;

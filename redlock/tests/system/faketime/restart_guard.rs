@@ -1,10 +1,11 @@
 //! The restart guard on nodes whose clocks differ from that of the client.
 
 use rand::RngExt;
+use rand::rngs::StdRng;
 use redlock::{Cause, Redlock, RestartGuard};
 use testkit::{RedisServer, Restart};
 
-use crate::support::{SECOND, millis, over, with_clock};
+use crate::support::{SECOND, millis, over, seeded_rng, with_clock};
 
 /// The random values of a run: ttl and `max_ttl` of three clients in milliseconds, how many seconds the clock of each
 /// node is ahead, the node that stays up, and whether the first client renews its lease.
@@ -17,8 +18,7 @@ struct Case {
 }
 
 impl Case {
-    fn draw() -> Self {
-        let mut rng = rand::rng();
+    fn draw(rng: &mut StdRng) -> Self {
         let settings = std::array::from_fn(|_| {
             let max_ttl = rng.random_range(100..6_000);
             (rng.random_range(max_ttl / 2..=max_ttl), max_ttl)
@@ -73,7 +73,10 @@ impl Case {
 
 #[tokio::test]
 async fn no_settings_and_clocks_give_two_valid_leases_when_two_of_three_nodes_restart() {
-    let runs: Vec<_> = (0..8).map(|_| tokio::spawn(Case::draw().run())).collect();
+    let mut rng = seeded_rng();
+    let runs: Vec<_> = (0..8)
+        .map(|_| tokio::spawn(Case::draw(&mut rng).run()))
+        .collect();
     for run in runs {
         run.await.unwrap();
     }

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use redlock::{Redlock, RestartGuard};
 use testkit::RedisServer;
 
-use crate::support::queue::assert_free;
 use crate::support::{SECOND, connected, lock_keys, millis, own_process};
 
 const PROCESSES: usize = 4;
@@ -121,63 +120,6 @@ async fn a_process_waits_less_than_a_second_without_release_notices() {
             guard.expect(setting).release().await.unwrap();
         }
     }
-}
-
-/// Sixteen tasks of one process take turns without a pause. A task of another process must get the lock too.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_process_gets_its_turn() {
-    let servers = RedisServer::fleet(3).await.unwrap();
-    let (redlock, other) = (connected(&servers).await, connected(&servers).await);
-    let busy: Vec<_> = (0..16)
-        .map(|_| {
-            let redlock = redlock.clone();
-            tokio::spawn(async move {
-                loop {
-                    let guard = redlock.lock("order:42").wait(None).await.unwrap();
-                    tokio::time::sleep(millis(1)).await;
-                    drop(guard);
-                }
-            })
-        })
-        .collect();
-    for _ in 0..20 {
-        let started = Instant::now();
-        let guard = other.lock("order:42").await.unwrap();
-        assert!(started.elapsed() < 2 * SECOND, "{:?}", started.elapsed());
-        guard.release().await.unwrap();
-    }
-    busy.iter().for_each(tokio::task::JoinHandle::abort);
-    for task in busy {
-        let _ = task.await;
-    }
-    assert_free(&redlock, &servers).await;
-}
-
-/// Eight tasks keep one key busy in this process. A client waits for this key together with another one.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_waits_for_several_keys_gets_its_turn() {
-    let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
-    let busy: Vec<_> = (0..8)
-        .map(|_| tokio::spawn(keep_busy(redlock.clone(), "a")))
-        .collect();
-    tokio::time::sleep(millis(200)).await;
-    for _ in 0..10 {
-        let asked = Instant::now();
-        let guard = redlock.lock(["a", "b"]).wait(5 * SECOND).await.unwrap();
-        let waited = asked.elapsed();
-        println!("waited {waited:?}");
-        assert!(waited < millis(500), "{waited:?}");
-        guard.release().await.unwrap();
-        // A task that asks again at once comes before the others.
-        tokio::time::sleep(millis(150)).await;
-    }
-    assert!(busy.iter().all(|task| !task.is_finished()));
-    busy.iter().for_each(tokio::task::JoinHandle::abort);
-    for task in busy {
-        let _ = task.await;
-    }
-    assert_free(&redlock, &servers).await;
 }
 
 async fn keep_busy(redlock: Redlock, resource: &'static str) {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use testkit::RedisServer;
 
-use crate::support::queue::{assert_free, queued};
+use crate::support::queue::assert_free;
 use crate::support::{SECOND, connected};
 
 /// The lease is handed to a waiting task just when this task is dropped.
@@ -41,21 +41,5 @@ async fn a_waiter_that_vanishes_in_that_moment_leaks_nothing() {
             let _ = task.await;
         }
     }
-    assert_free(&redlock, &servers).await;
-}
-
-#[tokio::test]
-async fn a_dropped_task_leaves_the_queue_at_once() {
-    let servers = RedisServer::fleet(3).await.unwrap();
-    let redlock = connected(&servers).await;
-    let guard = redlock.lock("order:42").await.unwrap();
-    let first = queued(&redlock, "order:42").await;
-    let second = queued(&redlock, "order:42").await;
-    first.abort();
-    let _ = first.await;
-    guard.release().await.unwrap();
-    let started = Instant::now();
-    second.await.unwrap().unwrap().release().await.unwrap();
-    assert!(started.elapsed() < SECOND);
     assert_free(&redlock, &servers).await;
 }

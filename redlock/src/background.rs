@@ -2,7 +2,9 @@
 //! when `main` is about to return.
 
 use std::cell::OnceCell;
+use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::sync::mpsc;
 use std::thread;
 
@@ -37,6 +39,25 @@ pub(crate) fn spawn(
         Clock::Tokio { .. } => Handle::try_current().ok()?,
     };
     Some(runtime.spawn(task).abort_handle())
+}
+
+/// Runs `future`, which uses tokio's timers, under any executor.
+///
+/// NOTE: every public future must go through this function or through [`in_runtime`].
+pub(crate) async fn with_timers<F: Future>(future: F) -> F::Output {
+    let mut future = pin!(future);
+    poll_fn(|cx| in_runtime(|| future.as_mut().poll(cx))).await
+}
+
+/// Calls `poll` in the caller's tokio runtime. If the caller has none, the background thread drives the timers that
+/// `poll` creates.
+pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
+    if Handle::try_current().is_ok() {
+        return poll();
+    }
+    let runtime = runtime();
+    let _entered = runtime.as_ref().map(Handle::enter);
+    poll()
 }
 
 /// Runs `log` where it may block: a full pipe behind the log must not stop the renewal of leases.

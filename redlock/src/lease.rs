@@ -7,6 +7,7 @@ mod grant;
 mod open_rounds;
 mod readers;
 pub(crate) mod renewals;
+mod spread;
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -167,7 +168,7 @@ impl Lease {
     }
 
     /// Resolves when the lease is over, with the reason. Any number of tasks may wait. The future does not keep the
-    /// lease alive, and needs a runtime with time enabled.
+    /// lease alive.
     ///
     /// A hung node cannot delay the future: it resolves at the end of the validity at the latest.
     ///
@@ -176,7 +177,7 @@ impl Lease {
     /// Cancel-safe: it only watches.
     pub fn lost(&self) -> impl Future<Output = LossReason> + Send + use<> {
         let lease = self.clone();
-        async move {
+        background::with_timers(async move {
             loop {
                 let mut over = std::pin::pin!(lease.inner.over.notified());
                 // Registers before the check, so that a loss in between is not missed.
@@ -186,7 +187,7 @@ impl Lease {
                 }
                 let _ = tokio::time::timeout(lease.validity(), over).await;
             }
-        }
+        })
     }
 
     /// Extends the lease to `ttl` from now, and never shortens it. Later renewals use this ttl.
@@ -206,7 +207,8 @@ impl Lease {
             .check(ttl)
             .map_err(|problem| ExtendError::InvalidTtl { ttl, problem })?;
         let limit = nodes.limits.round(ttl);
-        let extension = self.extend_by(ttl, limit, self.validity()).await?;
+        let extending = self.extend_by(ttl, limit, self.validity());
+        let extension = background::with_timers(extending).await?;
         self.inner.state.lock().ttl = ttl;
         self.inner.renewals.schedule(self);
         self.heal_in_background(extension.round);

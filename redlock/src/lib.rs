@@ -33,16 +33,18 @@
 //! has seen, and refuses smaller ones.
 //!
 //! A restarted node may have forgotten a valid lease. It does not vote until the longest lease is over: see
-//! [`RestartGuard`]. So on fresh nodes no lock can be taken for the first `max_ttl` + 1 s: `lock` waits, `try_lock`
-//! returns an error.
+//! [`RestartGuard`]. So fresh nodes grant no lock for about 11 s by default: `lock` waits, and `try_lock` returns an
+//! error.
 //!
 //! [`safety`] states the guarantees, their assumptions, and what is not guaranteed.
 //!
 //! # Start here
 //!
+//! The [`guide`] leads from the first lock to production.
+//!
 //! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are compatible with
 //! Redlock clients in other languages: their locks block ours, and ours theirs. See [`Builder::key_prefix`]. Programs
-//! without async use [`Redlock::blocking_lock`]. [`Redlock::lock_any`] admits several clients at a time.
+//! without async use [`LockRequest::blocking`]. [`Redlock::lock_any`] admits several clients at a time.
 //! [`Redlock::watch`] follows a leader, and [`Redlock::list`] shows the locks that are held.
 //!
 //! Crate features: `redis` (default) for real servers, `tls` for `rediss://` URLs, `sim` for in-process nodes,
@@ -89,7 +91,6 @@ pub mod safety {}
 /// [safety]: crate::safety
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]
-#[cfg(all(feature = "sim", feature = "tls"))]
 pub mod guide {}
 
 /// The `redlock` command: recipes, and the rules for jobs.

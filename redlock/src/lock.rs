@@ -31,6 +31,7 @@ use crate::protocol::resource::{Resource, shorten};
 use crate::shared::Shared;
 
 /// A request for a lock. Set its options, then await it for the guard, or [`run`](Self::run) work under the lock.
+/// A program without async calls [`blocking`](Self::blocking).
 ///
 /// The request is a future that owns a handle of the manager, so it can be spawned or joined as it is:
 ///
@@ -48,6 +49,10 @@ use crate::shared::Shared;
 ///
 /// Dropping the future releases what it has acquired. If a node cannot be reached, its key expires with the ttl at the
 /// latest.
+///
+/// # Panics
+///
+/// In a tokio runtime that was built without timers. Other executors need no tokio runtime.
 #[must_use = "nothing is locked until the request is awaited"]
 pub struct LockRequest {
     shared: Arc<Shared>,
@@ -114,7 +119,8 @@ impl LockRequest {
     /// The limit is a week, and [`max_ttl`](crate::Builder::max_ttl) for a reader. The ttl becomes
     /// at least `time`, but never more than `max_ttl`. For a longer `time`, a quorum of nodes
     /// prolongs the key before the request succeeds, which costs one more round trip. The lease is
-    /// valid and renewed as usual. If a majority of nodes restarts without data, it forgets the key.
+    /// valid and renewed as usual. [`Guard::release`] gives the key to reachable nodes that lack it.
+    /// The resource is free early if a quorum lacks the key, for example after restarts without data.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -173,6 +179,9 @@ impl LockRequest {
     /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost, `work` is cancelled
     /// at its next await.
     ///
+    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. Only the first form can
+    /// borrow the lease.
+    ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
@@ -209,10 +218,33 @@ impl LockRequest {
         }
     }
 
-    /// Acquires the lock for [`Redlock::blocking_lock`](crate::Redlock::blocking_lock).
-    pub(crate) fn block(self) -> Result<Guard, LockError> {
+    /// Acquires the lock in a program without async. It blocks the thread for as long as `.await` would wait.
+    ///
+    /// Dropping the guard outside a tokio runtime blocks too, until a quorum has confirmed the release, at most the node
+    /// timeout. So the lock is free when `main` returns, even if the manager is in a `static`.
+    /// [`Guard::blocking_release`] also says whether the lease was lost.
+    ///
+    /// ```
+    /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
+    /// use std::time::Duration;
+    ///
+    /// let reader = redlock.lock_shared("catalog").ttl(Duration::from_secs(5)).blocking()?;
+    /// assert!(redlock.try_lock("catalog").blocking().unwrap_err().is_contended());
+    /// reader.blocking_release()?;
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// The same as when the request is awaited.
+    ///
+    /// # Panics
+    ///
+    /// In async code on tokio, where it would block other tasks.
+    pub fn blocking(self) -> Result<Guard, LockError> {
         match background::runtime() {
-            Ok(runtime) => runtime.block_on(self),
+            Ok(runtime) => runtime.block_on(self).map(Guard::into_blocking),
             Err(error) => {
                 let error = NodeError::unsent(
                     Cause::Refused,
@@ -245,7 +277,7 @@ impl Future for LockRequest {
             acquiring,
         } = self.get_mut();
         let start = || acquire(Arc::clone(shared), wanted.clone(), terms.clone()).boxed();
-        acquiring.get_or_insert_with(start).poll_unpin(cx)
+        background::in_runtime(|| acquiring.get_or_insert_with(start).poll_unpin(cx))
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod any;
 pub(crate) mod builder;
+mod eviction;
 mod former_names;
 pub(crate) mod inspect;
 pub(crate) mod list;
@@ -14,6 +15,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::background;
 use crate::error::{Cause, LockError, NodeFailure};
 use crate::lock::{Guard, LockRequest, Patience, Wanted};
 use crate::node::Request;
@@ -140,6 +142,8 @@ impl Redlock {
     /// most as long as the builder's [`wait`](crate::Builder::wait), by default about 16 seconds.
     /// The lease is renewed until the guard is dropped.
     ///
+    /// This is short for `lock(resource).blocking()`. [`LockRequest::blocking`] works for every request.
+    ///
     /// ```
     /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let redlock = redlock::Redlock::builder().node(redlock::SimNode::new("a")).build()?;
@@ -157,11 +161,11 @@ impl Redlock {
     ///
     /// In async code, where it would block other tasks.
     pub fn blocking_lock(&self, resource: impl Into<Resource>) -> Result<Guard, LockError> {
-        self.lock(resource).block()
+        self.lock(resource).blocking()
     }
 
     /// Waits until a quorum of nodes votes, at most `timeout`. False if it does not: see [`node_status`](Self::node_status).
-    /// Fresh nodes vote after `max_ttl` and about a second.
+    /// Fresh nodes vote after the [restart guard](crate::RestartGuard), about 11 s by default.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -223,7 +227,7 @@ impl Redlock {
     }
 
     /// Waits until every reachable node has answered all releases, at most `timeout`. True if these nodes are a quorum.
-    /// Call this at the end of `main` if the manager is in a `static`, which is never dropped.
+    /// Call this at the end of an async `main` if the manager is in a `static`, which is never dropped.
     ///
     /// # Cancel safety
     ///
@@ -241,7 +245,7 @@ async fn wait_until(timeout: Duration, condition: impl Fn() -> bool) -> bool {
             tokio::time::sleep(LOOK).await;
         }
     };
-    tokio::time::timeout(timeout, met).await.is_ok()
+    background::with_timers(async { tokio::time::timeout(timeout, met).await.is_ok() }).await
 }
 
 impl fmt::Debug for Redlock {

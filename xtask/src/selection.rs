@@ -11,7 +11,13 @@ use crate::command::cargo;
 const TIERS_WITH_SERVERS: [&str; 4] = ["servers", "system", "containers", "timed"];
 
 /// Packages that are too small for tiers. Their tests run programs against servers.
-const PACKAGES_WITH_SERVERS: [&str; 4] = ["examples", "election", "quickstart", "lock-bench"];
+const PACKAGES_WITH_SERVERS: [&str; 5] = [
+    "examples",
+    "blocking-locks",
+    "election",
+    "quickstart",
+    "lock-bench",
+];
 
 /// Options of `cargo nextest run` that `cargo nextest list` refuses.
 const RUN_FLAGS: [&str; 4] = [

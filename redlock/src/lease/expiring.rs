@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Lease;
+use crate::background;
 
 /// Timers stop while a computer sleeps, so the validity is checked at least this often.
 const RECHECK: Duration = Duration::from_millis(250);
@@ -21,8 +22,7 @@ impl Lease {
     /// of its ttl are left, so a larger margin may be reached although nothing is wrong. If the
     /// ttl is a second or more, a renewal is tried at least twice before half of it is left.
     ///
-    /// Any number of tasks may wait. The future does not keep the lease alive, and needs a runtime
-    /// with time enabled.
+    /// Any number of tasks may wait. The future does not keep the lease alive.
     ///
     /// # Cancel safety
     ///
@@ -50,7 +50,7 @@ impl Lease {
     /// ```
     pub fn expiring(&self, margin: Duration) -> impl Future<Output = ()> + Send + use<> {
         let lease = self.clone();
-        async move {
+        background::with_timers(async move {
             loop {
                 let spare = lease.validity().saturating_sub(margin);
                 if spare.is_zero() {
@@ -58,6 +58,6 @@ impl Lease {
                 }
                 let _ = tokio::time::timeout(spare.min(RECHECK), lease.lost()).await;
             }
-        }
+        })
     }
 }

@@ -2,9 +2,13 @@
 
 use std::fmt;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+
+use crate::background;
 use crate::error::{LossReason, ReleaseError};
 use crate::lease::Lease;
 use crate::metrics;
@@ -15,7 +19,8 @@ use crate::shared::Shared;
 ///
 /// Dropping the guard sends the release to every node without waiting, and needs no runtime. [`release`](Self::release)
 /// waits for a quorum and returns the result. If a task of this process waits for the same keys with the same ttl, the
-/// lease may be handed over to that task instead, with the next token and without a request.
+/// lease may be handed over to that task instead, with the next token and without a request. Only the guard of a
+/// [`blocking`](crate::LockRequest::blocking) request waits when it is dropped.
 ///
 /// The methods of its [`Lease`] show the fencing token and the validity, and extend the lease. The guard does not protect
 /// work that continues after [`is_valid`](Lease::is_valid) has turned false. Watch [`lost`](Lease::lost), or use
@@ -38,8 +43,20 @@ use crate::shared::Shared;
 pub struct Guard {
     lease: Lease,
     is_released: bool,
+    /// Whether `drop` waits for the release.
+    is_blocking: bool,
     // NOTE: this must be the last field. The last handle of a manager waits for the release that `drop` has sent.
     shared: Arc<Shared>,
+}
+
+/// How a guard ends its lease.
+enum Ending {
+    /// The keys stay for the rest of `hold_at_least`.
+    Usual,
+    /// The same, and the channel gets a message when the release is decided. It closes if no release is sent.
+    Awaited(mpsc::Sender<()>),
+    /// The keys are deleted despite `hold_at_least`.
+    Abandoned,
 }
 
 impl Guard {
@@ -47,12 +64,21 @@ impl Guard {
         Self {
             lease,
             is_released: false,
+            is_blocking: false,
             shared: Arc::clone(shared),
         }
     }
 
+    pub(super) fn into_blocking(mut self) -> Self {
+        self.is_blocking = true;
+        self
+    }
+
     /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node timeout. Nodes that have not
     /// confirmed by then are told as soon as they answer.
+    ///
+    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than `max_ttl`, nodes that lack
+    /// the key get it first. That takes at most one more node timeout.
     ///
     /// # Errors
     ///
@@ -60,8 +86,7 @@ impl Guard {
     ///
     /// # Cancel safety
     ///
-    /// Cancel-safe: the first poll sends the release to every node. If the future is dropped before, the guard is
-    /// dropped too, and releases.
+    /// Cancel-safe: if the future is dropped before it has sent the release, the guard is dropped too, and releases.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -76,10 +101,45 @@ impl Guard {
     /// assert_eq!(guard.release().await, Err(ReleaseError::Expired(LossReason::MaxHold)));
     /// # Ok(()) }
     /// ```
-    pub async fn release(mut self) -> Result<(), ReleaseError> {
-        self.is_released = true;
+    pub async fn release(self) -> Result<(), ReleaseError> {
+        background::with_timers(self.release_in_runtime()).await
+    }
+
+    /// Releases the lock like [`release`](Self::release), in a program without async.
+    /// [`LockRequest::blocking`](crate::LockRequest::blocking) has an example.
+    ///
+    /// # Errors
+    ///
+    /// [`ReleaseError::Expired`] if the lease was lost before.
+    ///
+    /// # Panics
+    ///
+    /// In async code on tokio, where it would block other tasks.
+    pub fn blocking_release(mut self) -> Result<(), ReleaseError> {
+        match background::runtime() {
+            Ok(runtime) => runtime.block_on(self.release()),
+            // Without the background thread there is no connection to wait for.
+            Err(_) => self
+                .end(Ending::Usual)
+                .map(drop)
+                .map_err(ReleaseError::Expired),
+        }
+    }
+
+    /// Frees the name at once, despite `hold_at_least`. For the `redlock` command, if its job has not started.
+    #[doc(hidden)]
+    pub fn abandon(mut self) {
+        let _ = self.end(Ending::Abandoned);
+    }
+
+    async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
+        if self.lease.outlasts_restart_guard() {
+            let limit = self.shared.nodes.limits.node_timeout;
+            // Boxed, so that this rare case does not enlarge the future of every release.
+            let _ = timeout(limit, Box::pin(self.lease.spread())).await;
+        }
         let verifying = self.lease.verify_before_leaving();
-        let releasing = end(&self.shared, &self.lease).map_err(ReleaseError::Expired)?;
+        let releasing = self.end(Ending::Usual).map_err(ReleaseError::Expired)?;
         let Some(round) = releasing.or(verifying) else {
             return Ok(());
         };
@@ -99,34 +159,39 @@ impl Guard {
             Ok(())
         }
     }
-}
 
-/// Ends `lease`. Hands it to the next waiting task if possible. Otherwise sends its release to every node, and
-/// returns this round. The error is why the lease was over before.
-fn end(shared: &Arc<Shared>, lease: &Lease) -> Result<Option<Arc<Round>>, LossReason> {
-    let released = lease.release();
-    if !lease.was_last() {
-        return released.map(|()| None);
+    /// Ends the lease. Hands it to the next waiting task if possible. Otherwise sends its release to every node, and
+    /// returns this round. The error is why the lease was over before.
+    fn end(&mut self, ending: Ending) -> Result<Option<Arc<Round>>, LossReason> {
+        self.is_released = true;
+        let Self { shared, lease, .. } = &*self;
+        let released = lease.release();
+        if !lease.was_last() {
+            return released.map(|()| None);
+        }
+        let left = lease.left_to_keep();
+        if shared
+            .queue
+            .hand_over(lease, released.is_ok() && left.is_zero())
+        {
+            metrics::count("redlock_handovers_total", None, 1);
+            return Ok(None);
+        }
+        let keep = match ending {
+            Ending::Usual | Ending::Awaited(_) => left,
+            Ending::Abandoned => Duration::ZERO,
+        };
+        let queue = Arc::clone(&shared.queue);
+        let keys = Arc::clone(lease.claim().keys());
+        let on_decided = Box::new(move |listeners| {
+            queue.released(&keys, listeners);
+            if let Ending::Awaited(decided) = ending {
+                let _ = decided.send(());
+            }
+        });
+        let round = shared.release(lease.claim(), keep, left - keep, |_| true, Some(on_decided));
+        released.map(|()| Some(round))
     }
-    let keep = lease.left_to_keep();
-    if shared
-        .queue
-        .hand_over(lease, released.is_ok() && keep.is_zero())
-    {
-        metrics::count("redlock_handovers_total", None, 1);
-        return Ok(None);
-    }
-    let queue = Arc::clone(&shared.queue);
-    let keys = Arc::clone(lease.claim().keys());
-    let on_decided = Box::new(move |listeners| queue.released(&keys, listeners));
-    let round = shared.release(
-        lease.claim(),
-        keep,
-        Duration::ZERO,
-        |_| true,
-        Some(on_decided),
-    );
-    released.map(|()| Some(round))
 }
 
 /// The guard owns the lease: its methods show whether the lock is still held.
@@ -140,8 +205,16 @@ impl Deref for Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if !self.is_released {
-            let _ = end(&self.shared, &self.lease);
+        if self.is_released {
+            return;
+        }
+        if self.is_blocking && Handle::try_current().is_err() {
+            // A channel, because `block_on` panics for a guard in a `thread_local!` whose thread is ending.
+            let (decided, decision) = mpsc::channel();
+            let _ = self.end(Ending::Awaited(decided));
+            let _ = decision.recv_timeout(self.shared.nodes.limits.node_timeout);
+        } else {
+            let _ = self.end(Ending::Usual);
         }
     }
 }

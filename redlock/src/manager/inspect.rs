@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Redlock;
+use crate::background::with_timers;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{KeyState, Reply, Request};
 use crate::protocol::quorum::{on_quorum, quorum};
@@ -188,14 +189,13 @@ impl Redlock {
                 keys: Arc::clone(&keys),
             })
         });
-        let verdict = nodes
-            .wait(
-                &round,
-                Until::Complete,
-                nodes.limits.node_timeout,
-                CONNECTING,
-            )
-            .await;
+        let verdict = with_timers(nodes.wait(
+            &round,
+            Until::Complete,
+            nodes.limits.node_timeout,
+            CONNECTING,
+        ))
+        .await;
         Inspection::of(verdict, nodes)
     }
 }

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 
 use super::Redlock;
 use super::lock_state::LockState;
+use crate::background::with_timers;
 use crate::error::{ListError, NodeFailure};
 use crate::protocol::resource::{MAX_NAME, shorten};
 use crate::round::nodes::{CONNECTING, Nodes};
@@ -76,7 +77,7 @@ impl Redlock {
         }
         let nodes = &self.shared.nodes;
         let key_prefix = &self.shared.prefix;
-        let (keys, failures) = scan(nodes, &format!("{key_prefix}{prefix}")).await;
+        let (keys, failures) = with_timers(scan(nodes, &format!("{key_prefix}{prefix}"))).await;
         if nodes.len() - failures.len() < nodes.quorum() {
             return Err(ListError::Unavailable { nodes: failures });
         }
@@ -85,7 +86,7 @@ impl Redlock {
             ..Listing::default()
         };
         for keys in keys.chunks(AT_ONCE) {
-            let states = join_all(keys.iter().map(|key| read(nodes, key))).await;
+            let states = with_timers(join_all(keys.iter().map(|key| read(nodes, key)))).await;
             for (key, state) in keys.iter().zip(states) {
                 listing.add(key.strip_prefix(key_prefix).unwrap_or(key), state);
             }

@@ -7,6 +7,7 @@ use std::fmt;
 use self::trial::{Report, Trial, TrialResult};
 use super::Redlock;
 use super::votes::Votes;
+use crate::background::with_timers;
 use crate::error::{Cause, NodeFailure};
 use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED};
 use crate::round::Until;
@@ -76,8 +77,8 @@ impl Redlock {
     /// ```
     pub async fn preflight(&self) -> Preflight {
         let nodes = &self.shared.nodes;
-        let reports = self.reports().await;
-        let outcomes = Trial::run(&self.shared, &reports).await;
+        let reports = with_timers(self.reports()).await;
+        let outcomes = with_timers(Trial::run(&self.shared, &reports)).await;
         let mut preflight = Preflight {
             nodes: Vec::new(),
             warnings: Vec::new(),

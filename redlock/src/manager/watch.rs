@@ -14,6 +14,7 @@ use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 
 use super::Redlock;
 use super::lock_state::LockState;
+use crate::background;
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::protocol::resource::Resource;
 use crate::round::nodes::CONNECTING;
@@ -72,7 +73,7 @@ impl Watch {
     ///
     /// Cancel-safe: no state is lost.
     pub async fn changed(&mut self) -> LockState {
-        match self.states.next().await {
+        match self.next().await {
             Some(state) => state,
             None => unreachable!("the stream never ends"),
         }
@@ -103,7 +104,7 @@ impl Stream for Watch {
     type Item = LockState;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<LockState>> {
-        self.get_mut().states.poll_next_unpin(cx)
+        background::in_runtime(|| self.get_mut().states.poll_next_unpin(cx))
     }
 }
 

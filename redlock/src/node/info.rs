@@ -78,15 +78,7 @@ impl NodeInfo {
             problems
                 .push("INFO has no uptime: restarts of the node cannot be recognised".to_owned());
         }
-        if let Some(policy) = info
-            .eviction
-            .as_deref()
-            .filter(|policy| *policy != "noeviction")
-        {
-            problems.push(format!(
-                "maxmemory-policy {policy} can drop locks; use noeviction"
-            ));
-        }
+        problems.extend(info.eviction_problem());
         problems.extend(info.memory_problem());
         if let Some(ahead) = info
             .clock_ahead_ms
@@ -109,6 +101,13 @@ impl NodeInfo {
             Some(_) => {}
         }
         problems
+    }
+
+    /// Returns what to change if the server evicts keys when it is full.
+    pub(crate) fn eviction_problem(&self) -> Option<String> {
+        let policy = self.eviction.as_deref()?;
+        (policy != "noeviction")
+            .then(|| format!("maxmemory-policy {policy} can drop locks; use noeviction"))
     }
 
     /// The text changes only in steps of ten percent, because the log shows each text once.

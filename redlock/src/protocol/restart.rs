@@ -13,7 +13,8 @@ use crate::failpoint::planted;
 #[non_exhaustive]
 pub enum RestartGuard {
     /// The longest lease, its drift, and one second because uptimes are whole seconds. Clients tell each other their
-    /// `max_ttl` through the nodes, but it should be the same in all of them. The default.
+    /// `max_ttl` through the nodes, but it should be the same in all of them. This is the default, and lasts about
+    /// 11 s with the default `max_ttl`.
     #[default]
     MaxTtl,
     /// A fixed time, independent of the leases.

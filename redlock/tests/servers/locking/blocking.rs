@@ -1,12 +1,14 @@
-//! Locks in programs without async.
+//! Locks in programs without async, or without tokio.
 
+use std::cell::RefCell;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 
-use redlock::Redlock;
-use testkit::RedisServer;
+use redlock::{Guard, LockState, LossReason, ReleaseError};
+use testkit::{Mode, Proxy, RedisServer};
 use tokio::runtime::Runtime;
 
-use crate::support::{SECOND, lock_keys, millis, over};
+use crate::support::{SECOND, command, lock_keys, millis, over, unguarded};
 
 /// Servers, and the runtime that only the test needs.
 fn servers() -> (Runtime, Vec<RedisServer>) {
@@ -35,17 +37,94 @@ fn a_program_without_async_holds_its_lock_until_it_drops_the_guard() {
 #[test]
 fn threads_wait_for_each_other() {
     let (_runtime, servers) = servers();
-    let redlock: Redlock = over(&servers).build().unwrap();
-    let inside = std::sync::Mutex::new(());
+    let managers = [(); 2].map(|()| over(&servers).build().unwrap());
+    let counter = AtomicU32::new(0);
     std::thread::scope(|scope| {
-        for _ in 0..4 {
+        for redlock in managers.iter().cycle().take(4) {
             scope.spawn(|| {
                 for _ in 0..10 {
                     let _guard = redlock.blocking_lock("job").unwrap();
-                    let _alone = inside.try_lock().expect("no other thread holds the lock");
+                    // Without the lock, threads would overwrite each other's increments.
+                    let read = counter.load(Ordering::SeqCst);
+                    sleep(millis(2));
+                    counter.store(read + 1, Ordering::SeqCst);
                 }
             });
         }
+    });
+    assert_eq!(counter.into_inner(), 40);
+}
+
+/// The manager lives on, as in a `static`. So the program could end right after each guard.
+#[test]
+fn the_key_of_every_blocking_request_is_gone_with_its_guard() {
+    thread_local! {
+        static KEPT: RefCell<Option<Guard>> = const { RefCell::new(None) };
+    }
+    let (runtime, servers) = servers();
+    let network = runtime.block_on(Proxy::start(servers[0].addr()));
+    let url = format!("redis://{}", network.addr());
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    assert!(runtime.block_on(redlock.ready(30 * SECOND)));
+    network.set(Mode::Delay(millis(50)));
+    let endings: [fn(Guard); 3] = [
+        |guard| guard.blocking_release().unwrap(),
+        drop,
+        |guard| std::thread::spawn(|| KEPT.set(Some(guard))).join().unwrap(),
+    ];
+    for end in endings {
+        for request in [
+            redlock.lock("job"),
+            redlock.try_lock("job"),
+            redlock.lock_shared("job"),
+            redlock.lock_any(["job"]),
+        ] {
+            let guard = request.ttl(8 * SECOND).blocking().unwrap();
+            assert!(guard.validity() < 8 * SECOND);
+            assert_eq!(runtime.block_on(lock_keys(&servers)), ["job"]);
+            end(guard);
+            assert_eq!(runtime.block_on(lock_keys(&servers)), [""; 0]);
+        }
+    }
+}
+
+#[test]
+fn a_blocking_release_reports_a_lost_lock() {
+    let (runtime, servers) = servers();
+    let redlock = over(&servers[..1]).build().unwrap();
+    let guard = redlock.blocking_lock("job").unwrap();
+    runtime.block_on(command(&servers[0], &["DEL", "job"]));
+    assert_eq!(
+        guard.blocking_release(),
+        Err(ReleaseError::Expired(LossReason::Quorum))
+    );
+}
+
+#[test]
+fn every_future_works_under_another_executor() {
+    let (_runtime, servers) = servers();
+    let redlock = over(&servers).owner("me").build().unwrap();
+    futures_executor::block_on(async {
+        assert!(redlock.ready(30 * SECOND).await);
+        assert!(redlock.preflight().await.has_quorum());
+        let mut watch = redlock.watch("job");
+        assert_eq!(watch.changed().await, LockState::Free);
+
+        let guard = redlock.try_lock("job").await.unwrap();
+        guard.extend(10 * SECOND).await.unwrap();
+        assert_eq!(watch.changed().await.owner(), Some("me"));
+        assert_eq!(redlock.inspect("job").await.holder().unwrap(), "me");
+        assert_eq!(redlock.list("job").await.unwrap().locks.len(), 1);
+        let waiter = redlock.lock_shared("job").wait(millis(50));
+        assert!(waiter.await.unwrap_err().is_contended());
+        guard.release().await.unwrap();
+        assert_eq!(redlock.lock("job").run(async |_| 42).await.unwrap(), 42);
+
+        let brief = redlock.lock("job").max_hold(millis(400)).await.unwrap();
+        brief.expiring(millis(200)).await;
+        assert_eq!(brief.lost().await, LossReason::MaxHold);
+        drop(brief);
+        assert!(redlock.close(30 * SECOND).await);
     });
 }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use redlock::{Redlock, SimNetwork};
 use tokio::time::{sleep, timeout};
 
-use crate::support::SECOND;
 use crate::support::simulated::{LATENCY, cut_off, linked_process, process, three_nodes};
+use crate::support::{SECOND, millis};
 
 const HOUR: Duration = Duration::from_secs(3600);
 /// Both rounds of the request are over after four latencies.
@@ -53,4 +53,37 @@ async fn a_client_that_is_cut_off_at_any_moment_keeps_the_name_only_if_it_has_wo
         results.push(has_won);
     }
     assert!(results.contains(&true) && results.contains(&false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_gives_the_key_to_a_node_that_a_rival_had_at_first() {
+    let nodes = three_nodes();
+    let rival = process(&nodes[2..], 2).lock("report").await.unwrap();
+    let request = process(&nodes, 1).try_lock("report").hold_at_least(HOUR);
+    let guard = request.await.unwrap();
+    let rival_leaves = async {
+        sleep(millis(5)).await;
+        rival.release().await
+    };
+    tokio::try_join!(guard.release(), rival_leaves).unwrap();
+
+    nodes[0].stop();
+    nodes[0].start(false);
+    sleep(HOUR - 60 * SECOND).await;
+    let other = process(&nodes, 3);
+    assert!(other.try_lock("report").await.unwrap_err().is_contended());
+    sleep(61 * SECOND).await;
+    assert!(is_free(&other).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_neither_overwrites_a_rival_nor_outwaits_its_own_lease() {
+    for max_hold in [millis(40), HOUR] {
+        let nodes = three_nodes();
+        let rival = process(&nodes[2..], 2).lock("report").await.unwrap();
+        let request = process(&nodes, 1).try_lock("report").hold_at_least(HOUR);
+        let guard = request.max_hold(max_hold).await.unwrap();
+        assert_eq!(timeout(millis(100), guard.release()).await, Ok(Ok(())));
+        rival.release().await.unwrap();
+    }
 }

@@ -1,0 +1,100 @@
+//! Gives the key of a long `hold_at_least` to every reachable node, before the release.
+//!
+//! When clients race, the winner often gets only two nodes of three, because a loser has the third for a moment. If one
+//! of the two restarts later, a quorum lacks the key. The restart guard does not help, because it lasts only as long as a
+//! lease. Renewals would heal the third node, but a short job ends before its first renewal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::Lease;
+use crate::node::{KeyState, Reply, Request};
+use crate::round::Until;
+use crate::round::nodes::CONNECTING;
+
+/// How often to check whether another client has left a node.
+const RIVAL_POLL: Duration = Duration::from_millis(20);
+/// A heal can lose against the attempt of another client, so it is repeated. But a full node rejects every heal.
+const MAX_HEALS: usize = 3;
+
+/// What a key on one node needs. The more urgent need is the greater one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Need {
+    /// The key lasts long enough, or holds something that outlasts every lease.
+    Nothing,
+    /// Another client's attempt has the key, and releases it or lets it expire.
+    Wait,
+    /// The key is missing, or ends with the lease.
+    Heal,
+}
+
+impl Lease {
+    /// Whether the keys must stay for longer than the restart guard protects them.
+    pub(crate) fn outlasts_restart_guard(&self) -> bool {
+        self.left_to_keep() > self.inner.nodes.limits.max_ttl
+    }
+
+    /// Waits until every reachable node keeps the keys for the time of `hold_at_least`, at most `max_ttl`. Public for the
+    /// `redlock` command, which can wait longer than a release does.
+    #[doc(hidden)]
+    pub async fn spread(&self) {
+        tokio::select! {
+            biased;
+            () = self.heal_all_nodes() => {}
+            // The work is done, so the release must not find the lease expired.
+            () = self.expiring(self.validity() / 2) => {}
+            () = sleep(self.inner.nodes.limits.max_ttl) => {}
+        }
+    }
+
+    async fn heal_all_nodes(&self) {
+        let ttl = self.inner.state.lock().ttl;
+        let limit = self.inner.nodes.limits.round(ttl);
+        let mut heals = 0;
+        while heals < MAX_HEALS && self.outlasts_restart_guard() {
+            match self.greatest_need(limit).await {
+                Need::Nothing => return,
+                Need::Wait => sleep(RIVAL_POLL).await,
+                Need::Heal => {
+                    // A heal is safe only after a quorum has renewed the lease.
+                    if let Some(renewed) = self.renew(limit).await {
+                        self.heal(&renewed).await;
+                    }
+                    heals += 1;
+                }
+            }
+        }
+    }
+
+    /// Inspects the keys on all nodes that respond within `limit`.
+    async fn greatest_need(&self, limit: Duration) -> Need {
+        let nodes = &self.inner.nodes;
+        let keys = Arc::clone(self.claim().keys());
+        let inspect = Request::Inspect { keys };
+        let round = nodes.ask(|_| Some(inspect.clone()));
+        let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
+        let replies = verdict.answers.iter().flatten().flatten();
+        let keys = replies.flat_map(|reply| match reply {
+            Reply::Keys(keys) => keys.as_slice(),
+            _ => &[],
+        });
+        keys.map(|key| self.need(key))
+            .max()
+            .unwrap_or(Need::Nothing)
+    }
+
+    fn need(&self, key: &KeyState) -> Need {
+        let KeyState::Held { value, remaining } = key else {
+            return Need::Heal;
+        };
+        if remaining.is_none_or(|left| left > self.inner.nodes.limits.max_ttl) {
+            Need::Nothing
+        } else if value == self.claim().value().as_bytes() {
+            Need::Heal
+        } else {
+            Need::Wait
+        }
+    }
+}

@@ -4,6 +4,7 @@ mod cron;
 mod crontab;
 mod data;
 mod documents;
+mod eviction;
 mod hung_nodes;
 mod inspect;
 mod list_and_watch;

@@ -228,6 +228,11 @@ impl Failure {
         Self::new(SYSTEM, "system", format!("{what}: {error}"))
     }
 
+    /// Whether the lock was lost for another reason than `--max-hold`.
+    pub(crate) fn is_unplanned_loss(&self) -> bool {
+        self.status == LOST && self.details.get("reason") != Some(&json!("max-hold"))
+    }
+
     /// Adds a detail for programs.
     pub(crate) fn with(mut self, name: &str, value: Value) -> Self {
         self.details.insert(name.to_owned(), value);

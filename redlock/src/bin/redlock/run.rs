@@ -29,6 +29,8 @@ use crate::status::{Exit, OK};
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
 /// expires with the ttl.
 const CLOSING: Duration = Duration::from_millis(500);
+/// Longest wait for the eviction policies of the nodes.
+const POLICIES: Duration = Duration::from_secs(1);
 /// Longest wait for standard error before the command starts, so that our lines usually come first.
 const FIRST_LINES: Duration = Duration::from_millis(100);
 /// Longest wait for standard error at the end, after a signal.
@@ -104,6 +106,11 @@ async fn lock_and_run(
 ) -> Result<Exit, Failure> {
     let redlock = manager(options, output)?;
     let target = Target::of(options)?;
+    if options.if_held == IfHeld::Skip {
+        // Other hosts would skip the job in the moment for which this host holds the lock. A run that waits is not
+        // checked, because the present holder may still create the program.
+        child::check(&options.command)?;
+    }
     let acquired = tokio::select! {
         biased;
         // A dropped attempt releases what it has acquired.
@@ -130,7 +137,29 @@ async fn lock_and_run(
         ));
     }
     warn_of_duplicates(&redlock, output);
+    if was_held {
+        warn_of_eviction(&redlock, options, result.as_ref().err(), output).await;
+    }
     result
+}
+
+/// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least` unnoticed.
+async fn warn_of_eviction(
+    redlock: &Redlock,
+    options: &Run,
+    failure: Option<&Failure>,
+    output: Output,
+) {
+    let consequence = if failure.is_some_and(Failure::is_unplanned_loss) {
+        "the lock may have been evicted"
+    } else if options.at_least > options.ttl {
+        "a full node may evict the lock before --at-least is over"
+    } else {
+        return;
+    };
+    for warning in redlock.eviction_warnings(POLICIES).await {
+        output.warn(&format!("{consequence}: {warning}"));
+    }
 }
 
 async fn run_job(
@@ -146,20 +175,41 @@ async fn run_job(
         acquired["slot"] = json!(slot);
     }
     output.event("acquired", acquired);
-    let watchdog = Watchdog::start(&options.command, &environment(target, &guard))
-        .await
-        .map_err(|error| Failure::system("the command cannot be watched", &error))?;
-    let _ = timeout(FIRST_LINES.min(guard.validity() / 8), stderr::flush()).await;
-    let supervisor = Supervisor::new(&guard, signals, watchdog, options, output);
-    match supervisor.run().await? {
-        Ending::Exited(exit) => {
-            release(guard, &names, exit.status(), output).await?;
-            Ok(exit)
+    let mut watchdog = match Watchdog::start(&options.command, &environment(target, &guard)).await {
+        Ok(watchdog) => watchdog,
+        Err(error) => {
+            guard.abandon();
+            return Err(Failure::system("the command cannot be watched", &error));
         }
+    };
+    let _ = timeout(FIRST_LINES.min(guard.validity() / 8), stderr::flush()).await;
+    let supervisor = Supervisor::new(&guard, signals, &mut watchdog, options, output);
+    let result = supervisor.run().await.and_then(|ending| match ending {
+        Ending::Exited(exit) => Ok(exit),
         Ending::Lost { reason, remains } => {
             let what = remains.to_string();
             Err(Failure::lost(&names.join(", "), reason, &what))
         }
+    });
+    let exit = if watchdog.may_have_started() {
+        spread(&guard, signals).await;
+        let exit = result?;
+        release(guard, &names, exit.status(), output).await?;
+        exit
+    } else {
+        guard.abandon();
+        result?
+    };
+    output.event("released", json!({ "command_status": exit.status() }));
+    Ok(exit)
+}
+
+/// Waits until every reachable node keeps the lock for `--at-least`. A signal ends the wait.
+async fn spread(guard: &Guard, signals: &mut Signals) {
+    tokio::select! {
+        biased;
+        () = guard.spread() => {}
+        () = signals.asked_to_end() => {}
     }
 }
 
@@ -188,6 +238,5 @@ async fn release(
         }
         Err(error) => output.warn(&format!("the release failed: {error}")),
     }
-    output.event("released", json!({ "command_status": status }));
     Ok(())
 }

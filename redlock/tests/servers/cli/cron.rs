@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use testkit::{RedisServer, eventually};
+use testkit::{RedisServer, Restart, eventually};
 
-use crate::support::SECOND;
 use crate::support::cli::{Notes, assert_status, ended, manager, output, script, stderr};
+use crate::support::{SECOND, command, scripts_run};
 
 const ONCE: [&str; 4] = ["--at-least", "5s", "--if-held", "skip"];
 
@@ -93,4 +93,47 @@ async fn skipping_waits_for_nodes_but_not_for_the_holder() {
     ];
     let servers = RedisServer::fleet(3).await.unwrap();
     assert_status(&output(script(&servers, &fresh, "exit 3")).await, 3);
+}
+
+/// A host that has lost the race still has the third node when the job ends.
+#[tokio::test]
+async fn a_job_that_won_two_nodes_of_three_does_not_run_again_after_one_restarts() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    command(&servers[2], &["SET", "job", "another host", "EX", "3"]).await;
+    let nightly = ["--at-least", "1h", "--if-held", "skip"];
+    assert_status(&output(script(&servers, &nightly, "exit 3")).await, 3);
+    let value = command(&servers[0], &["GET", "job"]).await;
+    assert_eq!(command(&servers[2], &["GET", "job"]).await, value);
+
+    servers[0].kill().await.unwrap();
+    servers[0].restart(Restart::Empty).await.unwrap();
+    assert_status(&output(script(&servers, &nightly, "exit 3")).await, 0);
+}
+
+#[tokio::test]
+async fn a_reader_waits_for_a_place_in_a_full_list_and_does_not_skip() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let list_readers = async |count: usize| {
+        let readers: String = (0..count).map(|it| format!("\nhost:{it}\n0")).collect();
+        let list = format!("redlock:shared{readers}");
+        command(&servers[0], &["SET", "job", &list, "EX", "600"]).await;
+    };
+    let reader = |wait| {
+        script(
+            &servers,
+            &["--shared", "--if-held", "skip", "--wait", wait],
+            "exit 3",
+        )
+    };
+    list_readers(256).await;
+    let rejected = output(reader("1s")).await;
+    assert_status(&rejected, 75);
+    assert!(stderr(&rejected).contains("256 reading"), "{rejected:?}");
+
+    let before = scripts_run(&servers[0]).await;
+    let waiting = reader("1m").spawn().unwrap();
+    let has_retried = async || scripts_run(&servers[0]).await > before + 10;
+    eventually(30 * SECOND, has_retried).await;
+    list_readers(255).await;
+    assert_status(&ended(waiting).await, 3);
 }

@@ -1,7 +1,8 @@
 //! How the command is started: as `execvp` would, and with all that `redlock` has inherited.
 
-use testkit::RedisServer;
+use testkit::{RedisServer, eventually};
 
+use crate::support::SECOND;
 use crate::support::cli::{assert_status, output, stderr, stdout};
 use crate::support::jobs::Jobs;
 
@@ -60,4 +61,51 @@ async fn the_command_has_the_files_and_signal_settings_of_its_caller() {
         };
         assert_eq!(run("./locked --").await, run("").await, "{job}");
     }
+}
+
+/// The node's token counter shows whether a host has held the lock, if only for a moment.
+#[tokio::test]
+async fn a_command_that_cannot_start_keeps_no_lock_and_makes_no_other_host_skip() {
+    let server = RedisServer::start().await.unwrap();
+    for (program, status, is_foreseeable) in [
+        ("./missing", 127, true),
+        ("missing-in-path", 127, true),
+        ("''", 127, true),
+        ("./not-executable", 126, true),
+        ("not-executable", 126, true),
+        ("/", 126, true),
+        ("./no-interpreter", 126, true),
+        ("./nested", 126, false),
+    ] {
+        let jobs = Jobs::new(&server.url());
+        std::fs::write(jobs.notes.path("not-executable"), "true\n").unwrap();
+        jobs.write("no-interpreter", "#!/no/python\n");
+        jobs.write("nested", "#!./no-interpreter\n");
+        let programs = r#"$PWD:$(dirname "$(command -v redlock)")"#;
+        let fail = async |if_held: &str| {
+            let flags = format!("--at-least 1h --if-held {if_held}");
+            let line = format!("env PATH=\"{programs}\" ./locked {flags} -- {program}");
+            let output = output(jobs.detached(&line)).await;
+            assert_status(&output, status);
+            let is_free = async || server.keys(&jobs.key()).await.is_empty();
+            eventually(10 * SECOND, is_free).await;
+            stderr(&output)
+        };
+        let message = fail("skip").await;
+        let counters = server
+            .keys(&format!("redlock:fence:*{}*", jobs.key()))
+            .await;
+        assert_eq!(counters.is_empty(), is_foreseeable, "{program}");
+        assert_eq!(fail("wait").await.lines().last(), message.lines().last());
+    }
+}
+
+#[tokio::test]
+async fn a_command_that_has_started_keeps_its_lock_whatever_its_status() {
+    let server = RedisServer::start().await.unwrap();
+    let jobs = Jobs::new(&server.url());
+    jobs.write("plain", "exit 127\n");
+    let line = "./locked --at-least 1h --if-held skip -- ./plain";
+    assert_status(&output(jobs.detached(line)).await, 127);
+    assert_status(&output(jobs.detached(line)).await, 0);
 }

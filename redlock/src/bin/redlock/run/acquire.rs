@@ -131,6 +131,15 @@ async fn acquire_unless_held(
             Err(error) => error,
         };
         match &error {
+            // Other readers do not do this reader's job, so it waits for a place among them.
+            LockError::Contended {
+                too_many_readers: true,
+                ..
+            } => {
+                if started.elapsed() >= limit {
+                    return Err(error.into());
+                }
+            }
             LockError::Contended {
                 holder,
                 never_expires: false,

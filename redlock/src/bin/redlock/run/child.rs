@@ -11,11 +11,18 @@ use nix::errno::Errno;
 use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawnp};
 use nix::sys::signal::{SigSet, Signal};
 use nix::unistd::Pid;
+use rustix::fs::{Access, AtFlags, CWD, accessat};
 
 use crate::output::Failure;
 
 /// The kernel reads this much of a script's first line.
 const FIRST_LINE: u64 = 256;
+/// Where the C library looks for a program if `PATH` is not set.
+const DEFAULT_PATH: &str = if cfg!(target_env = "musl") {
+    "/usr/local/bin:/bin:/usr/bin"
+} else {
+    "/bin:/usr/bin"
+};
 
 /// Starts the command, with `input` as its standard input. It joins the process group `group`,
 /// or gets one of its own.
@@ -33,6 +40,45 @@ pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> n
     }
 }
 
+/// Fails if [`start`] is sure to fail, because the program or its interpreter is missing or not executable.
+pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
+    let program = command.first().cloned().unwrap_or_default();
+    let mut error = Errno::ENOENT;
+    for file in candidates(&program) {
+        match obstacle(&file).or_else(|| interpreter_obstacle(&file)) {
+            None => return Ok(()),
+            // Like `execvp`, report a forbidden file rather than a missing one.
+            Some(Errno::ENOENT) => {}
+            Some(other) => error = other,
+        }
+    }
+    Err(refusal(&program, &error.into()))
+}
+
+/// Returns why the system will not execute `file`. `None` if it might.
+fn obstacle(file: &Path) -> Option<Errno> {
+    match accessat(CWD, file, Access::EXEC_OK, AtFlags::EACCESS) {
+        Ok(()) => (!file.is_file()).then_some(Errno::EACCES),
+        Err(rustix::io::Errno::ACCESS) => Some(Errno::EACCES),
+        Err(rustix::io::Errno::NOENT) => Some(Errno::ENOENT),
+        Err(_) => None,
+    }
+}
+
+fn interpreter_obstacle(script: &Path) -> Option<Errno> {
+    // A longer line may be cut off within the interpreter's name.
+    let line = first_line(script).filter(|line| (line.len() as u64) < FIRST_LINE)?;
+    obstacle(Path::new(OsStr::from_bytes(interpreter(&line)?)))
+}
+
+/// Returns the program that the first `line` of a script names.
+fn interpreter(line: &[u8]) -> Option<&[u8]> {
+    let mut words = line
+        .strip_prefix(b"#!")?
+        .split(|byte| b" \t".contains(byte));
+    words.find(|word| !word.is_empty())
+}
+
 /// Returns the failure for a command that the system has refused with `error`.
 pub(crate) fn refusal(program: &OsStr, error: &io::Error) -> Failure {
     let name = program.to_string_lossy();
@@ -46,11 +92,10 @@ pub(crate) fn refusal(program: &OsStr, error: &io::Error) -> Failure {
 fn cause(file: &Path, error: &io::Error) -> Option<String> {
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     let line = first_line(file)?;
-    let Some(rest) = line.strip_prefix(b"#!") else {
+    if !line.starts_with(b"#!") {
         return is_missing.then(|| "its dynamic loader does not exist".to_owned());
-    };
-    let mut words = rest.split(|byte| b" \t".contains(byte));
-    let interpreter = words.find(|word| !word.is_empty())?;
+    }
+    let interpreter = interpreter(&line)?;
     let shown = interpreter.escape_ascii();
     if is_missing && interpreter.ends_with(b"\r") {
         Some(format!(
@@ -59,7 +104,7 @@ fn cause(file: &Path, error: &io::Error) -> Option<String> {
     } else if is_missing {
         Some(format!("its interpreter `{shown}` does not exist"))
     } else {
-        is_executable(file).then(|| format!("its interpreter `{shown}`: {error}"))
+        Some(format!("its interpreter `{shown}`: {error}"))
     }
 }
 
@@ -94,17 +139,22 @@ fn c_strings(texts: impl Iterator<Item = Vec<u8>>) -> nix::Result<Vec<CString>> 
 
 /// Returns the file that the system runs for `program`.
 fn locate(program: &OsStr) -> Option<PathBuf> {
-    if program.as_bytes().contains(&b'/') {
-        return Some(PathBuf::from(program)).filter(|file| file.is_file());
+    let mut files = candidates(program).into_iter();
+    files.find(|file| file.is_file() && is_executable(file))
+}
+
+/// Returns the files that the system tries for `program`, in its order.
+fn candidates(program: &OsStr) -> Vec<PathBuf> {
+    if program.is_empty() || program.as_bytes().contains(&b'/') {
+        return vec![program.into()];
     }
-    let path = std::env::var_os("PATH").unwrap_or_else(|| "/bin:/usr/bin".into());
-    std::env::split_paths(&path)
-        .map(|folder| folder.join(program))
-        .find(|file| file.is_file() && is_executable(file))
+    let path = std::env::var_os("PATH").unwrap_or_else(|| DEFAULT_PATH.into());
+    let folders = std::env::split_paths(&path);
+    folders.map(|folder| folder.join(program)).collect()
 }
 
 fn is_executable(file: &Path) -> bool {
-    rustix::fs::access(file, rustix::fs::Access::EXEC_OK).is_ok()
+    rustix::fs::access(file, Access::EXEC_OK).is_ok()
 }
 
 fn first_line(file: &Path) -> Option<Vec<u8>> {

@@ -89,7 +89,7 @@ impl fmt::Display for Remains {
 pub(crate) struct Supervisor<'a> {
     guard: &'a Guard,
     signals: &'a mut Signals,
-    watchdog: Watchdog,
+    watchdog: &'a mut Watchdog,
     terminal: Terminal,
     timing: Timing,
     output: Output,
@@ -123,7 +123,7 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         guard: &'a Guard,
         signals: &'a mut Signals,
-        watchdog: Watchdog,
+        watchdog: &'a mut Watchdog,
         options: &Run,
         output: Output,
     ) -> Self {

@@ -1,6 +1,7 @@
 //! Taking a lock, and waiting for it.
 
 mod any;
+mod busy_tasks;
 mod futures;
 mod handover;
 mod long_holds;

@@ -179,8 +179,8 @@ impl LockRequest {
     /// Acquires the lock, runs `work` with the lease, and releases the lock. If the lease is lost, `work` is cancelled
     /// at its next await.
     ///
-    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. Only the first form can
-    /// borrow the lease.
+    /// `work` is an async closure: write `async |lease| { … }`, and not `|lease| async { … }`. The compiler rejects the
+    /// second form with "implementation of `AsyncFnOnce` is not general enough".
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {

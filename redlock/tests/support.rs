@@ -15,7 +15,6 @@ pub(crate) mod recipes;
 mod redis;
 pub(crate) mod rollouts;
 pub(crate) mod secrets;
-mod seed;
 pub(crate) mod simulated;
 mod time;
 pub(crate) mod tls;
@@ -29,5 +28,5 @@ pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{
     command, commands_run, in_container, keeps_the_rules, lock_keys, scripts_run, with_clock,
 };
-pub(crate) use self::seed::{seed, seeded_rng};
 pub(crate) use self::time::{SECOND, median, millis};
+pub(crate) use testkit::{seed, seeded_rng};

@@ -22,6 +22,7 @@ mod proxy;
 mod reaper;
 mod redis;
 mod resp;
+mod seed;
 mod silent_host;
 mod sql;
 
@@ -33,6 +34,7 @@ pub use program::libfaketime;
 pub use proxy::{Mode, Proxy};
 pub use redis::{RedisBuilder, RedisServer, Restart, shared_redis};
 pub use resp::{Reply, cli};
+pub use seed::{seed, seeded_rng};
 pub use silent_host::SilentHost;
 pub use sql::{Row, SqlBuilder, SqlDatabase, SqlServer, shared_mysql9, shared_sql};
 

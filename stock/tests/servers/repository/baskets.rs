@@ -4,7 +4,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 use stock::operation::StockKey;
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::RequestId;
@@ -26,11 +28,12 @@ async fn buy_out(
     repository: Arc<dyn StockRepository>,
     keys: Vec<StockKey>,
     sold: Arc<Mutex<Vec<(RequestId, usize)>>>,
+    mut random: StdRng,
 ) {
     let mut left = keys;
     while !left.is_empty() {
-        let lines = rand::random_range(1..=5);
-        let keys: Vec<_> = left.sample(&mut rand::rng(), lines).copied().collect();
+        let lines = random.random_range(1..=5);
+        let keys: Vec<_> = left.sample(&mut random, lines).copied().collect();
         let request = basket(&keys);
         let id = request.request_id.clone();
         match repository.apply(request).await {
@@ -62,8 +65,15 @@ pub(crate) async fn instances_sell_out(backend: &Backend, beside_row_lock: bool)
         instances.push(Arc::new(RowLock::new(backend.store.clone())));
     }
     let (sold, mut buyers) = (Arc::new(Mutex::new(Vec::new())), JoinSet::new());
+    let mut seeds = testkit::seeded_rng();
     for instance in instances.iter().cycle().take(8 * instances.len()) {
-        buyers.spawn(buy_out(instance.clone(), keys.clone(), sold.clone()));
+        let random = StdRng::from_rng(&mut seeds);
+        buyers.spawn(buy_out(
+            instance.clone(),
+            keys.clone(),
+            sold.clone(),
+            random,
+        ));
     }
     while let Some(buyer) = buyers.join_next().await {
         buyer.unwrap();

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rand::RngExt as _;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request, RequestId};
@@ -59,9 +60,10 @@ async fn answers_hold(writers: Writers, over: impl Fn(Arc<Store>) -> Arc<dyn Sto
     let key = records::make(repository.as_ref(), 1_000_000).await;
     let clients = (0..CLIENTS).map(|_| tokio::spawn(lock_for_a_while(repository.clone(), key)));
     let clients: Vec<_> = clients.collect();
+    let mut random = testkit::seeded_rng();
     let until = Instant::now() + LASTS;
     while Instant::now() < until {
-        tokio::time::sleep(Duration::from_millis(rand::random_range(10..150))).await;
+        tokio::time::sleep(Duration::from_millis(random.random_range(10..150))).await;
         proxy.reset_connections();
     }
     let (mut locked, mut unknown) = (0, Vec::new());

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
 use stock::error::RepositoryError;
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, StockRepository};
@@ -29,15 +31,17 @@ async fn each_request_is_answered_under_every_failure() {
         fail::cfg(moment, "2%panic").unwrap();
     }
     let mut clients = JoinSet::new();
+    let mut random = testkit::seeded_rng();
     for _ in 0..16 {
-        clients.spawn(ask_at_random(repository.clone(), keys.clone()));
+        let own = StdRng::from_rng(&mut random);
+        clients.spawn(ask_at_random(repository.clone(), keys.clone(), own));
     }
     let outages = tokio::spawn(async move {
         loop {
             nodes[..3].iter().for_each(|node| node.stop());
-            tokio::time::sleep(Duration::from_millis(rand::random_range(1..100))).await;
+            tokio::time::sleep(Duration::from_millis(random.random_range(1..100))).await;
             nodes[..3].iter().for_each(|node| node.start(true));
-            tokio::time::sleep(Duration::from_millis(rand::random_range(1..300))).await;
+            tokio::time::sleep(Duration::from_millis(random.random_range(1..300))).await;
         }
     });
     let asked = clients.join_all().await.concat();
@@ -66,20 +70,16 @@ async fn each_request_is_answered_under_every_failure() {
 async fn ask_at_random(
     repository: Redlocked,
     keys: Vec<StockKey>,
+    mut random: StdRng,
 ) -> Vec<(RequestId, usize, Option<bool>)> {
     let mut asked = Vec::new();
     for _ in 0..40 {
-        let lines = rand::random_range(1..=keys.len());
-        let request = basket(
-            &keys
-                .sample(&mut rand::rng(), lines)
-                .copied()
-                .collect::<Vec<_>>(),
-        );
+        let lines = random.random_range(1..=keys.len());
+        let request = basket(&keys.sample(&mut random, lines).copied().collect::<Vec<_>>());
         let id = request.request_id.clone();
-        let gives_up = rand::random_ratio(1, 8);
+        let gives_up = random.random_ratio(1, 8);
         let patience = if gives_up {
-            Duration::from_millis(rand::random_range(0..20))
+            Duration::from_millis(random.random_range(0..20))
         } else {
             2 * WAIT
         };

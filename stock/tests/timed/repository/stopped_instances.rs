@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use stock::operation::StockKey;
 use stock::repository::{Redlocked, StockRepository};
@@ -34,16 +36,16 @@ impl Rush {
             is_over,
             clients: JoinSet::new(),
         };
+        let mut seeds = testkit::seeded_rng();
         for instance in instances.iter().cycle().take(clients * instances.len()) {
             let (instance, keys) = (instance.clone(), keys.to_vec());
             let (slowest, is_over) = (rush.slowest.clone(), rush.is_over.clone());
+            let mut random = StdRng::from_rng(&mut seeds);
             rush.clients.spawn(async move {
                 let mut done = 0;
                 while !is_over.load(Ordering::SeqCst) {
                     let (keys, asked) = (
-                        keys.sample(&mut rand::rng(), 2)
-                            .copied()
-                            .collect::<Vec<_>>(),
+                        keys.sample(&mut random, 2).copied().collect::<Vec<_>>(),
                         Instant::now(),
                     );
                     instance.apply(basket(&keys)).await.unwrap();

@@ -1,16 +1,16 @@
-//! Copies of records in this process, and in a Redis that all instances share.
+//! Caches records in this process, and in a Redis that all instances share.
 //!
-//! The database is always right. A cached copy has a version, and an older version never replaces a newer one:
+//! The database is always right. A cached record has a version, and an older version never replaces a newer one:
 //!
 //! - **In Redis** a record is the hash `product_stock:{variant_id}:{warehouse_id}` with the fields of the record, for 300
 //!   seconds. A script compares versions, writes the record and tells the other instances, in one step.
 //! - **In the process** the cache also keeps the largest version that this instance knows. An older record is neither
-//!   kept nor returned, so an instance never reads less than it has answered, also in a refusal.
-//!   While Redis does not answer, no
-//!   messages about changes arrive. Then the cache drops its records, and keeps new ones for [`Settings::blind`].
+//!   kept nor returned: once a response or a rejection has shown version 7, no read here returns version 6. While Redis
+//!   does not respond, no messages about changes arrive. Then the cache drops its records, and keeps new ones for
+//!   [`Settings::blind`].
 //!
-//! Writers do not wait for Redis: a task writes committed records there. Readers wait for [`Settings::patience`] at most. If
-//! many callers miss the same record, one of them reads it from the database.
+//! Changes do not wait for Redis: a task writes committed records there. Reads wait for [`Settings::patience`] at most.
+//! If many callers miss the same record, one of them reads it from the database.
 //!
 //! An instance that cannot reach Redis writes its records when it is back. Until then, or if it dies before, other
 //! instances may read the old version for twice [`Settings::ttl`]: once in Redis, and once in their process.
@@ -46,11 +46,11 @@ pub struct Settings {
     pub capacity: u64,
     /// How long a record is kept; 300 seconds unless set.
     pub ttl: Duration,
-    /// How long a record is kept in this process while Redis does not answer; half a second unless set.
+    /// How long a record is kept in this process while Redis does not respond; half a second unless set.
     pub blind: Duration,
     /// How long a read waits for Redis; 50 milliseconds unless set.
     pub patience: Duration,
-    /// How often Redis is asked whether it still answers; every 500 milliseconds unless set. It may take a second.
+    /// The pause between two health checks of Redis; 500 milliseconds unless set. A check times out after a second.
     pub heartbeat: Duration,
 }
 

@@ -6,7 +6,7 @@
 //! - `transaction`: one transaction, and its retries
 //! - `lost_commit`: the outcome of a COMMIT without a response
 //!
-//! Three loops can repeat a request. Each has its own cause, and the inner ones end before the outer one goes on:
+//! Three loops can retry a request. Each has its own cause, and the inner ones end before the outer one goes on:
 //!
 //! ```text
 //! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
@@ -59,7 +59,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Shared transactions need a Tokio runtime.
+    /// Creates an engine. For shared transactions it spawns the commit loop, which needs a Tokio runtime.
     pub(crate) fn new(store: Arc<Store>, transactions: Transactions) -> Self {
         let label = match transactions {
             Transactions::OnePerJob => "row-lock",
@@ -78,7 +78,7 @@ impl Engine {
         }
     }
 
-    /// Sets how long a job may wait for a shared transaction. After that it is refused, and never applied.
+    /// Sets how long a job may wait for a shared transaction. After that it is rejected, and never applied.
     pub(crate) fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -123,7 +123,7 @@ impl Engine {
         verdicts.collect()
     }
 
-    /// Finishes the waiting jobs, and releases all leases. The commit loop refuses later jobs.
+    /// Finishes the waiting jobs, and releases all leases. The commit loop rejects later jobs.
     pub(crate) async fn close(&self) {
         if let Some(queue) = &self.queue {
             queue.close().await;

@@ -263,7 +263,8 @@ impl Cached {
     ///
     /// Later reads start a new query, because a query in flight may predate the record and return "not found".
     pub(crate) fn exists(&self, record: &StockRecord) {
-        // No version is older than 0, so a large import need not push other records out of the cache.
+        // A new record has version 0, and no read can return an older version. So there is no minimum version to note.
+        // Each noted version takes a cache entry, so a large import would otherwise evict other records.
         if record.version > 0 {
             self.note_version(record.key, record.version);
         }

@@ -35,7 +35,7 @@ struct Known {
     record: Option<StockRecord>,
     resets: u64,
     until: Instant,
-    /// When all of this is forgotten. The database may have been restored, and lack that version.
+    /// When the minimum version expires too. It must expire, because a restored database may have only older versions.
     expires: Instant,
 }
 
@@ -109,7 +109,10 @@ impl Local {
         }
     }
 
-    /// Drops the record if it is older than this version.
+    /// Raises the minimum version of a record, and drops the cached record if it is older.
+    ///
+    /// For example, another instance announces version 7 while a slow query here has read version 6. The minimum keeps
+    /// version 6 out of the cache when the query returns.
     pub(super) fn raise(&self, key: StockKey, version: u64) {
         let now = Instant::now();
         let mut known = self.known.lock();
@@ -125,7 +128,7 @@ impl Local {
         }
     }
 
-    /// Drops the record, because its version is unknown.
+    /// Drops the record after a change with an unknown outcome. Its minimum version stays.
     pub(super) fn forget(&self, key: StockKey) {
         if let Some(mut known) = self.known.lock().get_mut(&key) {
             known.record = None;

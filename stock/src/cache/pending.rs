@@ -36,8 +36,8 @@ impl PendingWrites {
                 (None, _) if writes.len() >= BOUND => has_room = false,
                 (Some(Some(before)), Some(now)) if before.version >= now.version => {}
                 (before, _) => {
-                    // The record may have been read before the change with the unknown outcome. So
-                    // a removal stays one, and is sent again if it is under way.
+                    // A queued removal is never replaced by a record, which may predate the change with the unknown
+                    // outcome. The removal gets a new `expires`, so it is sent again if it is already in flight.
                     let record = record.filter(|_| before != Some(None));
                     let expires = Instant::now() + self.ttl;
                     writes.insert(

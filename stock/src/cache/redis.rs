@@ -21,7 +21,7 @@ const GENERATION: &str = "product_stock:generation";
 static PUT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("put.lua")));
 static HEARTBEAT: LazyLock<Script> = LazyLock::new(|| Script::new(include_str!("heartbeat.lua")));
 
-/// The records of all generations. Resident records are none of these.
+/// The SCAN pattern for the cached records of all generations. It does not match resident records.
 const RECORDS: &str = "product_stock:[g0-9]*:[0-9]*";
 
 /// How many keys the server checks in one step.
@@ -43,7 +43,7 @@ pub(super) struct Write {
 /// The Redis that all instances share.
 #[derive(Debug)]
 pub(super) struct RedisLevel {
-    /// The connection for reads. `None` while Redis does not answer.
+    /// The connection for reads. `None` while Redis does not respond.
     link: RwLock<Option<MultiplexedConnection>>,
     /// The largest generation that this instance knows.
     generation: AtomicU64,
@@ -77,7 +77,7 @@ impl RedisLevel {
         self.generation.fetch_max(generation, Ordering::SeqCst) < generation
     }
 
-    /// Reads the generation of Redis and these records. Returns `None` without an answer in time. Then reads skip Redis
+    /// Reads the generation of Redis and these records. Returns `None` without a response in time. Then reads skip Redis
     /// until the next heartbeat succeeds.
     pub(super) async fn read(&self, keys: &[StockKey]) -> Option<(u64, Vec<Option<StockRecord>>)> {
         let mut link = self.link.read().clone()?;
@@ -166,7 +166,7 @@ impl RedisLevel {
 ///
 /// # Errors
 ///
-/// If the server does not answer or refuses. Once the generation has risen, old records are not used any more, even if
+/// If the server does not respond or returns an error. Once the generation has risen, old records are not used any more, even if
 /// some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
     let mut link = Connection::open(&address.clone().into_connection_info()?, ANSWER, |_| ())

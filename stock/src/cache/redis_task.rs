@@ -15,10 +15,10 @@ use super::shared::Shared;
 use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
 
-/// Time limit for connecting, and for answers that no reader waits for.
+/// Time limit for connecting, and for responses that no reader waits for.
 const ANSWER: Duration = Duration::from_secs(1);
 
-/// Redis must work for this time before its next failure counts as the first one again.
+/// A session that lasts this long resets the count of connection failures.
 const RECOVERY: Duration = Duration::from_secs(10);
 
 /// How many records are written in one call.
@@ -28,7 +28,7 @@ const BATCH: usize = 256;
 ///
 /// # Errors
 ///
-/// If the client library refuses the address.
+/// If the client library rejects the address.
 pub(super) async fn run(
     shared: Arc<Shared>,
     address: RedisAddress,
@@ -100,13 +100,13 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
         };
         older.increment(refused);
         written.increment((writes.len() as u64).saturating_sub(refused));
-        // This instance could not remember which records have changed.
+        // If the queue has overflowed, Redis has missed changes of unknown records. So all caches are cleared.
         clear_after(&shared.dropped, shared, &mut link).await?;
         shared.pending.done(&writes);
     }
 }
 
-/// Has all instances drop their records if there were any such events since the last call.
+/// Clears the caches of all instances if the counter `events` is above zero, and subtracts the handled events.
 async fn clear_after(
     events: &AtomicU64,
     shared: &Shared,

@@ -28,7 +28,7 @@ pub(super) struct Shared {
     /// How often the database may have lost changes since the other instances were last told so.
     pub(super) setbacks: AtomicU64,
     pub(super) single_flight: SingleFlight,
-    /// Reads by the level that has answered.
+    /// Reads by the level that has served them.
     pub(super) reads: [Counter; 3],
     is_connected: watch::Sender<bool>,
 }
@@ -49,7 +49,8 @@ impl Shared {
         }
     }
 
-    /// Has a record written to Redis, or removed from there if its version is unknown.
+    /// Queues a write of the record to Redis, or its removal for `None`. If the queue is full, the write is dropped,
+    /// and the Redis task later clears the caches of all instances.
     pub(super) fn send(&self, key: StockKey, record: Option<StockRecord>) {
         if self.has_redis && !self.pending.add(key, record) {
             counter!("stock_cache_writes_total", "outcome" => "dropped").increment(1);
@@ -107,7 +108,8 @@ impl Shared {
     fn clear(&self) {
         tracing::info!("the cache was cleared");
         self.local.clear();
-        // The records may be from before a restore. But other instances must learn that they have changed.
+        // The queued records may predate a restore, so Redis must not keep them. They are still sent, already expired,
+        // so that other instances learn of the changes.
         self.pending.expire();
     }
 }

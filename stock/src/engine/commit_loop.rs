@@ -40,10 +40,13 @@ const CHANGES_PER_TRANSACTION: usize = 2_000;
 /// How many jobs may wait.
 const MAX_WAITING: usize = 32_768;
 
-/// How long the loop waits for the clients that were answered together, so that they come together again.
+/// The longest wait for more jobs before a transaction starts.
+///
+/// The clients of one transaction get their responses at once, and often send their next requests at once. Without the
+/// wait, the fastest client would get a transaction of its own, and all others would wait behind it.
 const GATHER: Duration = Duration::from_micros(200);
 
-/// How many leases a job may lose.
+/// A job fails when it has lost this many leases.
 const MAX_LOST_LEASES: u32 = 3;
 
 /// How often unused leases and late jobs are checked while nothing else happens.
@@ -152,7 +155,7 @@ impl CommitLoop {
         }
     }
 
-    /// Refuses jobs whose rows or leases were not free in time.
+    /// Rejects jobs whose rows or leases were not free in time.
     fn refuse_late(&mut self) {
         let now = Instant::now();
         for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
@@ -160,7 +163,7 @@ impl CommitLoop {
         }
     }
 
-    /// Receives new jobs. Gives clients that were answered together a moment to ask again.
+    /// Receives new jobs until as many wait as the last transaction had, or until `GATHER` has passed.
     async fn gather(&mut self) {
         let began = Instant::now();
         loop {
@@ -209,7 +212,8 @@ impl CommitLoop {
         selection
     }
 
-    /// Takes the jobs for these rows that can begin out of the queue.
+    /// Dequeues the jobs that can begin now: either the jobs with a stuck row, or the jobs without. Drops cancelled
+    /// jobs, and fails forwarded jobs that would have to wait long.
     fn take_jobs(&mut self, rows: Rows, now: Instant) -> Selection {
         let mut jobs = Vec::new();
         let mut leases = Leases::new();
@@ -358,7 +362,7 @@ impl CommitLoop {
         }
     }
 
-    /// Releases all leases and refuses what has arrived in the meantime. Callers of `close` wait for the end of the channel.
+    /// Releases all leases and rejects what has arrived in the meantime. Callers of `close` wait for the end of the channel.
     async fn close(mut self) {
         self.leases.release_all().await;
         self.arrivals.close();

@@ -15,7 +15,7 @@ use crate::store::conflict::Cause;
 /// Why a request failed.
 ///
 /// Nothing has changed, except perhaps after [`OutcomeUnknown`](Self::OutcomeUnknown) and
-/// [`ResidentUnknown`](Self::ResidentUnknown). The same request, repeated under its id, is carried out once.
+/// [`ResidentUnknown`](Self::ResidentUnknown). The same request, retried under its id, is applied once.
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
@@ -41,14 +41,14 @@ pub enum RepositoryError {
     LocksUnavailable { source: LockError },
     #[error("the lease on {key} ended before the commit")]
     LeaseLost { key: StockKey },
-    /// No lease with a larger token was granted.
+    /// A newer lease has written the record, and the request could not get a lease with a larger fencing token.
     #[error("the lease on {key} has token {fence}, but the record has the larger token {stored}")]
     StaleFence {
         key: StockKey,
         fence: u64,
         stored: u64,
     },
-    /// Also after the repository was closed.
+    /// The queue is full, or the repository is closed.
     #[error("too many requests are already waiting")]
     Overloaded,
     #[error(transparent)]

@@ -20,7 +20,7 @@ use crate::domain::operation::StockKey;
 use crate::metrics::Meters;
 use crate::store::Store;
 
-/// The end of the request for the lease of a record.
+/// A record, and the result of the request for its lease.
 pub(super) type Response = (StockKey, LeaseResponse);
 
 /// Takes and releases leases.
@@ -64,17 +64,17 @@ impl LeaseKeeper {
         }
     }
 
-    /// Waits for the end of a request. `None` if there is none. Cancel-safe.
+    /// Waits for the result of a lease request. Returns `None` if no request is in flight. Cancel-safe.
     pub(super) async fn next_response(&mut self) -> Option<Response> {
         self.requests.join_next().await?.ok()
     }
 
-    /// The end of a request, if one has ended.
+    /// Returns the result of a finished lease request, without waiting.
     pub(super) fn ready_response(&mut self) -> Option<Response> {
         self.requests.try_join_next()?.ok()
     }
 
-    /// Notes the end of a request in the table. Returns the response if the waiting jobs need to know it.
+    /// Notes the result of a lease request in the table. Returns the response unless the lease was granted.
     pub(super) fn accept(
         &mut self,
         key: StockKey,

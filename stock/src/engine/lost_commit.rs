@@ -1,4 +1,4 @@
-//! The outcome of a COMMIT whose answer was lost.
+//! The outcome of a COMMIT whose response was lost.
 
 use std::time::Duration;
 
@@ -13,10 +13,11 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 /// The pause before the second search of the log. It grows with each search.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Returns whether the transaction that wrote these entries was committed. `None` if the database does not answer in
+/// Returns whether the transaction that wrote these entries was committed. `None` if the database does not respond in
 /// time.
 ///
-/// `entries` must be sorted by record and version. One row is locked, and the next one is tried if another writer has it.
+/// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If another transaction
+/// keeps that row locked, the next attempt takes the next entry.
 pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool> {
     let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();
     tracing::warn!(
@@ -36,7 +37,7 @@ pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool
     tokio::time::timeout(TIME_LIMIT, found).await.ok().flatten()
 }
 
-/// Returns whether all entries are in the log. One is not enough: after a rollback, another instance may have carried out
+/// Returns whether all entries are in the log. One is not enough: after a rollback, another instance may have applied
 /// its request, and written the same entry.
 ///
 /// The lost transaction had written all its rows before COMMIT was sent. MySQL and MariaDB keep these rows locked until

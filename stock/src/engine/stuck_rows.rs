@@ -1,4 +1,4 @@
-//! The rows that other writers keep locked, and when to try them again.
+//! The rows that other transactions keep locked, and when to try them again.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// Rows with the versions that they had when they were found locked.
 pub(super) type Versions = HashMap<StockKey, u64>;
 
-/// Rows whose writers have probably stopped.
+/// Rows that stay locked, probably by a frozen process.
 #[derive(Debug, Default)]
 pub(super) struct StuckRows {
     versions: Versions,
@@ -33,7 +33,7 @@ impl StuckRows {
         self.versions.extend(rows);
     }
 
-    /// Forgets a row that a [`RowWaiter`] has got.
+    /// Marks a row as no longer stuck, because a [`RowWaiter`] was able to lock it.
     pub(super) fn remove(&mut self, key: StockKey) {
         self.versions.remove(&key);
     }
@@ -47,8 +47,8 @@ impl StuckRows {
         is_due
     }
 
-    /// Notes the result of a retry, and returns those of its rows that are still stuck. A row that
-    /// is locked but has another version is not stuck: its writers are only busy.
+    /// Notes the result of a retry, and returns the rows that are still stuck. A locked row whose version has changed
+    /// is only busy, because other transactions still commit to it.
     pub(super) fn retried(
         &mut self,
         tried: &HashSet<StockKey>,
@@ -64,8 +64,11 @@ impl StuckRows {
     }
 }
 
-/// Waits for one stuck row at a time in the database's queue. If it gets the row, no writer has stopped. Versions cannot
-/// show this for a sold-out article, whose buyers keep the row locked and change nothing.
+/// Tells a busy row from a stuck row by waiting for its lock in the database, one row at a time. If the lock is
+/// granted, no frozen process holds it.
+///
+/// Versions alone cannot always tell. For example, the buyers of a sold-out article keep its row locked in turn, but
+/// all are rejected, so the version stays the same.
 pub(super) struct RowWaiter {
     store: Arc<Store>,
     /// Returns the key if it has got the row.

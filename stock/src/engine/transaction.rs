@@ -2,7 +2,7 @@
 //!
 //! The transaction locks the rows of its jobs in the order of their keys, so two transactions cannot deadlock. It applies
 //! the requests in memory, one after another, writes each row once, and adds each change to the log. If a request is
-//! refused, the others still succeed.
+//! rejected, the others still succeed.
 
 #[cfg(feature = "failpoints")]
 mod planted;
@@ -40,8 +40,8 @@ pub(super) enum Outcome {
     Decided(Verdict),
     /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
-    /// Its lease ended before the commit, or is older than one that has written the row. The next one needs a larger
-    /// token. The error is for jobs that get no other lease.
+    /// The job's lease ended before the commit, or a newer lease has written the row. The job needs a new lease with a
+    /// token above `fence_floor`, and fails with `error` if it may not retry.
     NeedsLease {
         fence_floor: u64,
         error: RepositoryError,
@@ -123,7 +123,7 @@ impl Batch<'_, '_> {
         };
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
-            // The transaction has changed no stock.
+            // The transaction has changed no stock, so it does not matter whether the COMMIT took effect.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
                 let Some(was_committed) = find_commit(self.store, &entries).await else {
@@ -154,8 +154,9 @@ impl Batch<'_, '_> {
             if verdicts.iter().all(Result::is_err) {
                 return Ok((verdicts, None));
             }
-            // Other sessions can see a commit a moment before it is on disk. A commit of this transaction reaches the
-            // disk after that one, so the response to a retry is durable too.
+            // No row has changed, but a job succeeds, such as a retry that was found in the log. The commit of the
+            // first request can be visible a moment before it is on disk. So this transaction rewrites one row
+            // unchanged: its commit reaches the disk later, which makes the response to the retry durable.
             changeset
                 .rows
                 .extend(any_row.map(|row| RowWrite::new(&row, row)));

@@ -19,7 +19,7 @@ pub enum Failure {
         rejection: Rejection,
         /// The index of the change that has caused it, if one has.
         line: Option<usize>,
-        /// The committed records of the job, at least as new as the refusal. Empty if they are not known.
+        /// The committed records of the job, at least as new as the rejection. Empty if they are not known.
         records: Vec<StockRecord>,
     },
     /// A request for a whole order must be sent again, and lock these records too.
@@ -48,7 +48,7 @@ impl Failure {
         }
     }
 
-    /// The public view.
+    /// Converts the failure into the error that other crates see.
     pub(crate) fn into_error(self) -> RepositoryError {
         match self {
             Self::Refused { rejection, .. } => rejection.into(),

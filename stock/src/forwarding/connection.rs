@@ -24,7 +24,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Connects to the instance with this name. Fails if another program answers at its address.
+    /// Connects to the instance with this name. Fails if another program responds at its address.
     pub(super) async fn open(
         member: &Member,
         writer: &str,

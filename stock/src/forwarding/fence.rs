@@ -1,5 +1,8 @@
 //! The sender's side of the forwarding fence, which stops requests that a silent writer may still have.
 //!
+//! The fence is a counter in the database. A forwarded request carries its value, and commits only if the counter still
+//! has that value. A request without a response is *in doubt*: the sender raises the counter, and then runs it locally.
+//!
 //! An example: the writer freezes with an order for a sold-out article. After a second the sender rejects the order
 //! itself. Then a delivery arrives, and the writer wakes up. Without the fence it would now commit the rejected order.
 
@@ -40,7 +43,7 @@ impl Fence {
         }
     }
 
-    /// Returns when no request in doubt can take effect any more.
+    /// Raises the fence in the database if a request is in doubt, so that the writer can no longer commit that request.
     pub(super) async fn end_doubt(&self, store: &Store) -> Result<(), StoreError> {
         let Some(value) = *self.in_doubt.lock() else {
             return Ok(());

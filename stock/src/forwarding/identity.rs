@@ -22,7 +22,7 @@ pub(super) struct Identity {
 /// What an instance signs. A signature of one kind is worthless as another.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Assertion<'a> {
-    /// The sender asks who answers at an address. Any program there may see this signature.
+    /// The sender asks who responds at an address. Any program there may see this signature.
     Hello { writer: &'a str, challenge: &'a str },
     /// The writer says that it is there.
     Here { challenge: &'a str },

@@ -19,7 +19,7 @@ use super::wire::{Reply, WireJob};
 use crate::store::instances::Endpoint;
 use crate::timing::WRITER_TIMEOUT;
 
-/// The pause between two connections to an instance that is passed over.
+/// The pause before reconnecting to a writer after an error or a timeout. Meanwhile jobs run in this instance.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// How many messages may be in flight. Each has a connection of its own.
@@ -40,7 +40,7 @@ pub(super) enum Delivery {
     Replied(Reply),
     /// It was sent without a response, so it may still take effect.
     Silent,
-    /// It was not sent, because the instance is passed over.
+    /// The job was not sent, because connecting to the writer or an earlier message has failed.
     Unsent,
 }
 
@@ -68,7 +68,7 @@ struct Link {
     responds: AtomicBool,
 }
 
-/// The end of a message: the connection for the next one, or why the instance is passed over.
+/// The result of sending a message: the connection to reuse, or the error that suspends forwarding.
 type Sent = anyhow::Result<Connection>;
 
 impl Peer {
@@ -112,7 +112,7 @@ impl Peer {
 async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
     let mut idle = Vec::new();
     let mut in_flight = JoinSet::<Sent>::new();
-    // Set while the instance is passed over: when it is tried again.
+    // The time of the next attempt to reconnect. Set while forwarding is suspended after a failure.
     let mut retry_at: Option<Instant> = None;
     loop {
         tokio::select! {

@@ -21,7 +21,7 @@ const TRUSTED: Duration = Duration::from_secs(60);
 pub(crate) struct Receiver {
     member: Arc<Member>,
     election: Arc<Election>,
-    /// It is behind the cache, because the sender caches the result.
+    /// Runs the forwarded jobs. It bypasses this instance's cache, because the sender caches the result.
     local: Arc<dyn StockRepository>,
     credentials: Cache<String, ()>,
     received: Counter,

@@ -51,7 +51,7 @@ impl Sender {
 
     async fn route(&self, job: Job) -> Verdict {
         job.request.check()?;
-        // The job may be the retry of a request in doubt.
+        // The job may be the retry of a forwarded request that got no response. The fence must stop that request first.
         self.fence.end_doubt(self.store()).await?;
         if self.busy.lock().count(&job.keys, job.arrived) {
             self.election.note_work();
@@ -64,7 +64,8 @@ impl Sender {
         self.run_locally(job).await
     }
 
-    /// `None` if the writer has not applied the job, and never will.
+    /// Sends the job to the writer. Returns `None` if the writer has not applied the job and never will, so that the
+    /// caller can run it locally. If the outcome is unknown, raises the fence and decides the job here.
     async fn forward(&self, job: &Job, writer: &Peer) -> Option<Verdict> {
         let fence = self.fence.value();
         let left = self.request_timeout.saturating_sub(job.arrived.elapsed());

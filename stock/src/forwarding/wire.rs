@@ -20,7 +20,7 @@ use crate::engine::{Failure, Verdict};
 /// How all paths between instances begin. They need no token of the service.
 pub(crate) const PREFIX: &str = "/internal/";
 
-/// Asks who answers. The body is a challenge.
+/// Asks who responds. The body is a challenge.
 pub(crate) const HELLO: &str = "/internal/v3/hello";
 
 /// Takes a list of jobs.
@@ -61,13 +61,13 @@ pub(super) enum Reply {
     NeedsRows(Vec<Key>),
     /// The forwarding fence has this value. The sender has to run the request itself.
     OtherFence(u64),
-    /// The sender has to run the request itself. So rare refusals and errors need no format here.
+    /// The sender has to run the request itself. So rare rejections and errors need no format here.
     Returned,
     /// The response to the writer's COMMIT was lost.
     Unknown,
 }
 
-/// The refusals that many buyers of a hot article get.
+/// The rejections that many buyers of a hot article get.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Shortage {
     Stock {

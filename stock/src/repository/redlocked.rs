@@ -40,7 +40,7 @@ impl Redlocked {
         Self { engine }
     }
 
-    /// How long a request may wait for leases and rows before it begins. After that it is refused and never carried out.
+    /// How long a request may wait for leases and rows before it begins. After that it is rejected and never applied.
     /// The default is 15 seconds.
     #[must_use]
     pub fn wait(mut self, wait: Duration) -> Self {
@@ -48,7 +48,7 @@ impl Redlocked {
         self
     }
 
-    /// Finishes and answers all requests, and releases all leases. Later requests are refused
+    /// Finishes all requests, and releases all leases. Later requests are rejected
     /// ([`RepositoryError::Overloaded`]). The lock manager and the store stay open.
     ///
     /// # Cancel safety

@@ -24,7 +24,8 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
 ) -> Verdict {
     let request = order.request()?;
     if request.step().is_some() || request.customer().is_some() || request.supersedes() {
-        // Redis may have locks of the order or of its customer, of any record.
+        // Resident records take orders in Redis first. Any of them may have units of this order or customer, so the
+        // database must catch up before the transaction reads the holds.
         repository.write_back(&[]).await?;
     }
     let store = repository.store();

@@ -23,7 +23,7 @@ pub(crate) struct Needs<'a> {
     pub(crate) keys: &'a [StockKey],
     pub(crate) wait: LockWait,
     pub(crate) requests: &'a [&'a Request],
-    /// Whether one of the requests was forwarded.
+    /// Whether to read the forwarding fence, which forwarded requests need.
     pub(crate) fence: bool,
 }
 
@@ -69,10 +69,12 @@ impl Transaction {
             let mut other_holds = hold_search.of_large_orders();
             other_holds.extend((!limited.is_empty()).then(|| rows::of_customers(limited.iter())));
             // NOTE: the order of the reads matters, because other transactions commit between them.
-            // - The revisions of a cart come before its holds. If another replacement commits in between, this transaction
-            //   has an outdated revision, and its insert fails.
-            // - A customer's rows come before the holds of that customer's other orders. If another order commits in
-            //   between, this transaction has an outdated turn, and its insert fails.
+            // - A cart's revisions are read before its holds. Each replacement of the cart inserts the next revision
+            //   number. If another replacement commits in between, both choose the same number, and this insert fails.
+            // - A customer's rows are read before the holds of that customer's other orders. Each check of a limit
+            //   inserts the customer's next sequence number, its `turn`. For example, this transaction reads turn 4,
+            //   and then another order commits turn 5. This insert of turn 5 fails, so the two orders cannot exceed the
+            //   limit together.
             // - The log comes after the holds. If a simultaneous retry of a payment has just moved the units, this
             //   transaction finds the retry's log entries, and does not reject the payment.
             let groups = [

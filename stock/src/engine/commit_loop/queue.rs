@@ -60,7 +60,7 @@ impl Queue {
     }
 }
 
-/// A planted bug: answers before the commit if that takes more than a moment. The job goes on.
+/// A planted bug: responds before the commit if that takes more than a moment. The job goes on.
 async fn answer_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>) -> Verdict {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(verdict)).await {
         Ok(Ok(Ok(verdict))) => verdict,

@@ -7,7 +7,9 @@ use tokio::sync::oneshot;
 use crate::engine::job::Job;
 use crate::engine::verdict::Verdict;
 
-/// How long a late job is kept before it is refused. A refused lease, which may come meanwhile, gives a better reason.
+/// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which gives the caller a more
+/// precise error than a timeout.
+///
 /// Jobs that have met locked rows get no margin, because their next wait is longer. Neither do forwarded jobs.
 const MARGIN: Duration = Duration::from_millis(300);
 
@@ -15,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) job: Job,
-    /// When the job is refused if it has not begun.
+    /// When the job is rejected if it has not begun.
     pub(super) until: Instant,
     /// How many leases it has lost.
     pub(super) lost_leases: u32,
@@ -47,7 +49,7 @@ impl Queued {
         !self.caller.is_closed()
     }
 
-    /// Whether the job is to be refused.
+    /// Whether the job is to be rejected.
     pub(super) fn is_late(&self, now: Instant) -> bool {
         let margin = if self.met_locked_rows || self.job.forwarded.is_some() {
             Duration::ZERO

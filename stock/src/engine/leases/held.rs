@@ -18,8 +18,11 @@ const UNCONTENDED: Terms = Terms {
     linger: Duration::from_millis(200),
 };
 
-/// The terms while other processes wait for the record. Their requests wait for the turns of all others. Nothing is written
-/// while a lease changes hands, which takes about as long as a transaction, so a much shorter turn costs rate.
+/// The terms while other processes wait for the record.
+///
+/// The turn is short, because a request waits for the turn of every process ahead of it: 30 ms behind three processes.
+/// A much shorter turn would lower the throughput, because nothing is written during a hand-over, which takes about as
+/// long as a transaction.
 const CONTENDED: Terms = Terms {
     turn: Duration::from_millis(10),
     linger: Duration::from_millis(2),
@@ -37,7 +40,8 @@ const OF_INSTANCE: Terms = Terms {
 pub(crate) enum Queuing {
     /// A program that uses the library waits for every holder.
     BehindAll,
-    /// An instance of the service waits only for other programs. Row locks order the instances among themselves.
+    /// An instance of the service waits only for holders that are not instances, such as a program that uses the
+    /// library. If another instance holds the lease, the job runs without it and relies on row locks.
     BehindPrograms,
 }
 
@@ -66,7 +70,10 @@ impl HeldLease {
         }
     }
 
-    /// A lease may arrive during a transaction that outlasts its turn. The next transaction still uses it.
+    /// Whether the process has had the lease for its full turn, and must release it.
+    ///
+    /// Always false before the first use. For example, a lease with a turn of 10 ms arrives during a transaction of 50
+    /// ms. The next transaction still uses that lease.
     pub(super) fn is_turn_over(&self, now: Instant) -> bool {
         self.used_at.is_some() && now >= self.granted_at + self.terms.turn
     }

@@ -12,7 +12,7 @@ use crate::domain::operation::StockKey;
 use crate::engine::error::RepositoryError;
 use crate::store::{Store, StoreError};
 
-/// How the owner of a record's lease begins if an instance of the service has it.
+/// The prefix of a record lease's owner if an instance of the service holds the lease.
 const INSTANCE: &str = "stock-instance/";
 
 /// The same for the instances of version 0.1.1.
@@ -33,14 +33,14 @@ const LONGEST_HOLDER_CHECK: Duration = Duration::from_millis(100);
 /// How many records are remembered as existing.
 const KNOWN_RECORDS: usize = 100_000;
 
-/// The end of a request for a lease.
+/// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
     Granted(Guard),
     /// Another instance had the lease after this moment, so no other program had it then.
     HeldByInstance {
         asked_at: Instant,
     },
-    /// No lock was taken, because each name leaves a counter on the lock nodes.
+    /// The record does not exist. No lease was requested, because each lock name leaves a counter on the lock nodes.
     NoRecord,
     NoQuorum(LockError),
     /// Another process keeps the lease, or the database has failed.
@@ -52,7 +52,7 @@ pub(super) struct Requester {
     store: Arc<Store>,
     redlock: Redlock,
     queuing: Queuing,
-    /// Records are never deleted, so each needs only one read.
+    /// The records that are known to exist. Records are never deleted, so an entry never becomes stale.
     existing: Cache<StockKey, ()>,
 }
 
@@ -130,7 +130,7 @@ impl Requester {
         }
     }
 
-    /// After a timeout, the error is that of the last attempt.
+    /// Acquires the lease, waiting for `longest` at most. After a timeout, returns the error of the last attempt.
     async fn lock(&self, wanted: &WantedLease, longest: Duration) -> Result<Guard, LockError> {
         let wait = wanted.until.saturating_duration_since(Instant::now());
         let mut request = self.redlock.lock(wanted.key.lock_key());
@@ -145,7 +145,7 @@ impl Requester {
         })
     }
 
-    /// Waits until an instance has the lease. Returns when the lock nodes were asked.
+    /// Polls until an instance has the lease. Returns the time at which the last poll began.
     async fn held_by_instance(&self, key: StockKey) -> Instant {
         let mut pause = FIRST_HOLDER_CHECK;
         loop {

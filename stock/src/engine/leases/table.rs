@@ -54,7 +54,7 @@ pub(super) struct WantedLease {
 pub(in crate::engine) enum Admission {
     Under(Lease),
     WithoutLease,
-    /// The lease was requested at this time.
+    /// The job waits for its lease, which was requested at `since`.
     Waits {
         since: Instant,
     },
@@ -90,8 +90,11 @@ impl LeaseTable {
         self.request(key, 0, until, now);
     }
 
-    /// Decides about a job. All jobs of a transaction must get the same `now`, and no other transaction may be under way:
-    /// a lease whose turn is over is released.
+    /// Decides whether a job runs under its lease, waits for it, or runs without it because the lock nodes have no
+    /// quorum.
+    ///
+    /// All jobs of a transaction must get the same `now`. No other transaction may be under way, because this call
+    /// gives up a lease whose turn is over.
     pub(in crate::engine) fn admit(
         &mut self,
         key: StockKey,
@@ -162,7 +165,7 @@ impl LeaseTable {
         self.records.insert(key, State::Held(held));
     }
 
-    /// A requested lease was refused.
+    /// A requested lease was not granted.
     pub(super) fn refuse(&mut self, key: StockKey) {
         self.records.remove(&key);
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Batch, Outcome};
 use crate::store::{LockWait, StoreError};
 
-/// How often a single job is tried after conflicts with other writers.
+/// How often a single job is tried after conflicts with other transactions.
 const ATTEMPTS: u32 = 5;
 
 /// How often several jobs are tried together. After that the halves run alone.
@@ -15,7 +15,7 @@ const ATTEMPTS_TOGETHER: u32 = 2;
 const PAUSE_MS: u64 = 10;
 
 impl Batch<'_, '_> {
-    /// Returns what to try after the database has refused this batch: the same again, the halves alone, or nothing.
+    /// Returns what to try after the database has rejected this batch: the same again, the halves alone, or nothing.
     pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
         tracing::debug!(%error, requests = self.members.len(), "a transaction was rolled back");
         let is_conflict = matches!(
@@ -50,7 +50,7 @@ impl Batch<'_, '_> {
         vec![second_half, self]
     }
 
-    /// Lets writers that have collided try again at different times. The commit loop never pauses, because all other
+    /// Lets transactions that have collided try again at different times. The commit loop never pauses, because all other
     /// jobs of the instance wait behind it.
     async fn pause(&self) {
         if self.lock_wait == LockWait::Long {

@@ -63,7 +63,7 @@ async fn remove_blocked(
     if keys.is_empty() {
         return Ok(());
     }
-    // Some of the others may not exist.
+    // A row that this transaction could not lock is either locked elsewhere or missing. A plain read tells which.
     let blocked = transaction.read_rows(&keys).await?;
     if !blocked.is_empty() {
         batch.meters.conflicts.increment(1);

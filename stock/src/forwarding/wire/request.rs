@@ -77,7 +77,8 @@ enum WireIntent {
 }
 
 impl WireRequest {
-    /// Requests of clients neither expire holds nor change resident records, so those fields stay behind.
+    /// Converts a request for a message. Omits `resident_access` and each change's `ended_at`, because requests of
+    /// clients neither change resident records nor expire holds.
     pub(in crate::forwarding) fn of(request: &Request) -> Self {
         let Request {
             request_id,

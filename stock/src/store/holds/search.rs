@@ -63,7 +63,8 @@ const LAPSED: Sql = of_one_order!("WHERE h.order_id = ? AND lapsed > 0");
 /// Reads all holds of the order, so only a replacement or a cancellation uses it.
 const WITH_LOSSES: Sql = of_one_order!("WHERE h.order_id = ? AND (lost > 0 OR replaced > 0)");
 
-/// A closed hold, if there is one. It has the customer, and shows that not all holds have expired.
+/// Reads one hold of the order, preferring a closed hold. The row names the order's customer, and a closed hold shows
+/// that not all holds have expired.
 const SAMPLE: Sql = of_one_order!("WHERE h.order_id = ? LIMIT 1");
 
 /// The search for the holds of some requests.
@@ -72,7 +73,7 @@ pub(in crate::store) struct HoldSearch<'a> {
     /// The orders of which all holds are read.
     small: BTreeSet<&'a OrderId>,
     large: BTreeSet<&'a OrderId>,
-    /// The most holds of the small orders.
+    /// The row limit of the query for all small orders together.
     most: usize,
 }
 
@@ -140,8 +141,8 @@ impl<'a> HoldSearch<'a> {
         statements
     }
 
-    /// Takes the holds that were found of the small orders. Returns true if they are not all, and the search must be
-    /// repeated.
+    /// Checks the result of the query for small orders. Returns true if it exceeded the limit, so that the caller must
+    /// search again. Then some orders count as large from now on, or else the limit grows.
     pub(in crate::store) fn narrow(&mut self, found: &[HoldRow]) -> bool {
         if found.len() <= self.most {
             return false;
@@ -208,7 +209,7 @@ impl Store {
         Ok(by_order)
     }
 
-    /// All holds of an order. `None` if it has more than one lock can give it. Locks nothing.
+    /// Returns all holds of an order, or `None` if there are more than `MAX_ORDER_RECORDS`. Locks nothing.
     pub(crate) async fn all_holds(
         &self,
         order_id: &OrderId,
@@ -241,7 +242,7 @@ impl Store {
     }
 }
 
-/// Finds one hold more than `most`, if there is one.
+/// Reads the holds of these orders with a limit of `most + 1`. The extra row tells the caller that there are too many.
 fn of_orders<'a>(orders: impl Iterator<Item = &'a OrderId>, most: usize) -> Statement<'static> {
     let orders = orders.map(|order_id| [Hex(order_id.as_str())]);
     Statement::new(&OF_ORDERS, [])

@@ -1,7 +1,10 @@
 //! Statements that write holds.
 //!
-//! The totals of a hold are right while `counted_at` equals `updated_at`, which older versions set alone. On SQLite they
-//! could do so within the same millisecond, so this version writes three more digits than they do.
+//! The totals of a hold, such as `shipped`, are valid only while `counted_at` equals `updated_at`. Older releases set
+//! `updated_at`, but neither the totals nor `counted_at`, so their writes mark the totals as unknown.
+//!
+//! On SQLite two writes can fall into the same millisecond. So this release appends three zeros to its timestamps: it
+//! writes `12:00:00.123000` where an older release writes `12:00:00.123`, and the two texts differ.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +37,7 @@ const ADD_LOCKED: Sql = Sql {
         FROM json_each(?)"),
 };
 
-/// Adds any holds. Without `expires_in`, the time is NULL.
+/// Inserts holds in any state. Without `expires_in`, `expires_at` is NULL.
 const ADD: Sql = Sql {
     mysql: concat!("INSERT INTO stock_holds (locked, reserved, state, lapsed, expires_at, ordered, placed, counted_at,
             shipped, cancelled, refunded, expired, returned, lost, replaced,
@@ -60,7 +63,8 @@ const ADD: Sql = Sql {
         FROM json_each(?)"),
 };
 
-/// Gives some holds the same contents: whether they keep their time, then [`contents`], then their numbers.
+/// Updates several holds to the same values. The parameters are: whether to keep `expires_at`, [`contents`], and the
+/// ids.
 ///
 /// Most holds of a transaction are alike, such as "one unit, paid". Such a statement takes half as long for each as a join
 /// with a `JSON_TABLE`.
@@ -81,7 +85,10 @@ const WRITE: Sql = Sql {
 /// The most holds in one [`WRITE`]. MariaDB turns a list of 1,000 numbers into a subquery.
 const WRITTEN_AT_ONCE: usize = 500;
 
-/// Sets when holds expire, counted from one moment.
+/// Sets `expires_at` of several holds again, from a single reading of the database's clock.
+///
+/// For example, a request inserts one hold of an order and updates another. Each of the two statements reads the clock,
+/// so the holds would expire at slightly different times. This statement runs last, and gives both the same time.
 const ALIGN: Sql = Sql {
     mysql: concat!("UPDATE JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]',
             s BIGINT PATH '$[1]', expires_in BIGINT PATH '$[2]')) AS n
@@ -95,7 +102,8 @@ const ALIGN: Sql = Sql {
 };
 
 impl Transaction {
-    /// Writes holds: new ones, and over those that were read. Their totals are unknown afterwards.
+    /// Inserts the holds without an id, and updates the others. Their totals, such as shipped units, are unknown
+    /// afterwards.
     pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
         let rows: Vec<_> = holds.iter().cloned().map(HoldRow::from).collect();
         self.execute_all(write(&rows)).await

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::escape::cell_of;
+use super::read::escape::cell_of;
 use crate::domain::sku::WithSku;
 use crate::inventory::{Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};

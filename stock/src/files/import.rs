@@ -1,19 +1,32 @@
-//! The second pass of an import: it gives each row its outcome, one batch at a time. Absent records come last.
+//! Applies the rows of a file to the inventory.
+//!
+//! An import compares its file with the inventory twice, in batches that `batches` looks up. The first pass, `survey`,
+//! finds what a row alone does not show: invalid rows further down, `repeats`, `lookalikes` and `absent` records. The
+//! second pass, [`Import`], makes the `plan` of each row and adds `warnings`, and `writer` applies the plans. Absent
+//! records come last.
+
+mod absent;
+mod batches;
+mod lookalikes;
+mod plan;
+mod repeats;
+mod survey;
+mod warnings;
+mod writer;
 
 use std::slice::Chunks;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::batches::{Batches, Found};
-use super::columns::Role;
+use self::batches::{Batches, Found};
+pub(crate) use self::plan::Outcome;
+use self::repeats::{Verdict, contradiction};
+pub(crate) use self::survey::Survey;
 use super::error::Problem;
-use super::file::StockFile;
-use super::options::Absent;
-use super::plan::{self, Outcome};
-use super::repeats::{Verdict, contradiction};
-use super::rows::Entry;
-use super::survey::Survey;
-use super::{absent, warnings, writer};
+use super::read::columns::Role;
+use super::read::file::StockFile;
+use super::read::options::Absent;
+use super::read::rows::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::inventory::{Error, Inventory};

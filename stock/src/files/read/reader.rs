@@ -3,39 +3,39 @@
 use std::collections::BTreeSet;
 
 use super::cells::Cells;
-use super::error::FileError;
 use super::file::StockFile;
 use super::rows::{Entry, Row};
 use super::sums::Sum;
 use super::table::Table;
 use crate::domain::operation::Id;
+use crate::files::error::FileError;
 
 /// How many names of warehouses without a number are remembered for a message.
 const MAX_UNNUMBERED: usize = 100;
 
 /// What a reader has seen so far.
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(crate) struct Seen {
     /// The warehouses of the rows that name a record.
-    pub(super) warehouses: BTreeSet<Id>,
+    pub(crate) warehouses: BTreeSet<Id>,
     /// The first warehouses that are no number and were given none.
-    pub(super) unnumbered: Vec<String>,
+    pub(crate) unnumbered: Vec<String>,
     /// The first line that may name a record, but cannot be read.
-    pub(super) unreadable: Option<u64>,
+    pub(crate) unreadable: Option<u64>,
     sum: Sum,
 }
 
 /// A reader of rows.
 #[derive(Debug)]
-pub(super) struct Rows<'a> {
+pub(crate) struct Rows<'a> {
     file: &'a StockFile,
     table: Table,
-    pub(super) seen: Seen,
+    pub(crate) seen: Seen,
 }
 
 impl<'a> Rows<'a> {
     /// Starts at the first row. Earlier readers of the file must not be used any more.
-    pub(super) fn new(file: &'a StockFile) -> Result<Self, FileError> {
+    pub(crate) fn new(file: &'a StockFile) -> Result<Self, FileError> {
         Ok(Self {
             file,
             table: file.table()?,
@@ -43,7 +43,7 @@ impl<'a> Rows<'a> {
         })
     }
 
-    pub(super) fn next_entry(&mut self) -> Result<Option<Entry<Row>>, FileError> {
+    pub(crate) fn next_entry(&mut self) -> Result<Option<Entry<Row>>, FileError> {
         let columns = self.file.columns();
         while let Some(row) = self.table.next_row(Some(columns))? {
             let cells = Cells::new(self.file, &row, self.seen.sum);

@@ -5,8 +5,8 @@ use std::io::{self, BufRead as _, BufReader};
 
 use encoding_rs::{Encoding, UTF_8};
 
-use super::error::FileError;
 use super::source::{Source, Text};
+use crate::files::error::FileError;
 
 /// The longest row, in bytes. It leaves room for long descriptions of products.
 pub(super) const MAX_ROW: usize = 4 * 1024 * 1024;

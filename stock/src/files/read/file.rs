@@ -3,23 +3,23 @@
 use std::collections::HashMap;
 
 use super::columns::{Columns, Role};
-use super::error::FileError;
 use super::header::Header;
 use super::number::{Decimal, proven_decimal};
 use super::options::Options;
 use super::source::Source;
 use super::table::Table;
+use crate::files::error::FileError;
 
 /// A file that is ready to be read.
 #[derive(Debug)]
 pub(crate) struct StockFile {
     source: Source,
     pub(super) header: Header,
-    pub(super) options: Options,
+    pub(crate) options: Options,
     /// The decimal mark that the values of a column show, by its position. `None` if they contradict each other.
     decimals: HashMap<usize, Option<Decimal>>,
     /// How many rows are below the header.
-    pub(super) rows: usize,
+    pub(crate) rows: usize,
 }
 
 impl StockFile {

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::rows::Name;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
+use crate::files::read::rows::Name;
 use crate::inventory::{Error, Inventory};
 
 /// The removal of all available units of an absent record.

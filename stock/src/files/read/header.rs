@@ -1,10 +1,10 @@
 //! Finds the header of a file, and its delimiter.
 
 use super::columns::{Columns, Mismatch};
-use super::error::FileError;
 use super::options::Options;
 use super::source::Source;
 use super::table::Table;
+use crate::files::error::FileError;
 
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
 

@@ -8,7 +8,6 @@ use std::fmt::Display;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use super::columns::{Columns, Role};
-use super::error::Problem;
 use super::escape::sku_of;
 use super::file::StockFile;
 use super::number::{NumberError, may_be_rounded, whole_number};
@@ -20,6 +19,7 @@ use super::sums::{self, Sum};
 use super::table::{Doubt, TextRow};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
+use crate::files::error::Problem;
 
 const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id; give the article a SKU, \
     or leave out such rows with --skip-invalid";

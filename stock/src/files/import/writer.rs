@@ -7,12 +7,12 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::absent;
-use super::columns::{Columns, Role};
 use super::plan::{Outcome, Plan};
 use crate::domain::code::Code;
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, Request};
+use crate::files::read::columns::{Columns, Role};
 use crate::inventory::{Error, Inventory, NewRecord};
 
 /// The reason that the log has for each reset and removal.

@@ -5,9 +5,9 @@ mod forms;
 use std::collections::HashMap;
 
 use self::forms::{Form, damaged_forms, folded, form_of_date};
-use super::error::shown;
 use super::repeats::Claims;
 use crate::domain::sku::Sku;
+use crate::files::error::shown;
 
 /// The new SKUs of a file.
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ use crate::domain::operation::Id;
 pub(crate) struct Options {
     /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
     #[arg(long, value_name = "NAME=HEADER")]
-    pub(super) column: Vec<NamedColumn>,
+    pub(crate) column: Vec<NamedColumn>,
     /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.
     #[arg(long, value_name = "NAME=NUMBER")]
     pub(super) warehouse: Vec<NamedWarehouse>,
@@ -29,14 +29,14 @@ pub(crate) struct Options {
     /// What several rows of one record do: agree on its quantity, or add their quantities.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "agree")]
-    pub(super) repeats: Repeats,
+    pub(crate) repeats: Repeats,
     /// What happens to available units of records that the file lacks, in its warehouses: keep or zero.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
     pub(crate) absent: Absent,
     /// Only create records, and leave those alone that exist.
     #[arg(long, conflicts_with = "absent")]
-    pub(super) create_only: bool,
+    pub(crate) create_only: bool,
 }
 
 /// What a quote at the start of a cell means.
@@ -56,7 +56,7 @@ pub(super) enum Negative {
 
 /// What several rows of one record do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Repeats {
+pub(crate) enum Repeats {
     #[default]
     Agree,
     Add,

@@ -16,7 +16,7 @@ const GROUPING: [char; 6] = [' ', '\u{A0}', '\u{202F}', '\u{2009}', '\'', '’']
 const MARKS: [char; 2] = ['.', ','];
 
 /// Spreadsheets keep so many digits of a number, and replace the others by zeros.
-pub(super) const KEPT_DIGITS: usize = 15;
+pub(crate) const KEPT_DIGITS: usize = 15;
 
 /// The largest exponent of a number that lacks its last digits. Spreadsheets round from 10^11 on, and in narrow columns.
 const MAX_PADDED_POWER: usize = 8;
@@ -83,7 +83,7 @@ pub(super) fn may_be_rounded(cell: &str) -> bool {
     Scientific::of(Signed::of(cell).size).is_some_and(|number| number.is_padded())
 }
 
-pub(super) fn is_digits(text: &str) -> bool {
+pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 

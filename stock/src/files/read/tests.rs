@@ -10,14 +10,23 @@ use super::source::Source;
 use super::table::Table;
 
 const FIXTURES: [(&str, &str); 6] = [
-    ("export", include_str!("../../tests/fixtures/export.csv")),
-    ("magento", include_str!("../../tests/fixtures/magento.csv")),
-    ("medusa", include_str!("../../tests/fixtures/medusa.csv")),
-    ("shopify", include_str!("../../tests/fixtures/shopify.csv")),
-    ("vendure", include_str!("../../tests/fixtures/vendure.csv")),
+    ("export", include_str!("../../../tests/fixtures/export.csv")),
+    (
+        "magento",
+        include_str!("../../../tests/fixtures/magento.csv"),
+    ),
+    ("medusa", include_str!("../../../tests/fixtures/medusa.csv")),
+    (
+        "shopify",
+        include_str!("../../../tests/fixtures/shopify.csv"),
+    ),
+    (
+        "vendure",
+        include_str!("../../../tests/fixtures/vendure.csv"),
+    ),
     (
         "woocommerce",
-        include_str!("../../tests/fixtures/woocommerce.csv"),
+        include_str!("../../../tests/fixtures/woocommerce.csv"),
     ),
 ];
 

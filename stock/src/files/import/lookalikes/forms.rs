@@ -3,8 +3,8 @@
 use encoding_rs::{Encoding, MACINTOSH, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::files::escape::INVISIBLE;
-use crate::files::number::{KEPT_DIGITS, is_digits};
+use crate::files::read::escape::INVISIBLE;
+use crate::files::read::number::{KEPT_DIGITS, is_digits};
 
 /// Encodings in which programs open UTF-8 by mistake.
 const MISTAKEN: [&Encoding; 4] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH];

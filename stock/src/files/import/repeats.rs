@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, Hash, RandomState};
 
 use super::batches::Found;
-use super::columns::{Columns, Role};
-use super::error::Problem;
-use super::file::StockFile;
-use super::options;
-use super::rows::Row;
 use crate::domain::operation::Quantity;
+use crate::files::error::Problem;
+use crate::files::read::columns::{Columns, Role};
+use crate::files::read::file::StockFile;
+use crate::files::read::options;
+use crate::files::read::rows::Row;
 
 /// A line says that a subject has a value. Both are hashes.
 #[derive(Debug, Clone, Copy)]

@@ -9,7 +9,7 @@ use super::number::{is_digits, is_scientific, text_of_formula};
 use super::sums;
 
 /// Characters without width, which come along when text is copied.
-pub(super) const INVISIBLE: [char; 6] = [
+pub(crate) const INVISIBLE: [char; 6] = [
     '\u{AD}', '\u{200B}', '\u{200E}', '\u{200F}', '\u{2060}', '\u{FEFF}',
 ];
 
@@ -22,7 +22,7 @@ const ERRORS: [&str; 9] = [
 ];
 
 /// The cell for a SKU, with the quotes of CSV.
-pub(super) fn cell_of(sku: &str) -> Cow<'_, str> {
+pub(crate) fn cell_of(sku: &str) -> Cow<'_, str> {
     let needs_mark = takes_mark(sku) && !is_digits(sku);
     let mark = if needs_mark { "'" } else { "" };
     // A spreadsheet may split at semicolons, and would run what follows one.

@@ -3,11 +3,11 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::batches::Batches;
-use super::file::StockFile;
 use super::lookalikes::{Lookalikes, NewSkus};
 use super::repeats::{Repeats, Verdict};
-use super::rows::Name;
 use crate::domain::operation::{Id, StockKey};
+use crate::files::read::file::StockFile;
+use crate::files::read::rows::Name;
 use crate::inventory::{Error, Inventory, Selection};
 use crate::store::{MAX_PAGE, PageSize};
 

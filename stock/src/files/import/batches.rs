@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 
-use super::columns::{Columns, Role};
-use super::error::{Problem, shown};
-use super::file::StockFile;
-use super::reader::Rows;
-use super::rows::{Entry, Name, Row};
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::Sku;
+use crate::files::error::{Problem, shown};
+use crate::files::read::columns::{Columns, Role};
+use crate::files::read::file::StockFile;
+use crate::files::read::reader::Rows;
+use crate::files::read::rows::{Entry, Name, Row};
 use crate::inventory::{Error, Inventory, MAX_NEW_RECORDS};
 use crate::store::DatabaseUrl;
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
 
-use super::error::FileError;
+use crate::files::error::FileError;
 
 /// How many bytes at the start of a file decide about its encoding.
 const HEAD: u64 = 64 * 1024;

@@ -2,7 +2,7 @@
 
 use super::Cells;
 use crate::files::error::{Problem, shown};
-use crate::files::table::Doubt;
+use crate::files::read::table::Doubt;
 
 const BROKEN: &str = "a quote is never closed, or text follows it; write a quote inside a quoted \
     cell twice, or add --quotes text if the file quotes no cells";

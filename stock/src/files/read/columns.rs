@@ -9,7 +9,7 @@ use self::headers::{
     AVAILABLE, COMMITTED, COUNTS, EXPECTED, LEVELS, OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES,
     is_added_on_demand, may_have_units, simplified,
 };
-use super::error::{Problem, argument, shown};
+use crate::files::error::{Problem, argument, shown};
 
 /// How many headers a message lists.
 const LISTED: usize = 60;
@@ -19,7 +19,7 @@ const OFFERED: usize = 6;
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     Sku,
     VariantId,
     Warehouse,
@@ -120,7 +120,7 @@ impl Columns {
         Ok(columns)
     }
 
-    pub(super) fn position(&self, role: Role) -> Option<usize> {
+    pub(crate) fn position(&self, role: Role) -> Option<usize> {
         self.positions[role as usize]
     }
 
@@ -161,22 +161,22 @@ impl Columns {
     }
 
     /// Whether the file is a stock take, whose rows are meant for records that exist.
-    pub(super) fn is_stock_take(&self) -> bool {
+    pub(crate) fn is_stock_take(&self) -> bool {
         self.position(Role::Expected).is_some() || self.quantity_is_one_of(COUNTS)
     }
 
     /// Whether the file comes from `stock export`.
-    pub(super) fn is_export(&self) -> bool {
+    pub(crate) fn is_export(&self) -> bool {
         self.has(OF_EXPORT)
     }
 
     /// Whether the quantity leaves out the units of open orders.
-    pub(super) fn reads_available_units(&self) -> bool {
+    pub(crate) fn reads_available_units(&self) -> bool {
         self.quantity_is_one_of(AVAILABLE)
     }
 
     /// The flag that reads only the available units, if the file has a column of them.
-    pub(super) fn flag_for_available_units(&self) -> Option<String> {
+    pub(crate) fn flag_for_available_units(&self) -> Option<String> {
         let position = *self.with_header(AVAILABLE).first()?;
         quantity_flag(&self.headers[position])
     }
@@ -186,7 +186,7 @@ impl Columns {
     }
 
     /// Makes a message about the cell at this position.
-    pub(super) fn problem(
+    pub(crate) fn problem(
         &self,
         line: u64,
         position: Option<usize>,

@@ -2,7 +2,7 @@
 
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::files::escape::INVISIBLE;
+use crate::files::read::escape::INVISIBLE;
 
 pub(super) const SKUS: &[&str] = &["sku", "variantsku"];
 pub(super) const WAREHOUSES: &[&str] = &["warehouse", "warehouseid", "sourcecode", "location"];

@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 
-use super::columns::{Columns, Role};
-use super::error::Problem;
-use super::number::KEPT_DIGITS;
 use super::plan::{Outcome, Plan};
-use super::rows::Share;
 use super::survey::Survey;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
+use crate::files::error::Problem;
+use crate::files::read::columns::{Columns, Role};
+use crate::files::read::number::KEPT_DIGITS;
+use crate::files::read::rows::Share;
 use crate::inventory::{Error, Inventory};
 
 /// The warnings about the changes of a batch.

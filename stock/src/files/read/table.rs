@@ -4,12 +4,12 @@
 //! header decides which reading is right.
 
 use super::columns::{Columns, Role};
-use super::error::FileError;
 use super::lines::{Lines, MAX_ROW};
 use super::options::Quotes;
 use super::quantity_words::may_be_units;
 use super::source::Source;
 use super::split::{Splitter, Stop, Style};
+use crate::files::error::FileError;
 
 /// Most lines of a row whose quotes are not those of CSV.
 const MAX_REPAIRED_LINES: usize = 500;

@@ -4,11 +4,11 @@ use std::fmt;
 
 use super::absent::Removal;
 use super::batches::Found;
-use super::columns::{Columns, Role};
-use super::error::Problem;
-use super::rows::Row;
 use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
+use crate::files::error::Problem;
+use crate::files::read::columns::{Columns, Role};
+use crate::files::read::rows::Row;
 use crate::inventory::{Error, Inventory};
 use crate::store::PageSize;
 

@@ -3,31 +3,31 @@
 use std::fmt::{self, Display};
 
 use super::columns::{Columns, Role};
-use super::error::{Problem, shown};
 use crate::domain::operation::{Id, Quantity};
 use crate::domain::record::StockRecord;
 use crate::domain::sku::{Sku, WithSku};
+use crate::files::error::{Problem, shown};
 
 /// A row below the header.
 #[derive(Debug)]
-pub(super) struct Entry<T> {
-    pub(super) line: u64,
+pub(crate) struct Entry<T> {
+    pub(crate) line: u64,
     /// `None` for a row without a quantity. The error is for an invalid row.
-    pub(super) content: Result<Option<T>, Problem>,
+    pub(crate) content: Result<Option<T>, Problem>,
     /// The record that the row names, also if it is invalid or has no quantity.
-    pub(super) name: Option<Name>,
+    pub(crate) name: Option<Name>,
     /// A hash of all cells.
-    pub(super) text: u64,
-    pub(super) warnings: Vec<Problem>,
+    pub(crate) text: u64,
+    pub(crate) warnings: Vec<Problem>,
 }
 
 impl<T> Entry<T> {
-    pub(super) fn row(&self) -> Option<&T> {
+    pub(crate) fn row(&self) -> Option<&T> {
         self.content.as_ref().ok()?.as_ref()
     }
 
     /// Converts or rejects the content of a valid row.
-    pub(super) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> Entry<U> {
+    pub(crate) fn and_then<U>(self, convert: impl FnOnce(T) -> Result<U, Problem>) -> Entry<U> {
         Entry {
             line: self.line,
             content: self.content.and_then(|row| row.map(convert).transpose()),
@@ -40,36 +40,36 @@ impl<T> Entry<T> {
 
 /// How a row names its record. It has a SKU, a variant, or both.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Name {
-    pub(super) sku: Option<Sku>,
-    pub(super) variant_id: Option<Id>,
-    pub(super) warehouse_id: Id,
+pub(crate) struct Name {
+    pub(crate) sku: Option<Sku>,
+    pub(crate) variant_id: Option<Id>,
+    pub(crate) warehouse_id: Id,
 }
 
 /// The values of a row. It has a quantity or an expected stock.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Row {
-    pub(super) line: u64,
-    pub(super) name: Name,
-    pub(super) product_id: Option<Id>,
-    pub(super) quantity: Option<Quantity>,
-    pub(super) expected: Option<Quantity>,
+pub(crate) struct Row {
+    pub(crate) line: u64,
+    pub(crate) name: Name,
+    pub(crate) product_id: Option<Id>,
+    pub(crate) quantity: Option<Quantity>,
+    pub(crate) expected: Option<Quantity>,
     /// The first column that shows units of open orders among the quantity.
-    pub(super) committed: Option<Share>,
+    pub(crate) committed: Option<Share>,
     /// The first column that shows units among the quantity that are not for sale.
-    pub(super) unavailable: Option<Share>,
+    pub(crate) unavailable: Option<Share>,
 }
 
 /// Some of the units of a row, and the position of their column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Share {
-    pub(super) position: usize,
-    pub(super) units: u64,
+pub(crate) struct Share {
+    pub(crate) position: usize,
+    pub(crate) units: u64,
 }
 
 impl Row {
     /// Makes a message about the value that has this role.
-    pub(super) fn problem(&self, columns: &Columns, role: Role, cause: impl Display) -> Problem {
+    pub(crate) fn problem(&self, columns: &Columns, role: Role, cause: impl Display) -> Problem {
         let units = |units: Quantity| units.get().to_string();
         let value = match role {
             Role::Sku => self.name.sku.as_ref().map(Sku::to_string),
@@ -85,7 +85,7 @@ impl Row {
 }
 
 impl Name {
-    pub(super) fn of(record: &WithSku<StockRecord>) -> Self {
+    pub(crate) fn of(record: &WithSku<StockRecord>) -> Self {
         Self {
             sku: record.sku.clone(),
             variant_id: Some(record.item.key.variant_id),

@@ -12,6 +12,7 @@ mod builder;
 mod call;
 mod changes;
 mod create;
+mod elsewhere;
 mod error;
 mod goods;
 mod line;

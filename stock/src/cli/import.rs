@@ -3,6 +3,7 @@
 mod messages;
 mod screen;
 mod tally;
+mod warehouses;
 
 use std::io;
 use std::path::{Path, PathBuf};

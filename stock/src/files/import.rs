@@ -20,7 +20,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use self::batches::{Batches, Found};
 pub(crate) use self::plan::Outcome;
-use self::repeats::{Verdict, contradiction};
+use self::repeats::{ADVICE, Verdict, contradiction};
 pub(crate) use self::survey::Survey;
 use super::error::Problem;
 use super::read::columns::Role;
@@ -95,7 +95,9 @@ impl<'a> Import<'a> {
     /// Makes the changes of a report, and corrects it for rows that the database refuses. After an
     /// error, some of the changes may have been made.
     pub(crate) async fn apply(&self, report: &mut Report) -> anyhow::Result<()> {
-        writer::write(self.inventory, self.file.columns(), &mut report.outcomes).await
+        let shortages = writer::write(self.inventory, self.file, &mut report.outcomes).await?;
+        report.warnings.extend(shortages);
+        Ok(())
     }
 
     async fn plan_rows(&self, mut entries: Vec<Entry<Found>>) -> Result<Report, Error> {
@@ -138,7 +140,7 @@ impl<'a> Import<'a> {
         if self.file.options.create_only && found.record.is_some() {
             return Ok(Outcome::Existing);
         }
-        plan::decide(self.inventory, columns, found).await
+        plan::decide(self.inventory, self.file, found).await
     }
 
     /// The warning for a row that may have further units of its record, such as those of another shelf.
@@ -149,8 +151,8 @@ impl<'a> Import<'a> {
         let row = &entry.row()?.row;
         let units = row.quantity.or(row.expected)?;
         let cause = format!(
-            "line {first} also has {}, but differs in other cells. The quantity counts once; \
-             --repeats add adds them up",
+            "line {first} also has {}, but differs in other cells. The quantity counts once. \
+             {ADVICE}",
             row.name
         );
         (units.get() > 0).then(|| row.problem(self.file.columns(), Role::Quantity, cause))

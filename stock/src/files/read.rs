@@ -1,7 +1,8 @@
 //! Turns a file into rows of checked values. It needs no database.
 //!
 //! Reading order: `source` (bytes), `lines` (text), `split` and `table` (cells), `header` and `columns`, `file`, `reader`,
-//! `rows` and `cells` (values). `number`, `escape`, `quantity_words`, `sku_lists` and `sums` judge single cells.
+//! `rows` and `cells` (values). `number`, `escape`, `quantity_words`, `sku_lists` and `sums` judge single cells. `unnamed`
+//! has the advice for rows without a SKU.
 
 mod cells;
 pub(super) mod columns;
@@ -21,3 +22,4 @@ mod sums;
 mod table;
 #[cfg(test)]
 mod tests;
+mod unnamed;

@@ -94,11 +94,11 @@ fn line_status(WithSku { item: row, sku }: WithSku<HoldRow>) -> LineStatus {
 }
 
 impl Inventory {
-    /// If an order lacks the units for a request, adds to the error what has become of them.
+    /// Adds to the error what has become of the units that an order lacks, or where a missing article is.
     pub(super) async fn explain(&self, error: Error) -> Error {
         match error.order_id().cloned() {
             Some(order_id) => self.add_totals(error, &order_id).await,
-            None => error,
+            None => self.add_warehouses(error).await,
         }
     }
 

@@ -9,7 +9,8 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::messages::{Kind, Messages};
 use super::tally::{APPLIED, PLANNED, Tally};
-use crate::files::{Absent, Outcome, Report, StockFile, Survey, argument, shown};
+use super::warehouses;
+use crate::files::{Absent, Outcome, Report, StockFile, Survey};
 use crate::store::DatabaseUrl;
 
 /// How many changes are listed on a terminal, where more would hide the problems.
@@ -126,7 +127,9 @@ impl<'a> Screen<'a> {
             say("… and more changes, which are listed if the output is a file or a pipe");
         }
         say(self.tally.summary(PLANNED));
-        if !is_allowed {
+        if !is_allowed && self.tally.changes() == 0 {
+            say("nothing is applied: correct the invalid rows");
+        } else if !is_allowed {
             say("nothing is applied: correct the invalid rows, or add --skip-invalid");
         } else if self.tally.changes() > 0 {
             say("nothing is applied without --apply");
@@ -137,13 +140,8 @@ impl<'a> Screen<'a> {
     fn end(&mut self, survey: &Survey) {
         self.bar.finish_and_clear();
         self.messages.take_all().into_iter().for_each(complain);
-        if let Some(first) = survey.unnumbered.first() {
-            let names: Vec<_> = survey.unnumbered.iter().map(|name| shown(name)).collect();
-            complain(format_args!(
-                "these warehouses need a number: {}. Give each one a flag such as --warehouse {}",
-                names.join(", "),
-                argument(&format!("{first}=1")).unwrap_or_else(|| "NAME=1".into()),
-            ));
+        if let Some(advice) = warehouses::advice(survey) {
+            complain(advice);
         }
         if self.tally.is_blank() {
             complain(

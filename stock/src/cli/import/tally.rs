@@ -33,10 +33,10 @@ impl Tally {
         *match outcome {
             Outcome::Changed(plan) if plan.creates() => &mut self.creations,
             Outcome::Changed(plan) if plan.resets().is_some() => &mut self.resets,
-            Outcome::Changed(_) => &mut self.namings,
+            Outcome::Changed(plan) if plan.names => &mut self.namings,
             Outcome::Removed(_) => &mut self.removals,
             Outcome::Existing => &mut self.existing,
-            Outcome::Unchanged => &mut self.unchanged,
+            Outcome::Changed(_) | Outcome::Unchanged => &mut self.unchanged,
             Outcome::Blank => &mut self.blank,
             Outcome::Repeated => &mut self.repeated,
             Outcome::Invalid(_) => &mut self.invalid,

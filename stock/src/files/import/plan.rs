@@ -8,6 +8,8 @@ use crate::domain::operation::{Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
+use crate::files::read::file::StockFile;
+use crate::files::read::options::BelowCommitted;
 use crate::files::read::rows::Row;
 use crate::inventory::{Error, Inventory};
 use crate::store::PageSize;
@@ -49,7 +51,10 @@ pub(crate) struct Plan {
     /// The stock afterwards.
     pub(super) stock: Quantity,
     /// Whether the variant gets the SKU of the row.
-    pub(super) names: bool,
+    pub(crate) names: bool,
+    /// Whether orders hold more than the row's quantity. Then the available units are removed, however many there are by
+    /// then.
+    pub(super) is_short: bool,
 }
 
 impl Plan {
@@ -87,12 +92,12 @@ impl fmt::Display for Plan {
 /// Compares a row with its record.
 pub(super) async fn decide(
     inventory: &Inventory,
-    columns: &Columns,
+    file: &StockFile,
     found: Found,
 ) -> Result<Outcome, Error> {
     let Found { row, record, .. } = found;
     if let Some(record) = record
-        && let Some(problem) = refusal(inventory, columns, &row, record).await?
+        && let Some(problem) = refusal(inventory, file, &row, record).await?
     {
         return Ok(Outcome::Refused(problem));
     }
@@ -100,13 +105,16 @@ pub(super) async fn decide(
     let Some(stock) = row.quantity.or(present.transpose()?).or(row.expected) else {
         return Ok(Outcome::Blank);
     };
+    let ordered = record.map_or(0, ordered_units);
     let plan = Plan {
         row,
         record,
-        stock,
+        stock: Quantity::new(stock.get().max(ordered))?,
+        is_short: stock.get() < ordered,
         names: found.new_sku.is_some(),
     };
-    Ok(if plan.creates() || plan.resets().is_some() || plan.names {
+    let sets_stock = plan.creates() || plan.resets().is_some() || plan.is_short;
+    Ok(if sets_stock || plan.names {
         Outcome::Changed(Box::new(plan))
     } else if plan.row.quantity.is_some() {
         Outcome::Unchanged
@@ -118,13 +126,14 @@ pub(super) async fn decide(
 /// Why the database would refuse the quantity of a row. It checks that again when it writes.
 async fn refusal(
     inventory: &Inventory,
-    columns: &Columns,
+    file: &StockFile,
     row: &Row,
     record: StockRecord,
 ) -> Result<Option<Problem>, Error> {
     let Some(quantity) = row.quantity else {
         return Ok(None);
     };
+    let columns = file.columns();
     let name = &row.name;
     let stock = record.levels.stock();
     if let Some(expected) = row.expected.filter(|expected| expected.get() != stock) {
@@ -134,8 +143,24 @@ async fn refusal(
         let cause = format!("{name} has a stock of {stock} by now: count it again");
         return Ok(Some(row.problem(columns, Role::Expected, cause)));
     }
-    let error = record.levels.apply(Operation::Reset, quantity).err();
-    Ok(error.map(|error| row.problem(columns, Role::Quantity, format!("{name}: {error}"))))
+    let is_refused = quantity.get() < ordered_units(record)
+        && file.options.below_committed == BelowCommitted::Refuse;
+    let (locked, reserved) = (record.levels.locked(), record.levels.reserved());
+    Ok(is_refused.then(|| below_committed(row, columns, locked, reserved)))
+}
+
+/// The refusal of a row whose quantity is less than orders hold.
+pub(super) fn below_committed(row: &Row, columns: &Columns, locked: u64, reserved: u64) -> Problem {
+    let cause = format!(
+        "{} has {locked} locked and {reserved} reserved units, which the quantity must include. Its \
+         available units stay on sale; --below-committed zero removes them",
+        row.name
+    );
+    row.problem(columns, Role::Quantity, cause)
+}
+
+pub(super) fn ordered_units(record: StockRecord) -> u64 {
+    record.levels.locked() + record.levels.reserved()
 }
 
 /// Whether the record got its stock from its creation, or from a reset of the `expected` stock.

@@ -11,6 +11,10 @@ use crate::files::read::file::StockFile;
 use crate::files::read::options;
 use crate::files::read::rows::Row;
 
+/// The advice for rows with one SKU. Sums come last: they would sell the units of one article as another.
+pub(super) const ADVICE: &str = "If these are different articles, give each a SKU of its own. If it \
+    is one article in several places, --repeats add adds up the quantities";
+
 /// A line says that a subject has a value. Both are hashes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Claim<T> {
@@ -216,7 +220,7 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns
         Role::VariantId => "gives this SKU another variant",
         Role::Sku => "gives this variant another SKU",
         Role::ProductId => "has the same record with another product or SKU",
-        _ => "has the same record with other values; --repeats add adds up their quantities",
+        _ => &format!("has the same record with other values. {ADVICE}"),
     };
     row.problem(columns, role, format!("line {other} {what}"))
 }

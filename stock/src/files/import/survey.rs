@@ -20,6 +20,8 @@ pub(crate) struct Survey {
     pub(crate) stock: Stock,
     /// Whether a row in `from_line` or later is invalid.
     pub(crate) has_invalid_rows: bool,
+    /// The warehouses of the file that have a number.
+    pub(crate) warehouses: BTreeSet<Id>,
     /// The first warehouses that are no number and were given none.
     pub(crate) unnumbered: Vec<String>,
     /// The first line that cannot be read, although it may name one of the absent records.
@@ -29,7 +31,8 @@ pub(crate) struct Survey {
 /// What the inventory has before the import.
 #[derive(Debug, Default)]
 pub(crate) struct Stock {
-    pub(super) has_records: bool,
+    /// The warehouses that have records.
+    pub(crate) warehouses: BTreeSet<Id>,
     /// The records with available units that are in a warehouse of the file, but in none of its rows.
     pub(crate) absent: Vec<StockKey>,
     /// The words that name the first of them.
@@ -76,6 +79,7 @@ impl Survey {
             verdicts,
             stock: Stock::read(inventory, named, &seen.warehouses, &mut lookalikes).await?,
             lookalikes: lookalikes.others,
+            warehouses: seen.warehouses,
             unnumbered: seen.unnumbered,
             unreadable: seen.unreadable,
         })
@@ -97,12 +101,12 @@ impl Stock {
         let mut cursor = Some(0);
         while cursor.is_some() {
             let page = inventory.list(&all, cursor, size).await?;
-            stock.has_records |= !page.items.is_empty();
             for record in &page.items {
                 if let Some(sku) = &record.sku {
                     lookalikes.compare_with(sku);
                 }
                 let key = record.item.key;
+                stock.warehouses.insert(key.warehouse_id);
                 if record.item.levels.available() > 0
                     && warehouses.contains(&key.warehouse_id)
                     && named.binary_search(&key).is_err()

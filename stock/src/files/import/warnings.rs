@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::plan::{Outcome, Plan};
+use super::plan::{Outcome, Plan, ordered_units};
 use super::survey::Survey;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
@@ -27,6 +27,7 @@ pub(super) async fn of_changes(
     let mut warnings = Vec::new();
     for plan in plans {
         warnings.extend(doubtful_name(plan, columns, survey));
+        warnings.extend(shortage(plan, columns));
         if plan.creates() || plan.resets().is_some() {
             warnings.extend(units_not_for_sale(plan, columns));
             warnings.extend(orders_taken_twice(plan, columns));
@@ -34,6 +35,18 @@ pub(super) async fn of_changes(
         }
     }
     Ok(warnings)
+}
+
+/// Orders keep units that the file says are not there.
+pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
+    plan.is_short.then(|| {
+        let cause = format!(
+            "orders hold more of {}, and keep their units. These go on sale again if an order expires \
+             or is cancelled: then set the stock again",
+            plan.row.name
+        );
+        plan.row.problem(columns, Role::Quantity, cause)
+    })
 }
 
 /// A new SKU or a new record may be a damaged name of a known one, which then keeps its old stock.
@@ -55,7 +68,7 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         let cause = "this new id ends with zeros, as if a spreadsheet had rounded it";
         return Some(row.problem(columns, Role::VariantId, cause));
     }
-    if !columns.is_stock_take() || !survey.stock.has_records {
+    if !columns.is_stock_take() || survey.stock.warehouses.is_empty() {
         return None;
     }
     let role = match row.name.sku {
@@ -121,8 +134,4 @@ fn raised_unchecked(plan: &Plan) -> Option<StockRecord> {
     let is_raised = |record: &StockRecord| record.levels.stock() < plan.stock.get();
     let record = plan.record.filter(is_raised);
     record.filter(|_| plan.row.expected.is_none())
-}
-
-fn ordered_units(record: StockRecord) -> u64 {
-    record.levels.locked() + record.levels.reserved()
 }

@@ -6,14 +6,21 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use super::absent;
-use super::plan::{Outcome, Plan};
+use super::plan::{Outcome, Plan, below_committed};
+use super::{absent, warnings};
 use crate::domain::code::Code;
+use crate::domain::hold::Refusal;
+use crate::domain::levels::LevelsError;
 use crate::domain::note::Reason;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{Change, MAX_CHANGES, Request};
+use crate::domain::unit_of_work::Rejection;
+use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
-use crate::inventory::{Error, Inventory, NewRecord};
+use crate::files::read::file::StockFile;
+use crate::files::read::options::BelowCommitted;
+use crate::inventory::{Error, ErrorKind, Inventory, NewRecord};
+use crate::repository::RepositoryError;
 
 /// The reason that the log has for each reset and removal.
 const REASON: &str = "import";
@@ -27,18 +34,23 @@ const PAUSE: Duration = Duration::from_millis(500);
 const REMOVAL_ATTEMPTS: u32 = 50;
 
 /// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each [`Outcome::Removed`].
+///
+/// Returns the warnings that have come up only now.
 pub(super) async fn write(
     inventory: &Inventory,
-    columns: &Columns,
+    file: &StockFile,
     outcomes: &mut [Outcome],
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Vec<Problem>> {
+    let columns = file.columns();
     let reason = Reason::new(REASON)?;
     create_all(inventory, columns, outcomes).await?;
+    let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
-        reset_all(inventory, columns, outcomes, &reason).await?;
-        remove_all(inventory, outcomes, &reason).await?;
+        shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
+        empty_short_records(inventory, columns, outcomes, &reason).await?;
+        remove_all(inventory, &absent_keys(outcomes), &reason).await?;
     }
-    Ok(())
+    Ok(shortages)
 }
 
 async fn create_all(
@@ -63,12 +75,15 @@ async fn create_all(
     Ok(())
 }
 
+/// Returns a warning for each plan that new orders have made short.
 async fn reset_all(
     inventory: &Inventory,
-    columns: &Columns,
+    file: &StockFile,
     outcomes: &mut [Outcome],
     reason: &Reason,
-) -> Result<(), Error> {
+) -> Result<Vec<Problem>, Error> {
+    let may_be_short = file.options.below_committed == BelowCommitted::Zero;
+    let mut shortages = Vec::new();
     while let Some((places, changes)) = select(outcomes, |plan| reset(plan, reason)) {
         let request = Request::batch(changes);
         let error = match patiently(inventory, || inventory.apply(request.clone())).await {
@@ -79,28 +94,57 @@ async fn reset_all(
         let is_refused = |change: &Change| Some(change.key) == error.key();
         let index = request.changes.iter().position(is_refused);
         let index = index.ok_or_else(|| error.clone())?;
+        match &mut outcomes[places[index]] {
+            Outcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
+                plan.is_short = true;
+                shortages.extend(warnings::shortage(plan, file.columns()));
+            }
+            outcome => refuse(outcome, file.columns(), &error),
+        }
+    }
+    Ok(shortages)
+}
+
+async fn empty_short_records(
+    inventory: &Inventory,
+    columns: &Columns,
+    outcomes: &mut [Outcome],
+    reason: &Reason,
+) -> Result<(), Error> {
+    let short_key = |plan: &Plan| Some(plan.record.filter(|_| plan.is_short)?.key);
+    while let Some((places, keys)) = select(outcomes, short_key) {
+        let error = match remove_all(inventory, &keys, reason).await {
+            Ok(()) => break,
+            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) => error,
+        };
+        let index = keys.iter().position(|key| Some(*key) == error.key());
+        let index = index.ok_or_else(|| error.clone())?;
         refuse(&mut outcomes[places[index]], columns, &error);
     }
     Ok(())
 }
 
-async fn remove_all(
-    inventory: &Inventory,
-    outcomes: &[Outcome],
-    reason: &Reason,
-) -> Result<(), Error> {
+fn absent_keys(outcomes: &[Outcome]) -> Vec<StockKey> {
     let key_of = |outcome: &Outcome| match outcome {
         Outcome::Removed(removal) => Some(removal.key),
         _ => None,
     };
-    let keys: Vec<_> = outcomes.iter().filter_map(key_of).collect();
+    outcomes.iter().filter_map(key_of).collect()
+}
+
+async fn remove_all(
+    inventory: &Inventory,
+    keys: &[StockKey],
+    reason: &Reason,
+) -> Result<(), Error> {
     for _ in 1..REMOVAL_ATTEMPTS {
-        match remove_available(inventory, &keys, reason).await {
+        match remove_available(inventory, keys, reason).await {
             Err(error) if error.code() == Code::InsufficientStock => {}
             outcome => return outcome,
         }
     }
-    remove_available(inventory, &keys, reason).await
+    remove_available(inventory, keys, reason).await
 }
 
 /// Removes the units that are available at this moment.
@@ -148,16 +192,26 @@ fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord
 }
 
 fn reset(plan: &Plan, reason: &Reason) -> Option<Change> {
-    let mut change = Change::new(plan.resets()?.key, Operation::Reset, plan.stock);
+    let record = plan.resets().filter(|_| !plan.is_short)?;
+    let mut change = Change::new(record.key, Operation::Reset, plan.stock);
     change.expected_stock = plan.row.expected.map(Quantity::get);
     Some(change.reason(reason.clone()))
 }
 
 fn refuse(outcome: &mut Outcome, columns: &Columns, error: &Error) {
-    if let Outcome::Changed(plan) = outcome {
-        let cause = format!("{}: {}", plan.row.name, error.kind());
-        *outcome = Outcome::Refused(plan.row.problem(columns, Role::Quantity, cause));
-    }
+    let Some(Plan { row, .. }) = outcome.plan() else {
+        return;
+    };
+    *outcome = Outcome::Refused(match error.kind() {
+        ErrorKind::Repository(RepositoryError::Rejected(Rejection::Refused {
+            reason:
+                Refusal::Levels(LevelsError::BelowCommitted {
+                    locked, reserved, ..
+                }),
+            ..
+        })) => below_committed(row, columns, *locked, *reserved),
+        kind => row.problem(columns, Role::Quantity, format!("{}: {kind}", row.name)),
+    });
 }
 
 /// Repeats a call that may succeed later. Each kind of request is carried out only once.

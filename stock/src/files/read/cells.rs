@@ -21,8 +21,10 @@ use crate::domain::operation::{Id, Quantity};
 use crate::domain::sku::Sku;
 use crate::files::error::Problem;
 
-const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id; give the article a SKU, \
-    or leave out such rows with --skip-invalid";
+const NO_NAME: &str = "the row has a quantity, but no SKU or variant_id";
+
+const UNTRACKED: &str = "the other system does not count this article, but here its quantity of 0 \
+    means sold out; if it is for sale, enter its quantity";
 
 const NEGATIVE: &str = "a negative number; --negative zero reads it as 0";
 
@@ -107,7 +109,7 @@ impl<'a> Cells<'a> {
             product_id: self.id(Role::ProductId)?,
             quantity: quantity?,
             expected: expected?,
-            committed: self.share(self.columns.committed())?,
+            committed: self.committed_share()?,
             // It only causes a warning, so it cannot make a row invalid.
             unavailable: self.share(self.columns.unavailable()).unwrap_or(None),
         }))
@@ -118,7 +120,8 @@ impl<'a> Cells<'a> {
         let variant_id = self.id(Role::VariantId)?;
         if sku.is_none() && variant_id.is_none() {
             let position = self.position(Role::Sku).or(self.position(Role::VariantId));
-            return Err(self.problem(position, NO_NAME));
+            let advice = &self.file.naming_advice;
+            return Err(self.problem(position, format_args!("{NO_NAME}; {advice}")));
         }
         Ok(Name {
             sku,
@@ -154,6 +157,12 @@ impl<'a> Cells<'a> {
             if sums::has_word(sku.as_str()) && self.above.equals(row.quantity) {
                 warnings.push(self.problem(position, sums::WARNING));
             }
+        }
+        if let Some((position, no)) = self.columns.tracker
+            && row.quantity.or(row.expected).map(Quantity::get) == Some(0)
+            && self.text(Some(position)).eq_ignore_ascii_case(no)
+        {
+            warnings.push(self.problem(Some(position), UNTRACKED));
         }
         let positions = [Role::Quantity, Role::Expected].map(|role| self.position(role));
         let rounded = positions.into_iter();
@@ -231,6 +240,23 @@ impl<'a> Cells<'a> {
         };
         let units = Quantity::new(number).map_err(|error| self.problem(position, error))?;
         Ok(Some(units))
+    }
+
+    /// The units of open orders that the quantity includes.
+    fn committed_share(&self) -> Result<Option<Share>, Problem> {
+        let share = self.share(self.columns.committed())?;
+        Ok(share.filter(|_| !self.has_subtracted_orders()))
+    }
+
+    /// Whether the row's own figures show that its quantity leaves out open orders: 10 on hand, 2 reserved, quantity 8.
+    fn has_subtracted_orders(&self) -> bool {
+        let units = |position| Some(self.units(Some(position)).ok()??.get());
+        let Some(on_hand) = self.columns.on_hand.and_then(units) else {
+            return false;
+        };
+        let ordered = self.columns.committed().iter().copied().filter_map(units);
+        let free = ordered.fold(on_hand, u64::saturating_sub);
+        self.readable_quantity().map(Quantity::get) == Some(free)
     }
 
     /// The first of these columns that has any units.

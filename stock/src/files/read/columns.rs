@@ -1,21 +1,19 @@
 //! Finds the columns of a file by their headers.
 
 mod headers;
+mod hints;
 
 use std::fmt;
 use std::str::FromStr;
 
 use self::headers::{
-    AVAILABLE, COMMITTED, COUNTS, EXPECTED, LEVELS, OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES,
-    is_added_on_demand, may_have_units, simplified,
+    AVAILABLE, COMMITTED, COUNTS, EXPECTED, FALLBACK_LEVELS, FALLBACK_SKUS, LEVELS, OF_EXPORT,
+    ONLY_OF_EXPORT, SKUS, UNAVAILABLE, WAREHOUSES, is_added_on_demand, simplified,
 };
-use crate::files::error::{Problem, argument, shown};
+use crate::files::error::{Problem, shown};
 
 /// How many headers a message lists.
 const LISTED: usize = 60;
-
-/// How many columns a message offers for the quantity.
-const OFFERED: usize = 6;
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -97,6 +95,10 @@ pub(crate) struct Columns {
     positions: [Option<usize>; Role::ALL.len()],
     committed: Vec<usize>,
     unavailable: Vec<usize>,
+    /// A column of all units on hand, if the user has chosen an unknown column beside it as the quantity.
+    pub(super) on_hand: Option<usize>,
+    /// The column that says whether the other system counts an article, and its word for "no".
+    pub(super) tracker: Option<(usize, &'static str)>,
 }
 
 impl Columns {
@@ -107,6 +109,8 @@ impl Columns {
             positions: Default::default(),
             committed: Vec::new(),
             unavailable: Vec::new(),
+            on_hand: None,
+            tracker: None,
         };
         columns.committed = columns.with_header(COMMITTED);
         if let Err(cause) = columns.assign(named) {
@@ -117,6 +121,8 @@ impl Columns {
         } else {
             columns.unavailable = columns.with_header(UNAVAILABLE);
         }
+        columns.on_hand = columns.find_on_hand();
+        columns.tracker = columns.find_tracker();
         Ok(columns)
     }
 
@@ -175,10 +181,9 @@ impl Columns {
         self.quantity_is_one_of(AVAILABLE)
     }
 
-    /// The flag that reads only the available units, if the file has a column of them.
-    pub(crate) fn flag_for_available_units(&self) -> Option<String> {
-        let position = *self.with_header(AVAILABLE).first()?;
-        quantity_flag(&self.headers[position])
+    /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can have that word too.
+    pub(super) fn may_be_title(&self) -> bool {
+        self.has_header(Role::Sku, FALLBACK_SKUS) || self.quantity_is_one_of(FALLBACK_LEVELS)
     }
 
     pub(super) fn headers(&self) -> &[String] {
@@ -207,7 +212,11 @@ impl Columns {
     }
 
     fn quantity_is_one_of(&self, headers: &[&str]) -> bool {
-        let position = self.position(Role::Quantity);
+        self.has_header(Role::Quantity, headers)
+    }
+
+    fn has_header(&self, role: Role, headers: &[&str]) -> bool {
+        let position = self.position(role);
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
@@ -243,17 +252,6 @@ impl Columns {
         }
     }
 
-    /// The flags for the columns that may have quantities.
-    fn offers(&self) -> String {
-        let likely = self.headers.iter().filter(|header| may_have_units(header));
-        let flags = likely.filter_map(|header| quantity_flag(header));
-        let flags: Vec<_> = flags.take(OFFERED).collect();
-        if flags.is_empty() {
-            return "--column quantity=HEADER".into();
-        }
-        flags.join(" or ")
-    }
-
     /// The unknown header in the place of an export's `counted`. To take the exported `stock` for
     /// the quantity would bring back the units that were shipped since.
     fn renamed_count(&self) -> Option<&str> {
@@ -276,8 +274,7 @@ impl Columns {
         let has = |headers: &[&str]| self.has(headers);
         match role {
             Role::Sku if has(SKUS) || has(&["variantid"]) => SKUS,
-            // eBay
-            Role::Sku => &["customlabelsku"],
+            Role::Sku => FALLBACK_SKUS,
             // In the product lists of Medusa and Shopify, these are the ids of that system.
             Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
             Role::VariantId => &["variantid"],
@@ -285,11 +282,10 @@ impl Columns {
             Role::Warehouse => WAREHOUSES,
             Role::Quantity if has(COUNTS) => COUNTS,
             Role::Quantity if has(LEVELS) => LEVELS,
-            // Wix
-            Role::Quantity => &["inventory"],
+            Role::Quantity => FALLBACK_LEVELS,
             Role::Expected if has(EXPECTED) => EXPECTED,
             // The units on hand in another system were never the stock of these records.
-            Role::Expected if self.reads_available_units() && !has(OF_EXPORT) => &[],
+            Role::Expected if self.reads_available_units() && !has(ONLY_OF_EXPORT) => &[],
             Role::Expected if has(COUNTS) => LEVELS,
             // An exported level that is not the quantity is the stock before the count.
             Role::Expected if has(OF_EXPORT) => &["stock"],
@@ -352,9 +348,4 @@ impl fmt::Display for Columns {
         });
         f.write_str(&used.collect::<Vec<_>>().join(" "))
     }
-}
-
-fn quantity_flag(header: &str) -> Option<String> {
-    let value = argument(&format!("quantity={header}"))?;
-    Some(format!("--column {value}"))
 }

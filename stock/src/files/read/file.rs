@@ -8,6 +8,7 @@ use super::number::{Decimal, proven_decimal};
 use super::options::Options;
 use super::source::Source;
 use super::table::Table;
+use super::unnamed::NameSearch;
 use crate::files::error::FileError;
 
 /// A file that is ready to be read.
@@ -20,6 +21,8 @@ pub(crate) struct StockFile {
     decimals: HashMap<usize, Option<Decimal>>,
     /// How many rows are below the header.
     pub(crate) rows: usize,
+    /// What to do about a row without a SKU.
+    pub(super) naming_advice: String,
 }
 
 impl StockFile {
@@ -35,6 +38,7 @@ impl StockFile {
             options: options.clone(),
             decimals: HashMap::new(),
             rows: 0,
+            naming_advice: String::new(),
         };
         file.measure()?;
         Ok(file)
@@ -63,16 +67,18 @@ impl StockFile {
         Ok(table)
     }
 
-    /// Counts the rows, and finds the decimal marks.
+    /// Counts the rows, and finds the decimal marks and the advice for rows without a SKU.
     fn measure(&mut self) -> Result<(), FileError> {
         let mut table = self.table()?;
         let columns = &self.header.columns;
+        let mut names = NameSearch::new(columns);
         while let Some(row) = table.next_row(Some(columns))? {
             self.rows += 1;
             let cells = row.cells();
             if !columns.can_read(cells.len()) {
                 continue;
             }
+            names.add(&cells);
             for position in columns.read_positions() {
                 if let Some(shown) = cells.get(position).and_then(|cell| proven_decimal(cell)) {
                     let decimal = self.decimals.entry(position).or_insert(Some(shown));
@@ -80,6 +86,7 @@ impl StockFile {
                 }
             }
         }
+        self.naming_advice = names.into_advice();
         Ok(())
     }
 }

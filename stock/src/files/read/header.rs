@@ -1,7 +1,10 @@
 //! Finds the header of a file, and its delimiter.
 
-use super::columns::{Columns, Mismatch};
+use std::ops::Range;
+
+use super::columns::{Columns, Mismatch, Role};
 use super::options::Options;
+use super::quantity_words::may_be_units;
 use super::source::Source;
 use super::table::Table;
 use crate::files::error::FileError;
@@ -20,18 +23,45 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Reads the first rows with each delimiter. Without a header, the error describes the row that
-    /// is most like one.
+    /// Without a header, the error describes the row that is most like one.
+    ///
+    /// A row such as `SKU,Inventory` is a title if another header follows before the first quantity.
     pub(super) fn find(source: &Source, options: &Options) -> Result<Self, FileError> {
+        let first = Self::find_in(&(0..u64::MAX), source, options)?;
+        if !first.columns.may_be_title() {
+            return Ok(first);
+        }
+        let between = first.line + 1..first.line_of_first_quantity(source, options)?;
+        Ok(Self::find_in(&between, source, options).unwrap_or(first))
+    }
+
+    /// Searches these lines with each delimiter.
+    fn find_in(lines: &Range<u64>, source: &Source, options: &Options) -> Result<Self, FileError> {
         let mut search = Search::default();
         for delimiter in DELIMITERS {
-            match search.scan(source, delimiter, options) {
+            match search.scan(lines, source, delimiter, options) {
                 Ok(Some(header)) => return Ok(header),
                 Ok(None) => {}
                 Err(error) => search.damage = Some(error),
             }
         }
         Err(search.into_error())
+    }
+
+    /// `u64::MAX` if none of the first rows has a quantity.
+    fn line_of_first_quantity(&self, source: &Source, options: &Options) -> Result<u64, FileError> {
+        let mut table = Table::new(source, self.delimiter, options.quotes)?;
+        let position = self.columns.position(Role::Quantity);
+        for _ in 0..MAX_TITLES {
+            let Some(row) = table.next_row(None)? else {
+                break;
+            };
+            let cell = position.map_or("", |position| row.cell(position));
+            if row.line > self.line && !cell.is_empty() && may_be_units(cell) {
+                return Ok(row.line);
+            }
+        }
+        Ok(u64::MAX)
     }
 }
 
@@ -45,6 +75,7 @@ struct Search {
 impl Search {
     fn scan(
         &mut self,
+        lines: &Range<u64>,
         source: &Source,
         delimiter: char,
         options: &Options,
@@ -54,6 +85,9 @@ impl Search {
             let Some(row) = table.next_row(None)? else {
                 break;
             };
+            if !lines.contains(&row.line) {
+                continue;
+            }
             match Columns::new(&row.cells(), &options.column) {
                 Ok(columns) => {
                     return Ok(Some(Header {

@@ -34,6 +34,10 @@ pub(crate) struct Options {
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
     pub(crate) absent: Absent,
+    /// What a quantity below the units of open orders does: refuse the row, or zero the available units.
+    #[arg(long, value_name = "RULE", hide_possible_values = true)]
+    #[arg(default_value = "refuse")]
+    pub(crate) below_committed: BelowCommitted,
     /// Only create records, and leave those alone that exist.
     #[arg(long, conflicts_with = "absent")]
     pub(crate) create_only: bool,
@@ -67,6 +71,14 @@ pub(crate) enum Repeats {
 pub(crate) enum Absent {
     #[default]
     Keep,
+    Zero,
+}
+
+/// What a row does whose quantity is less than open orders hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum BelowCommitted {
+    #[default]
+    Refuse,
     Zero,
 }
 

@@ -64,8 +64,10 @@ impl Seen {
         if let Some(name) = &entry.name {
             self.warehouses.insert(name.warehouse_id);
         } else if let Some(warehouse) = cells.unnumbered_warehouse() {
-            let is_new = !self.unnumbered.iter().any(|known| known == warehouse);
-            if entry.content.is_err() && is_new && self.unnumbered.len() < MAX_UNNUMBERED {
+            let name = warehouse.to_lowercase();
+            let is_it = |known: &String| known.to_lowercase() == name;
+            let has_room = self.unnumbered.len() < MAX_UNNUMBERED;
+            if entry.content.is_err() && has_room && !self.unnumbered.iter().any(is_it) {
                 self.unnumbered.push(warehouse.to_owned());
             }
         } else if cells.may_name_a_record() {

@@ -56,7 +56,7 @@ impl TextRow {
         self.cells.iter().any(|cell| !cell.trim().is_empty())
     }
 
-    fn cell(&self, position: usize) -> &str {
+    pub(super) fn cell(&self, position: usize) -> &str {
         self.cells.get(position).map_or("", |cell| cell.trim())
     }
 

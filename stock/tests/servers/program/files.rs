@@ -8,7 +8,7 @@ use testkit::{Port, RedisServer, eventually};
 
 use crate::checks::files;
 use crate::support::backends::Backend;
-use crate::support::files::{Shop, levels};
+use crate::support::files::{Said, Shop, levels};
 
 /// Far less than the five minutes for which a record is cached.
 const LAG: Duration = Duration::from_secs(30);
@@ -121,11 +121,8 @@ async fn an_old_sheet_does_not_raise_shipped_records_silently() {
     files::an_old_sheet_does_not_raise_shipped_records_silently(&shop).await;
 }
 
-#[tokio::test]
-async fn an_order_between_reading_and_removing_keeps_its_units() {
-    let backend = Backend::mariadb().await;
-    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
-    shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
+/// Locks 3 of the 10 units of variant 2, and commits that once the import waits for the row.
+async fn behind_an_order(backend: &Backend, import: impl Future<Output = Said>) -> Said {
     let mut seller = MySqlConnection::connect(&backend.url).await.unwrap();
     seller.execute("BEGIN").await.unwrap();
     let order = "UPDATE product_stocks SET locked_stock = 3, available_stock = 7, version = 1
@@ -137,10 +134,34 @@ async fn an_order_between_reading_and_removing_keeps_its_units() {
         eventually(LAG, async || backend.by_hand(waiting).await != [Some(0)]).await;
         seller.execute("COMMIT").await.unwrap();
     };
-    let import = shop.apply_with("sku,stock\nA,10\n", &["--absent", "zero"]);
     let (said, ()) = tokio::join!(import, commit);
-    said.is_clean();
+    said
+}
+
+#[tokio::test]
+async fn an_order_between_reading_and_removing_keeps_its_units() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,variant_id,stock\nA,1,10\nB,2,10\n").await;
+    let import = shop.apply_with("sku,stock\nA,10\n", &["--absent", "zero"]);
+    behind_an_order(&backend, import).await.is_clean();
     assert_eq!(shop.levels().await, levels(&[("A", 10), ("B", 3)]));
+}
+
+#[tokio::test]
+async fn an_order_between_reading_and_writing_may_hold_more_than_the_quantity() {
+    for (rule, start, cause, stock) in [
+        ("refuse", "refused: line 2", "--below-committed zero", 10),
+        ("zero", "warning: line 2", "orders hold more of `A`", 3),
+    ] {
+        let backend = Backend::mariadb().await;
+        let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+        shop.apply("sku,variant_id,stock\nA,2,10\n").await;
+        let flags = ["--below-committed", rule];
+        let said = behind_an_order(&backend, shop.apply_with("sku,stock\nA,1\n", &flags)).await;
+        said.complains(start, cause);
+        assert_eq!(shop.levels().await, levels(&[("A", stock)]));
+    }
 }
 
 #[tokio::test]

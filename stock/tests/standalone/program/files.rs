@@ -1,5 +1,6 @@
 //! `stock import` and `stock export` on SQLite.
 
+mod advice;
 mod names;
 mod numbers;
 mod rules;
@@ -81,7 +82,7 @@ async fn warehouses_without_a_number_are_listed() {
     said.is(1, "0 to create, 0 to reset, 0 unchanged, 3 invalid")
         .complains(
             "these warehouses need a number: `north`, `Berlin Ost`.",
-            "north=1",
+            "--warehouse north=0 --warehouse 'Berlin Ost=1'",
         );
 }
 

@@ -2,6 +2,7 @@
 
 use super::Cells;
 use crate::files::error::{Problem, shown};
+use crate::files::read::columns::Role;
 use crate::files::read::table::Doubt;
 
 const BROKEN: &str = "a quote is never closed, or text follows it; write a quote inside a quoted \
@@ -16,8 +17,8 @@ const MAY_HOLD_ROWS: &str = "a quoted cell may hold whole rows, which are not re
 const REPAIRED: &str = "a quote is not closed or not written twice, and is read as text; check \
     that the file is whole";
 
-const SHORT: &str = "the row has fewer cells than the header; that is harmless if its last ones \
-    are missing, but otherwise its values are read from wrong columns";
+const SHORT: &str = "this is read as the quantity, but the row has fewer cells than the header; if \
+    the value belongs to another column, add the missing cells";
 
 impl Cells<'_> {
     /// Refuses a row whose cells are in wrong columns, or may be.
@@ -51,9 +52,17 @@ impl Cells<'_> {
         let cause = match self.doubt {
             Some(Doubt::Repaired) => REPAIRED,
             Some(Doubt::MayHoldRows) => MAY_HOLD_ROWS,
-            _ if !self.columns.is_complete(self.cells.len()) => SHORT,
+            _ if !self.columns.is_complete(self.cells.len()) => return Some(self.short_row()),
             _ => return None,
         };
         Some(self.problem_of_row(cause))
+    }
+
+    /// Shows the cell that a new record would get its stock from.
+    fn short_row(&self) -> Problem {
+        let quantity = self.position(Role::Quantity);
+        let is_uncounted = self.text(quantity).is_empty();
+        let expected = self.position(Role::Expected).filter(|_| is_uncounted);
+        self.problem(expected.or(quantity), SHORT)
     }
 }

@@ -21,10 +21,17 @@ pub(super) const LEVELS: &[&str] = &[
     "variantinventoryqty",
 ];
 
+/// The SKU of eBay and the quantity of Wix. They are read only if a row has none of the usual headers.
+pub(super) const FALLBACK_SKUS: &[&str] = &["customlabelsku"];
+pub(super) const FALLBACK_LEVELS: &[&str] = &["inventory"];
+
 pub(super) const EXPECTED: &[&str] = &["expected", "expectedstock"];
 
 /// Headers that show a file of `stock export`, also if some of its columns were deleted.
 pub(super) const OF_EXPORT: &[&str] = &["availablestock", "lockedstock", "reservedstock"];
+
+/// [`OF_EXPORT`] without `Reserved stock`, which other systems write beside their sellable units.
+pub(super) const ONLY_OF_EXPORT: &[&str] = &["availablestock", "lockedstock"];
 
 /// Units of open orders.
 pub(super) const COMMITTED: &[&str] = &[
@@ -48,6 +55,39 @@ pub(super) const AVAILABLE: &[&str] = &[
     "availableqty",
     "quantityavailable",
     "qtyavailable",
+    "sellable",
+    "sellablequantity",
+    "salable",
+    "salablequantity",
+];
+
+/// Columns that say whether a system counts an article, each with its word for "no".
+pub(super) const TRACKERS: &[(&str, &str)] = &[
+    // Shopify
+    ("variantinventorytracker", ""),
+    // Medusa
+    ("variantmanageinventory", "false"),
+    // Vendure
+    ("trackinventory", "false"),
+    // Loyverse
+    ("trackstock", "n"),
+];
+
+/// The ids of another system. A message offers them if no row has a SKU.
+pub(super) const OTHER_IDS: &[&str] = &["id", "variantid", "itemnumber"];
+
+/// Other names of an article, which a message offers likewise.
+pub(super) const OTHER_NAMES: &[&str] = &[
+    "id",
+    "variantid",
+    "token",
+    "handle",
+    "handleid",
+    "slug",
+    "barcode",
+    "variantbarcode",
+    "ean",
+    "gtin",
 ];
 
 /// How the headers of Loyverse and Square begin, before the name of a store.

@@ -47,7 +47,7 @@ async fn the_file_of_each_system_gives_its_records_with_the_flags_of_the_manual(
 #[tokio::test]
 async fn a_file_without_its_flags_names_them() {
     for (file, flag) in [
-        (fixture!("shopify"), "--warehouse 'Main Street=1'"),
+        (fixture!("shopify"), "--warehouse 'Main Street=0'"),
         (fixture!("ebay"), "--column 'quantity=Available quantity'"),
         (fixture!("loyverse"), "--column 'quantity=In stock [Store]'"),
         (fixture!("square"), "--column 'quantity=New Quantity Main'"),

@@ -1,0 +1,43 @@
+//! Advice for the warehouses that a file knows only by name.
+
+use crate::files::{Survey, argument, shown};
+
+/// How many warehouses of the database the advice lists.
+const LISTED: usize = 20;
+
+/// Says which flags the file needs. `None` if all its warehouses have a number.
+pub(super) fn advice(survey: &Survey) -> Option<String> {
+    let first = survey.unnumbered.first()?;
+    let names: Vec<_> = survey.unnumbered.iter().map(|name| shown(name)).collect();
+    let advice = if survey.stock.warehouses.is_empty() {
+        format!("Add {}", flags_from_zero(survey))
+    } else {
+        // A wrong number would overwrite the stock of another place, or put the same units on sale twice.
+        let stored = survey.stock.warehouses.iter().take(LISTED);
+        let stored: Vec<_> = stored.map(ToString::to_string).collect();
+        format!(
+            "The database has records in warehouse {}. Give each place its number from there, or an \
+             unused one if the place is new, as in {}",
+            stored.join(", "),
+            flag(first, "NUMBER")
+        )
+    };
+    Some(format!(
+        "these warehouses need a number: {}. Orders take from warehouse 0 unless they name \
+         another. {advice}",
+        names.join(", ")
+    ))
+}
+
+/// Gives each name the smallest number that the file does not use yet.
+fn flags_from_zero(survey: &Survey) -> String {
+    let is_free = |number: &u64| survey.warehouses.iter().all(|id| id.get() != *number);
+    let numbered = survey.unnumbered.iter().zip((0..).filter(is_free));
+    let flags = numbered.map(|(name, number)| flag(name, &number.to_string()));
+    flags.collect::<Vec<_>>().join(" ")
+}
+
+fn flag(name: &str, number: &str) -> String {
+    let value = argument(&format!("{name}={number}")).unwrap_or_else(|| format!("NAME={number}"));
+    format!("--warehouse {value}")
+}

@@ -1,0 +1,53 @@
+//! Columns without a role, which explain the quantity or which a message can offer.
+
+use super::headers::{AVAILABLE, COUNTS, LEVELS, OTHER_IDS, OTHER_NAMES, TRACKERS, may_have_units};
+use super::{Columns, Role};
+use crate::files::error::argument;
+
+/// How many columns a message offers for the quantity.
+const OFFERED: usize = 6;
+
+impl Columns {
+    /// The flag that gives a role to the column at this position. `None` if a shell would need escapes for it.
+    pub(crate) fn flag(&self, role: Role, position: usize) -> Option<String> {
+        let value = argument(&format!("{}={}", role.name(), self.headers[position]))?;
+        Some(format!("--column {value}"))
+    }
+
+    /// The flag that reads only the available units, if the file has a column of them.
+    pub(crate) fn flag_for_available_units(&self) -> Option<String> {
+        self.flag(Role::Quantity, *self.with_header(AVAILABLE).first()?)
+    }
+
+    /// The columns that may name an article, each with the role that it would get. Ids come first.
+    pub(crate) fn other_names(&self) -> impl Iterator<Item = (Role, usize)> {
+        let with_role = |role, headers| {
+            let positions = self.with_header(headers).into_iter();
+            positions.map(move |position| (role, position))
+        };
+        with_role(Role::VariantId, OTHER_IDS).chain(with_role(Role::Sku, OTHER_NAMES))
+    }
+
+    /// The flags for the columns that may have quantities.
+    pub(super) fn offers(&self) -> String {
+        let likely = (0..self.headers.len()).filter(|at| may_have_units(&self.headers[*at]));
+        let flags = likely.filter_map(|position| self.flag(Role::Quantity, position));
+        let flags: Vec<_> = flags.take(OFFERED).collect();
+        if flags.is_empty() {
+            return "--column quantity=HEADER".into();
+        }
+        flags.join(" or ")
+    }
+
+    pub(super) fn find_on_hand(&self) -> Option<usize> {
+        if self.quantity_is_one_of(COUNTS) || self.quantity_is_one_of(LEVELS) {
+            return None;
+        }
+        self.with_header(LEVELS).first().copied()
+    }
+
+    pub(super) fn find_tracker(&self) -> Option<(usize, &'static str)> {
+        let find = |&(header, no)| Some((*self.with_header(&[header]).first()?, no));
+        TRACKERS.iter().find_map(find)
+    }
+}

@@ -1,0 +1,81 @@
+//! Advice for a file in which no row has a SKU. Another column may name its articles.
+
+use std::collections::HashSet;
+use std::hash::{BuildHasher as _, RandomState};
+
+use super::columns::{Columns, Role};
+use super::escape::sku_of;
+use super::quantity_words::{NO_QUANTITY, is_one_of};
+use super::sums;
+use crate::domain::operation::Id;
+use crate::domain::sku::Sku;
+
+/// The search for a column that has a valid name of its own in each row with a quantity.
+pub(super) struct NameSearch<'a> {
+    columns: &'a Columns,
+    has_named_row: bool,
+    candidates: Vec<Candidate>,
+    hasher: RandomState,
+}
+
+struct Candidate {
+    role: Role,
+    position: usize,
+    /// The hash of each value so far, with its warehouse.
+    seen: HashSet<u64>,
+}
+
+impl<'a> NameSearch<'a> {
+    pub(super) fn new(columns: &'a Columns) -> Self {
+        let candidates = columns.other_names().map(|(role, position)| Candidate {
+            role,
+            position,
+            seen: HashSet::new(),
+        });
+        Self {
+            columns,
+            has_named_row: false,
+            candidates: candidates.collect(),
+            hasher: RandomState::new(),
+        }
+    }
+
+    /// Drops the candidates that this row rules out.
+    pub(super) fn add(&mut self, cells: &[&str]) {
+        let at = |position: usize| cells.get(position).copied().unwrap_or_default();
+        let cell = |role| self.columns.position(role).map_or("", at);
+        let lacks = |role| is_one_of(cell(role), &NO_QUANTITY);
+        if self.has_named_row || (lacks(Role::Quantity) && lacks(Role::Expected)) {
+            return;
+        }
+        if cells == self.columns.headers() || sums::is_label(cell(Role::Sku)) {
+            return;
+        }
+        self.has_named_row = !cell(Role::Sku).is_empty() || !cell(Role::VariantId).is_empty();
+        self.candidates.retain_mut(|candidate| {
+            let name = at(candidate.position);
+            let record = self.hasher.hash_one((name, cell(Role::Warehouse)));
+            is_valid(name, candidate.role) && candidate.seen.insert(record)
+        });
+    }
+
+    /// What to do about a row without a name.
+    pub(super) fn into_advice(self) -> String {
+        if self.has_named_row {
+            return "give the article a SKU, or leave out such rows with --skip-invalid".into();
+        }
+        let advice = "no row has one, so fill in a SKU for each article";
+        let flag = |candidate: &Candidate| self.columns.flag(candidate.role, candidate.position);
+        match self.candidates.iter().find_map(flag) {
+            Some(flag) => format!("{advice}, or name the articles with {flag}"),
+            None => advice.into(),
+        }
+    }
+}
+
+fn is_valid(name: &str, role: Role) -> bool {
+    match role {
+        Role::VariantId => name.parse().is_ok_and(|number| Id::new(number).is_ok()),
+        _ => sku_of(name).is_ok_and(|sku| Sku::new(sku).is_ok()),
+    }
+}

@@ -1,0 +1,230 @@
+//! A user who follows the advice of a message ends with the right stock.
+
+use serde_json::json;
+
+use crate::support::files::{Said, Shop, levels};
+
+/// Each use of this flag in the last message, with its value.
+#[track_caller]
+fn advised<'a>(said: &'a Said, flag: &str) -> Vec<&'a str> {
+    let message = said.errors.lines().last().unwrap_or_default();
+    let words: Vec<_> = message.split(' ').collect();
+    let uses: Vec<_> = words.windows(2).filter(|pair| pair[0] == flag).collect();
+    assert!(!uses.is_empty(), "{flag}: {said:#?}");
+    uses.concat()
+}
+
+#[tokio::test]
+async fn the_first_location_becomes_the_warehouse_that_orders_use() {
+    let shop = Shop::sqlite();
+    let file = "sku,location,qty\nA,Shop,5\nB,SHOP,6\nA,1,7\nA,Depot,8\n";
+    let said = shop.apply(file).await;
+    shop.apply_with(file, &advised(&said, "--warehouse"))
+        .await
+        .is_clean();
+    shop.ship("1", &[("A", 2), ("B", 2)]).await;
+    let mut right = levels(&[("A", 3), ("B", 4)]);
+    right.extend([(("A".into(), 1), 7), (("A".into(), 2), 8)]);
+    assert_eq!(shop.levels().await, right);
+
+    // Only the user knows whether this is one of the three places.
+    let said = shop.apply("sku,location,qty\nA,Outlet,1\n").await;
+    said.complains("these warehouses", "records in warehouse 0, 1, 2.");
+    assert_eq!(advised(&said, "--warehouse")[1], "Outlet=NUMBER");
+}
+
+#[tokio::test]
+async fn a_change_in_the_wrong_warehouse_is_told_the_right_ones() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,warehouse,qty\nA,1,3,5\nA,1,4,5\n")
+        .await;
+    let program = shop.serve().await;
+    let line = json!({"sku": "A", "quantity": 2});
+    let delivery = json!({"sku": "A", "operation": "add", "quantity": 2});
+    for (path, body) in [
+        ("/v1/orders/1/lock", json!({"lines": [line]})),
+        (
+            "/v1/orders/1/lock",
+            json!({"lines": [line], "replace": true}),
+        ),
+        ("/v1/operations", json!({"operations": [delivery]})),
+        ("/v1/stocks/1/0/lock", json!({"quantity": 2})),
+    ] {
+        let response = program.client.post(path, body).await;
+        response.is_problem(404, "not_found");
+        let detail = response.body["detail"].as_str().unwrap();
+        assert!(detail.ends_with("`warehouse_id` 3, 4"), "{detail}");
+    }
+    let body = json!({"lines": [{"sku": "A", "quantity": 2, "warehouse_id": 3}]});
+    let locked = program.client.post("/v1/orders/1/lock", body).await.ok();
+    assert_eq!(locked["records"][0]["available_stock"], 3);
+}
+
+#[tokio::test]
+async fn a_quantity_below_the_open_orders_can_end_the_sale() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nCART,10\nPAID,10\nENOUGH,10\n").await;
+    let inventory = shop.inventory().await;
+    let (cart, paid) = (inventory.order("1"), inventory.order("2"));
+    cart.lock([("CART", 1), ("ENOUGH", 1)]).await.unwrap();
+    paid.lock([("PAID", 3)]).await.unwrap();
+    paid.reserve().await.unwrap();
+
+    let file = "sku,qty\nCART,0\nPAID,2\nENOUGH,4\n";
+    let refused = shop.import(file, &[]).await;
+    refused.is(1, "0 to create, 1 to reset, 0 unchanged, 2 refused");
+    let flags = advised(&refused, "--below-committed");
+    let said = shop.import(file, &flags).await;
+    said.is(0, "line 2: reset `CART` in warehouse 0 from 10 to 1");
+    let said = shop
+        .apply_with("sku,stock,counted\nCART,9,0\n", &flags)
+        .await;
+    said.complains("refused: line 2", "count it again");
+    for summary in [
+        "0 created, 3 reset, 0 unchanged",
+        "0 created, 0 reset, 3 unchanged",
+    ] {
+        let said = shop.apply_with(file, &flags).await;
+        said.is(0, summary)
+            .complains("warning: line 2", "orders hold more of `CART`")
+            .has_messages(2);
+        let right = [("CART", 1), ("PAID", 3), ("ENOUGH", 4)];
+        assert_eq!(shop.levels().await, levels(&right));
+    }
+    cart.cancel().await.unwrap();
+    shop.apply_with(file, &flags).await.has_messages(1);
+    assert_eq!(shop.levels().await[&("CART".into(), 0)], 0);
+}
+
+#[tokio::test]
+async fn articles_that_the_other_system_does_not_count_share_a_warning() {
+    for (tracker, yes, no) in [
+        ("Variant Inventory Tracker", "shopify", ""),
+        ("Variant Manage Inventory", "TRUE", "FALSE"),
+        ("trackInventory", "", "false"),
+        ("Track stock", "Y", "N"),
+    ] {
+        let file = |units: u64| {
+            format!("sku,{tracker},qty\nA,{no},{units}\n,,\nB,{yes},0\nC,{no},{units}\n")
+        };
+        let shop = Shop::sqlite();
+        let said = shop.import(file(0), &[]).await;
+        said.is(0, "3 to create, 0 to reset, 0 unchanged")
+            .complains("warning: line 2", "enter its quantity (2 rows: lines 2, 5)")
+            .has_messages(1);
+        shop.apply(file(9)).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("A", 9), ("B", 0), ("C", 9)]));
+    }
+}
+
+#[tokio::test]
+async fn two_articles_with_one_sku_are_told_to_get_their_own() {
+    for hats in [30, 15] {
+        let shop = Shop::sqlite();
+        let file = format!("name,sku,qty\nBag,B-1,15\nHat,B-1,{hats}\n");
+        let said = shop.import(&file, &[]).await;
+        let (first_advice, _) = said.errors.split_once("--repeats add").unwrap();
+        assert!(first_advice.contains("a SKU of its own"), "{said:#?}");
+        shop.apply(file.replace("Hat,B", "Hat,H")).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("B-1", 15), ("H-1", hats)]));
+    }
+}
+
+#[tokio::test]
+async fn a_file_without_skus_is_offered_a_column_that_names_each_row() {
+    for (file, records) in [
+        ("ID,SKU,Stock\n70,,\n71,,4\n72,,5\n", [",71,", ",72,"]),
+        ("ID,SKU,Stock\nx1,,4\nx2,,5\n", ["x1,", "x2,"]),
+        ("Handle,SKU,qty\nhat,,4\nhat,,\npen,,5\n", ["hat,", "pen,"]),
+        (
+            "Handle,SKU,qty,EAN\nhat,,4,'01\nhat,,5,'02\n",
+            ["01,", "02,"],
+        ),
+    ] {
+        let shop = Shop::sqlite();
+        let said = shop.apply(file).await;
+        assert!(!format!("{said:?}").contains("--skip-invalid"), "{said:#?}");
+        shop.apply_with(file, &advised(&said, "--column"))
+            .await
+            .is_clean();
+        let export = shop.export().await;
+        for (name, units) in records.into_iter().zip(["4", "5"]) {
+            let row = export.lines().find(|row| row.starts_with(name));
+            assert_eq!(row.expect(name).split(',').nth(4), Some(units));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_file_without_any_names_is_told_to_fill_in_skus() {
+    let shop = Shop::sqlite();
+    let said = shop.apply("Handle,SKU,qty,EAN\nhat,,4,1\nhat,,5,\n").await;
+    said.complains("invalid: line 2", "fill in a SKU for each article");
+    assert!(!format!("{said:?}").contains("--"), "{said:#?}");
+    shop.apply("Handle,SKU,qty,EAN\nhat,M,4,1\nhat,L,5,\n")
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("M", 4), ("L", 5)]));
+}
+
+#[tokio::test]
+async fn a_short_row_shows_the_quantity_that_was_read() {
+    let shop = Shop::sqlite();
+    let said = shop
+        .import("sku,name,stock,price\nA,3,599\nB,4,250\n", &[])
+        .await;
+    said.complains(
+        "warning: line 2, column `stock`, value `599`",
+        "add the missing cells (2 rows: lines 2, 3 `250`)",
+    );
+    shop.apply("sku,name,stock,price\nA,,3,599\nB,,4,250\n")
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 3), ("B", 4)]));
+}
+
+#[tokio::test]
+async fn a_title_may_look_like_a_header() {
+    for file in [
+        "SKU,Inventory\nsku,stock\nA,3\n",
+        "SKU,Inventory,\nof Monday,,\nsku,price,stock\nA,599,3\n",
+        "SKU,Inventory\n\nqty;sku\n3;A\n",
+        "SKU,Inventory\nname,sku,inventory\nHat,A,3\n",
+        "Custom label (SKU),Quantity\nsku,stock\nA,3\n",
+        "SKU,Inventory\nA,3\nSKU,Inventory\n",
+    ] {
+        let shop = Shop::sqlite();
+        shop.apply(file).await.is_clean();
+        assert_eq!(shop.levels().await, levels(&[("A", 3)]), "{file}");
+    }
+}
+
+#[tokio::test]
+async fn the_sellable_units_of_any_system_leave_out_its_orders() {
+    let shop = Shop::sqlite();
+    let file = "SKU;On hand;Reserved;Sellable\nA;10;2;8\n";
+    let said = shop.apply(file).await;
+    shop.apply_with(file, &advised(&said, "--column"))
+        .await
+        .is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 8)]));
+
+    for (levels_before, sellable) in [
+        ("On hand;Reserved", "Sellable"),
+        ("Stock;Reserved stock", "Sellable"),
+        ("Qty;Committed", "Free to sell"),
+    ] {
+        let shop = Shop::sqlite();
+        let quantity = format!("quantity={sellable}");
+        let flags = ["--column", "sku=Item", "--column", &quantity];
+        for (row, units) in [("A;10;2;8", 8), ("A;10;3;7", 7)] {
+            let file = format!("Item;{levels_before};{sellable}\n{row}\nB;1;2;0\n");
+            shop.apply_with(file, &flags).await.is_clean();
+            assert_eq!(shop.levels().await, levels(&[("A", units), ("B", 0)]));
+        }
+    }
+
+    let count = "SKU;On hand;Reserved;Found\nC;10;2;9\n";
+    let said = shop.import(count, &["--column", "quantity=Found"]).await;
+    said.complains("invalid: line 2", "would be sold again");
+}

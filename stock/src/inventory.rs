@@ -22,6 +22,7 @@ mod order;
 mod order_status;
 mod order_totals;
 mod reads;
+mod regroup;
 mod rename;
 mod requests;
 mod skus;

@@ -8,8 +8,8 @@
     reason = "`StoreError` says what each error means"
 )]
 
-// Each table has a module with its statements, its rows and its methods. `changeset`, `creation` and `pruning` write
-// several tables. `db` knows none.
+// Each table has a module with its statements, its rows and its methods. `changeset`, `creation`, `products` and
+// `pruning` write several tables. `db` knows none.
 pub(crate) mod changes;
 mod changeset;
 pub(crate) mod conflict;
@@ -26,6 +26,7 @@ pub(crate) mod instances;
 pub mod lock_nodes;
 mod log;
 pub mod page;
+mod products;
 mod pruning;
 mod records;
 mod schema;

@@ -282,8 +282,8 @@ impl Cached {
         }
     }
 
-    /// Reads these records from the database and caches them, because a rejection suggests that the cache is outdated.
-    async fn catch_up(&self, keys: Vec<StockKey>) {
+    /// Reads these records from the database and caches them, because the cache may be outdated.
+    pub(crate) async fn catch_up(&self, keys: Vec<StockKey>) {
         let stamp = self.shared.local.stamp();
         match timeout(SLOW_READ, self.inner.store().read_many(&keys)).await {
             Ok(Ok(rows)) => {

@@ -102,7 +102,7 @@ impl Import {
             let applied = self
                 .apply_all(inventory, &mut import, &mut screen, &mut signals)
                 .await;
-            if screen.tally.has_changed_levels() {
+            if screen.tally.has_changed_records() {
                 command_inventory::outwait_caches(&self.settings).await;
             }
             screen.sum_up_applied(&survey);

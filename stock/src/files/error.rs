@@ -28,6 +28,8 @@ pub(crate) enum FileError {
          --warehouse NUMBER for the whole file"
     )]
     NoWarehouses { line: u64 },
+    #[error("line {line}: --regroup needs a column of products; use --column product_id=HEADER")]
+    NoProducts { line: u64 },
     #[error("line {line}: {cause}")]
     Header { line: u64, cause: String },
 }

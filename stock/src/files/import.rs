@@ -105,6 +105,7 @@ impl<'a> Import<'a> {
         for entry in &mut entries {
             warnings.append(&mut entry.warnings);
             warnings.extend(self.similar_row(entry));
+            warnings.extend(warnings::second_product(entry, self.file));
         }
         let outcomes = stream::iter(entries).map(|entry| self.outcome(entry));
         let outcomes: Vec<_> = outcomes.buffered(AT_ONCE).try_collect().await?;
@@ -138,7 +139,12 @@ impl<'a> Import<'a> {
             return Ok(Outcome::Invalid(problem));
         }
         if self.file.options.create_only && found.record.is_some() {
-            return Ok(Outcome::Existing);
+            if !self.file.options.regroup || found.other_product.is_none() {
+                return Ok(Outcome::Existing);
+            }
+            // Only the product changes.
+            found.row.quantity = None;
+            found.row.expected = None;
         }
         plan::decide(self.inventory, self.file, found).await
     }

@@ -5,6 +5,7 @@
 
 mod bindings;
 mod new_record;
+mod products;
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
@@ -14,6 +15,7 @@ pub use self::new_record::{MAX_NEW_RECORDS, NewRecord};
 
 use self::bindings::Bindings;
 use self::new_record::{Line, check};
+use self::products::Products;
 use super::Inventory;
 use super::error::{Error, ErrorKind};
 use super::name::RecordName;
@@ -108,8 +110,9 @@ impl Inventory {
     async fn try_to_create(&self, lines: &[Line]) -> Result<Vec<Created>, Error> {
         let mut bindings = Bindings::read(self.store(), lines).await?;
         let picked = self.pick_ids(bindings.unbound(lines), lines).await?;
-        let keys = bindings.keys(lines, picked)?;
-        let wanted = distinct_rows(lines, &keys)?;
+        let keys = bindings.keys(lines, picked.clone())?;
+        let products = self.products(lines, &keys, &picked).await?;
+        let wanted = distinct_rows(lines, &keys, &products)?;
         let distinct: Vec<_> = wanted.keys().copied().collect();
         let existing = self.stored_records(&distinct).await?;
         let repeats = lines.iter().zip(&keys).enumerate();
@@ -138,6 +141,23 @@ impl Inventory {
             is_new: inserted.contains_key(key),
         };
         Ok(lines.iter().zip(&keys).map(created).collect())
+    }
+
+    /// Reads the products for the lines that name none. A variant with a `picked` id has no records yet.
+    async fn products(
+        &self,
+        lines: &[Line],
+        keys: &[StockKey],
+        picked: &Range<u64>,
+    ) -> Result<Products, Error> {
+        let mut variant_ids = Vec::new();
+        for (line, key) in lines.iter().zip(keys) {
+            if line.product_id.is_none() && !picked.contains(&key.variant_id.get()) {
+                variant_ids.push(key.variant_id);
+            }
+        }
+        let stored = self.records_of_variants(&variant_ids).await?;
+        Ok(Products::new(&stored, lines, keys))
     }
 
     /// Picks consecutive ids that no variant and no product has. Neighbours keep the inserts into indexes fast. The
@@ -196,12 +216,16 @@ where
 }
 
 /// One row for each record that the lines name. Lines that name the same record must agree.
-fn distinct_rows(lines: &[Line], keys: &[StockKey]) -> Result<BTreeMap<StockKey, NewRow>, Error> {
+fn distinct_rows(
+    lines: &[Line],
+    keys: &[StockKey],
+    products: &Products,
+) -> Result<BTreeMap<StockKey, NewRow>, Error> {
     let mut rows = BTreeMap::new();
     for (index, (line, &key)) in lines.iter().zip(keys).enumerate() {
         let row = NewRow {
             key,
-            product_id: line.product_id.unwrap_or(key.variant_id),
+            product_id: line.product_id.unwrap_or(products.of(key.variant_id)),
             stock: line.stock,
         };
         if *rows.entry(key).or_insert(row) != row {

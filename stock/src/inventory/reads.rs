@@ -11,12 +11,12 @@ use crate::cache::Cached;
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::{LogEntry, NotedEntry};
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
 use crate::domain::sku::WithSku;
 use crate::store::changes::Changes;
-use crate::store::{Page, StoreError};
+use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
 /// The orders that a read waits for, if Redis has accepted them for resident records and the database lacks them.
 #[derive(Debug, Clone, Copy)]
@@ -69,6 +69,25 @@ impl Inventory {
             .iter()
             .map(|row| (row.record.key, row.record))
             .collect())
+    }
+
+    /// Returns the records of these variants in all warehouses. The records of one variant come oldest first.
+    pub(crate) async fn records_of_variants(
+        &self,
+        variant_ids: &[Id],
+    ) -> Result<Vec<StockRecord>, Error> {
+        let size = PageSize::clamped(MAX_PAGE);
+        let mut records = Vec::new();
+        for variant_ids in variant_ids.chunks(MAX_PAGE as usize) {
+            let mut cursor = Some(0);
+            while cursor.is_some() {
+                let page = self.store().list_variants(variant_ids, None, cursor, size);
+                let page = self.read_stored(Awaited::Nothing, page).await?;
+                records.extend(page.items.iter().map(|record| record.item));
+                cursor = page.next;
+            }
+        }
+        Ok(records)
     }
 
     /// The stock with which records were created, by their numbers. Leaves out those whose log was pruned.

@@ -99,8 +99,7 @@ impl<'a> CustomerSearch<'a> {
             statements.push(Statement::new(&OF_ORDERS, []).rows(orders));
         }
         if !self.limited.is_empty() {
-            let customers = self.limited.iter().map(|customer| [Hex(customer.as_str())]);
-            statements.push(Statement::new(&OF_CUSTOMERS, []).rows(customers));
+            statements.push(of_customers(&self.limited));
         }
         statements
     }
@@ -144,6 +143,12 @@ impl<'a> CustomerSearch<'a> {
             row.customer.is_some() && self.orders.contains(order_id) && !found.contains(order_id)
         })
     }
+}
+
+/// A statement that finds all rows of these customers.
+pub(super) fn of_customers(customers: &BTreeSet<Customer>) -> Statement<'static> {
+    let customers = customers.iter().map(|customer| [Hex(customer.as_str())]);
+    Statement::new(&OF_CUSTOMERS, []).rows(customers)
 }
 
 /// A statement that adds these rows, if there are any. Sorted rows make deadlocks rare.

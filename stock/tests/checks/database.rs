@@ -5,6 +5,7 @@ mod fences;
 mod inventory;
 mod order_model;
 mod orders;
+mod products;
 #[cfg(feature = "server-tests")]
 mod pruning_races;
 mod records;

@@ -25,6 +25,8 @@ pub(super) struct Found {
     /// The SKU of the row, if no variant has it yet.
     pub(super) new_sku: Option<Sku>,
     pub(super) record: Option<StockRecord>,
+    /// A product of the variant's records that is not the row's. Known only if the row creates a record or may regroup.
+    pub(super) other_product: Option<Id>,
 }
 
 /// Some rows, in their order.
@@ -39,7 +41,7 @@ pub(super) struct Batch {
 #[derive(Debug)]
 pub(super) struct Batches<'a> {
     inventory: &'a Inventory,
-    columns: &'a Columns,
+    file: &'a StockFile,
     size: usize,
     pub(super) rows: Rows<'a>,
 }
@@ -48,7 +50,7 @@ impl<'a> Batches<'a> {
     pub(super) fn new(inventory: &'a Inventory, file: &'a StockFile) -> anyhow::Result<Self> {
         Ok(Self {
             inventory,
-            columns: file.columns(),
+            file,
             size: size(inventory.instance().store().url(), file.rows),
             rows: Rows::new(file)?,
         })
@@ -67,9 +69,12 @@ impl<'a> Batches<'a> {
         }
         let names = entries.iter().filter_map(|entry| entry.name.as_ref());
         let names: Vec<_> = names.collect();
-        let known = Known::read(self.inventory, &names).await?;
+        let mut known = Known::read(self.inventory, &names).await?;
+        known
+            .read_products(self.inventory, self.file, &entries)
+            .await?;
         let named = names.iter().flat_map(|name| known.keys(name)).collect();
-        let look_up = |entry: Entry<Row>| entry.and_then(|row| known.find(row, self.columns));
+        let look_up = |entry: Entry<Row>| entry.and_then(|row| known.find(row, self.file));
         let entries = entries.into_iter().map(look_up).collect();
         Ok(Some(Batch { entries, named }))
     }
@@ -93,6 +98,8 @@ struct Known {
     /// Only for the variants that a row wants to give a new SKU.
     skus: HashMap<Id, Sku>,
     records: HashMap<StockKey, StockRecord>,
+    /// The products of the records of a variant.
+    products: HashMap<Id, Vec<Id>>,
 }
 
 impl Known {
@@ -109,6 +116,27 @@ impl Known {
         let keys: Vec<_> = keys.collect();
         known.records = inventory.stored_records(&keys).await?;
         Ok(known)
+    }
+
+    async fn read_products(
+        &mut self,
+        inventory: &Inventory,
+        file: &StockFile,
+        entries: &[Entry<Row>],
+    ) -> Result<(), Error> {
+        let variant_ids: Vec<_> = entries
+            .iter()
+            .filter_map(Entry::row)
+            .filter(|row| row.product_id.is_some())
+            .filter_map(|row| self.keys(&row.name).next())
+            .filter(|key| file.options.regroup || !self.records.contains_key(key))
+            .map(|key| key.variant_id)
+            .collect();
+        for record in inventory.records_of_variants(&variant_ids).await? {
+            let products = self.products.entry(record.key.variant_id).or_default();
+            products.push(record.product_id);
+        }
+        Ok(())
     }
 
     fn new_sku<'a>(&self, name: &'a Name) -> Option<&'a Sku> {
@@ -129,16 +157,28 @@ impl Known {
         })
     }
 
-    fn find(&self, row: Row, columns: &Columns) -> Result<Found, Problem> {
+    fn find(&self, row: Row, file: &StockFile) -> Result<Found, Problem> {
         let key = self.keys(&row.name).next();
+        let columns = file.columns();
+        let products = key.and_then(|key| self.products.get(&key.variant_id));
+        let is_other = |stored: &Id| row.product_id.is_some_and(|named| named != *stored);
         let found = Found {
+            other_product: products.into_iter().flatten().copied().find(is_other),
             variant_id: key.map(|key| key.variant_id),
             new_sku: self.new_sku(&row.name).cloned(),
             record: key.and_then(|key| self.records.get(&key).copied()),
             row,
         };
         self.check_binding(&found, columns)?;
-        check_record(&found, columns)?;
+        check_record(&found, file)?;
+        if columns.position(Role::Quantity).is_none()
+            && !found.row.has_units()
+            && products.is_none()
+        {
+            let cause =
+                "the article does not exist, and the file has no quantity to create it with";
+            return Err(found.row.problem(columns, found.row.name.role(), cause));
+        }
         Ok(found)
     }
 
@@ -162,13 +202,18 @@ impl Known {
     }
 }
 
-fn check_record(Found { row, record, .. }: &Found, columns: &Columns) -> Result<(), Problem> {
+fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(), Problem> {
+    let columns = file.columns();
+    let regroups = file.options.regroup;
     match (record, row.product_id, row.committed) {
-        (Some(record), Some(product_id), _) if product_id != record.product_id => {
-            let cause = format!("the record belongs to product {}", record.product_id);
+        (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
+            let cause = format!(
+                "the record belongs to product {}; --regroup moves its variant to this product",
+                record.product_id
+            );
             Err(row.problem(columns, Role::ProductId, cause))
         }
-        (None, _, Some(committed)) => {
+        (None, _, Some(committed)) if row.has_units() => {
             let advice = match columns.flag_for_available_units() {
                 _ if columns.is_export() => ", or restore a backup".to_owned(),
                 Some(flag) => format!(", or read only the available units with {flag}"),

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::absent::Removal;
 use super::batches::Found;
-use crate::domain::operation::{Operation, Quantity, StockKey};
+use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::record::StockRecord;
 use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
@@ -46,7 +46,7 @@ impl Outcome {
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(super) row: Row,
-    /// The record as it was read. Without one, the row creates it.
+    /// The record as it was read. Without one, a row with units creates it.
     pub(super) record: Option<StockRecord>,
     /// The stock afterwards.
     pub(super) stock: Quantity,
@@ -55,11 +55,30 @@ pub(crate) struct Plan {
     /// Whether orders hold more than the row's quantity. Then the available units are removed, however many there are by
     /// then.
     pub(super) is_short: bool,
+    pub(crate) regroups: Option<Regrouping>,
+}
+
+/// The move of a variant to another product.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Regrouping {
+    pub(super) variant_id: Id,
+    from: Id,
+    pub(super) to: Id,
+}
+
+impl Regrouping {
+    fn of(found: &Found) -> Option<Self> {
+        Some(Self {
+            variant_id: found.variant_id?,
+            from: found.other_product?,
+            to: found.row.product_id?,
+        })
+    }
 }
 
 impl Plan {
     pub(crate) fn creates(&self) -> bool {
-        self.record.is_none()
+        self.record.is_none() && self.row.has_units()
     }
 
     /// The record whose stock is reset, if there is one.
@@ -74,16 +93,19 @@ impl fmt::Display for Plan {
         let name = &self.row.name;
         let stock = self.stock.get();
         write!(f, "line {}: ", self.row.line)?;
-        let Some(record) = self.record else {
-            return write!(f, "create {name} with {stock}");
-        };
-        if self.resets().is_some() {
-            write!(f, "reset {name} from {} to {stock}", record.levels.stock())?;
-        } else {
-            write!(f, "keep {name} at {stock}")?;
+        match self.record {
+            None if self.creates() => write!(f, "create {name} with {stock}")?,
+            None => write!(f, "leave out {name}")?,
+            Some(record) if self.resets().is_some() => {
+                write!(f, "reset {name} from {} to {stock}", record.levels.stock())?;
+            }
+            Some(_) => write!(f, "keep {name} at {stock}")?,
         }
-        if self.names {
+        if let Some(record) = self.record.filter(|_| self.names) {
             write!(f, ", and give variant {} this SKU", record.key.variant_id)?;
+        }
+        if let Some(Regrouping { from, to, .. }) = self.regroups {
+            write!(f, ", and move its variant from product {from} to {to}")?;
         }
         Ok(())
     }
@@ -95,28 +117,31 @@ pub(super) async fn decide(
     file: &StockFile,
     found: Found,
 ) -> Result<Outcome, Error> {
+    let regroups = Regrouping::of(&found).filter(|_| file.options.regroup);
     let Found { row, record, .. } = found;
     if let Some(record) = record
         && let Some(problem) = refusal(inventory, file, &row, record).await?
     {
         return Ok(Outcome::Refused(problem));
     }
-    let present = record.map(|record| Quantity::new(record.levels.stock()));
-    let Some(stock) = row.quantity.or(present.transpose()?).or(row.expected) else {
-        return Ok(Outcome::Blank);
-    };
+    let present = record.map(|record| record.levels.stock());
+    let quantity = row.quantity.map(Quantity::get);
+    let expected = row.expected.map(Quantity::get);
+    let stock = quantity.or(present).or(expected).unwrap_or(0);
     let ordered = record.map_or(0, ordered_units);
     let plan = Plan {
+        names: found.new_sku.is_some() && row.has_units(),
         row,
         record,
-        stock: Quantity::new(stock.get().max(ordered))?,
-        is_short: stock.get() < ordered,
-        names: found.new_sku.is_some(),
+        stock: Quantity::new(stock.max(ordered))?,
+        is_short: stock < ordered,
+        regroups,
     };
     let sets_stock = plan.creates() || plan.resets().is_some() || plan.is_short;
-    Ok(if sets_stock || plan.names {
+    let has_only_products = file.columns().position(Role::Quantity).is_none();
+    Ok(if sets_stock || plan.names || regroups.is_some() {
         Outcome::Changed(Box::new(plan))
-    } else if plan.row.quantity.is_some() {
+    } else if quantity.is_some() || has_only_products {
         Outcome::Unchanged
     } else {
         Outcome::Blank

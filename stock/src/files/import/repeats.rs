@@ -136,6 +136,8 @@ pub(super) struct Repeats {
     parts: Claims<Units>,
     variants_of_new_skus: Claims,
     new_skus_of_variants: Claims,
+    /// Empty unless the import regroups.
+    products_of_variants: Claims,
 }
 
 impl Repeats {
@@ -143,6 +145,13 @@ impl Repeats {
     pub(super) fn add(&mut self, found: &Found, text: u64, file: &StockFile) {
         let row = &found.row;
         let variant = found.variant_id.ok_or(&row.name.sku);
+        if file.options.regroup && row.product_id.is_some() {
+            self.products_of_variants
+                .add(row.line, variant, row.product_id, ());
+        }
+        if !row.has_units() {
+            return;
+        }
         let record = (variant, row.name.warehouse_id);
         let names = (row.product_id, &found.new_sku);
         if file.options.repeats == options::Repeats::Add {
@@ -187,6 +196,9 @@ impl Repeats {
             verdicts.insert(parts[0].line, Verdict::Total(Units::total(parts, columns)));
             verdicts.extend(contradictions(parts, Role::ProductId));
         }
+        for claims in self.products_of_variants.by_subject() {
+            verdicts.extend(contradictions(claims, Role::ProductId));
+        }
         for claims in self.variants_of_new_skus.by_subject() {
             verdicts.extend(contradictions(claims, Role::VariantId));
         }
@@ -219,7 +231,7 @@ pub(super) fn contradiction(row: &Row, other: u64, role: Role, columns: &Columns
     let what = match role {
         Role::VariantId => "gives this SKU another variant",
         Role::Sku => "gives this variant another SKU",
-        Role::ProductId => "has the same record with another product or SKU",
+        Role::ProductId => "gives this variant another product or SKU",
         _ => &format!("has the same record with other values. {ADVICE}"),
     };
     row.problem(columns, role, format!("line {other} {what}"))

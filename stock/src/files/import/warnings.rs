@@ -2,14 +2,16 @@
 
 use std::collections::HashMap;
 
+use super::batches::Found;
 use super::plan::{Outcome, Plan, ordered_units};
 use super::survey::Survey;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
 use crate::files::error::Problem;
 use crate::files::read::columns::{Columns, Role};
+use crate::files::read::file::StockFile;
 use crate::files::read::number::KEPT_DIGITS;
-use crate::files::read::rows::Share;
+use crate::files::read::rows::{Entry, Share};
 use crate::inventory::{Error, Inventory};
 
 /// The warnings about the changes of a batch.
@@ -35,6 +37,17 @@ pub(super) async fn of_changes(
         }
     }
     Ok(warnings)
+}
+
+/// A new record has another product than the other records of its variant.
+pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<Problem> {
+    let found = entry.row().filter(|found| found.record.is_none())?;
+    let other = found.other_product.filter(|_| !file.options.regroup)?;
+    let cause = format!(
+        "the variant has product {other} in another warehouse, and a limit counts each product \
+         separately; --regroup gives all its records this product"
+    );
+    Some(found.row.problem(file.columns(), Role::ProductId, cause))
 }
 
 /// Orders keep units that the file says are not there.
@@ -71,15 +84,11 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
     if !columns.is_stock_take() || survey.stock.warehouses.is_empty() {
         return None;
     }
-    let role = match row.name.sku {
-        Some(_) => Role::Sku,
-        None => Role::VariantId,
-    };
     let cause = format!(
         "the count creates {}; check that a spreadsheet has not changed its name",
         row.name
     );
-    Some(row.problem(columns, role, cause))
+    Some(row.problem(columns, row.name.role(), cause))
 }
 
 /// Another system holds back units that the quantity includes.

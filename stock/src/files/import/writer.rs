@@ -1,4 +1,4 @@
-//! Applies the plans of a batch: one request creates records and gives SKUs, further ones reset and remove.
+//! Applies the plans of a batch, in this order: new products, new records and SKUs, resets, removals.
 //!
 //! Each request is all or nothing. If the stock has changed since it was read and a row is refused,
 //! the request is sent again without that row.
@@ -43,6 +43,9 @@ pub(super) async fn write(
 ) -> anyhow::Result<Vec<Problem>> {
     let columns = file.columns();
     let reason = Reason::new(REASON)?;
+    for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
+        regroup_all(inventory, columns, outcomes).await?;
+    }
     create_all(inventory, columns, outcomes).await?;
     let mut shortages = Vec::new();
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
@@ -51,6 +54,26 @@ pub(super) async fn write(
         remove_all(inventory, &absent_keys(outcomes), &reason).await?;
     }
     Ok(shortages)
+}
+
+async fn regroup_all(
+    inventory: &Inventory,
+    columns: &Columns,
+    outcomes: &mut [Outcome],
+) -> Result<(), Error> {
+    while let Some((places, moves)) = select(outcomes, |plan| plan.regroups) {
+        let products: HashMap<_, _> = moves.iter().map(|it| (it.variant_id, it.to)).collect();
+        let error = match patiently(inventory, || inventory.regroup(&products)).await {
+            Ok(()) => break,
+            Err(error) if is_temporary(inventory, &error) => return Err(error),
+            Err(error) => error,
+        };
+        let refused = error.key().map(|key| key.variant_id);
+        let index = moves.iter().position(|it| Some(it.variant_id) == refused);
+        let index = index.ok_or_else(|| error.clone())?;
+        refuse(&mut outcomes[places[index]], columns, &error);
+    }
+    Ok(())
 }
 
 async fn create_all(

@@ -100,7 +100,7 @@ impl<'a> Cells<'a> {
     fn row(&self) -> Result<Option<Row>, Problem> {
         let quantity = self.units(self.position(Role::Quantity));
         let expected = self.units(self.position(Role::Expected));
-        if quantity == Ok(None) && expected == Ok(None) {
+        if quantity == Ok(None) && expected == Ok(None) && !self.may_regroup() {
             return Ok(None);
         }
         Ok(Some(Row {
@@ -133,6 +133,11 @@ impl<'a> Cells<'a> {
     fn has_name(&self) -> bool {
         let has = |role| !self.text(self.position(role)).is_empty();
         has(Role::Sku) || has(Role::VariantId)
+    }
+
+    fn may_regroup(&self) -> bool {
+        let has_product = !self.text(self.position(Role::ProductId)).is_empty();
+        self.file.options.regroup && has_product && self.has_name()
     }
 
     fn is_row_of_sums(&self) -> bool {

@@ -102,7 +102,12 @@ pub(crate) struct Columns {
 }
 
 impl Columns {
-    pub(super) fn new(cells: &[&str], named: &[NamedColumn]) -> Result<Self, Mismatch> {
+    /// If the import `regroups`, a column of products can take the place of the quantities.
+    pub(super) fn new(
+        cells: &[&str],
+        named: &[NamedColumn],
+        regroups: bool,
+    ) -> Result<Self, Mismatch> {
         let mut columns = Self {
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
@@ -113,7 +118,7 @@ impl Columns {
             tracker: None,
         };
         columns.committed = columns.with_header(COMMITTED);
-        if let Err(cause) = columns.assign(named) {
+        if let Err(cause) = columns.assign(named, regroups) {
             return Err(columns.mismatch(named, &cause));
         }
         if columns.reads_available_units() {
@@ -220,7 +225,7 @@ impl Columns {
         position.is_some_and(|position| headers.contains(&self.simplified[position].as_str()))
     }
 
-    fn assign(&mut self, named: &[NamedColumn]) -> Result<(), String> {
+    fn assign(&mut self, named: &[NamedColumn], regroups: bool) -> Result<(), String> {
         for NamedColumn { role, header } in named {
             self.positions[*role as usize] = None;
             if !header.is_empty() {
@@ -238,8 +243,15 @@ impl Columns {
         if !has(Role::Sku) && !has(Role::VariantId) {
             return Err("no column has SKUs: use --column sku=HEADER or variant_id=HEADER".into());
         }
-        if !has(Role::Quantity) {
-            return Err(format!("no column has quantities: use {}", self.offers()));
+        let has_work = has(Role::Quantity) || (regroups && has(Role::ProductId));
+        if !has_work {
+            let mut advice = self.offers();
+            if has(Role::ProductId) {
+                advice += ", or --regroup to change only products";
+            } else if regroups {
+                advice += " or --column product_id=HEADER";
+            }
+            return Err(format!("no column has quantities: use {advice}"));
         }
         let is_chosen = named.iter().any(|named| named.role == Role::Quantity);
         match self.renamed_count() {

@@ -32,6 +32,9 @@ impl StockFile {
         if has_names && header.columns.position(Role::Warehouse).is_none() {
             return Err(FileError::NoWarehouses { line: header.line });
         }
+        if options.regroup && header.columns.position(Role::ProductId).is_none() {
+            return Err(FileError::NoProducts { line: header.line });
+        }
         let mut file = Self {
             source,
             header,

@@ -41,6 +41,9 @@ pub(crate) struct Options {
     /// Only create records, and leave those alone that exist.
     #[arg(long, conflicts_with = "absent")]
     pub(crate) create_only: bool,
+    /// Give existing variants the product_id of their rows, in all warehouses. The file then needs no quantities.
+    #[arg(long)]
+    pub(crate) regroup: bool,
 }
 
 /// What a quote at the start of a cell means.

@@ -46,7 +46,7 @@ pub(crate) struct Name {
     pub(crate) warehouse_id: Id,
 }
 
-/// The values of a row. It has a quantity or an expected stock.
+/// The values of a row. It has a quantity or an expected stock, or else a product to regroup by.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) line: u64,
@@ -68,6 +68,10 @@ pub(crate) struct Share {
 }
 
 impl Row {
+    pub(crate) fn has_units(&self) -> bool {
+        self.quantity.is_some() || self.expected.is_some()
+    }
+
     /// Makes a message about the value that has this role.
     pub(crate) fn problem(&self, columns: &Columns, role: Role, cause: impl Display) -> Problem {
         let units = |units: Quantity| units.get().to_string();
@@ -85,6 +89,14 @@ impl Row {
 }
 
 impl Name {
+    /// The column that names the variant.
+    pub(crate) fn role(&self) -> Role {
+        match self.sku {
+            Some(_) => Role::Sku,
+            None => Role::VariantId,
+        }
+    }
+
     pub(crate) fn of(record: &WithSku<StockRecord>) -> Self {
         Self {
             sku: record.sku.clone(),

@@ -19,7 +19,7 @@ pub struct NewRecord {
     pub variant_id: Option<u64>,
     /// The warehouse.
     pub warehouse_id: u64,
-    /// The product. The default is the id of the variant, or the product of a record that exists.
+    /// The product. The default is the product of the variant's other records, or else the id of the variant.
     pub product_id: Option<u64>,
     /// The number of units. All of them are available.
     pub stock: u64,

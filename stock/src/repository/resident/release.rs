@@ -70,7 +70,7 @@ impl Resident {
     }
 
     /// Ends the residence of these records, and does the work before a buyer can make one of them resident again.
-    pub(super) async fn while_released<T, E: From<RepositoryError>>(
+    pub(crate) async fn while_released<T, E: From<RepositoryError>>(
         &self,
         keys: &[StockKey],
         work: impl Future<Output = Result<T, E>>,

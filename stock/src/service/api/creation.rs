@@ -83,7 +83,7 @@ pub(super) struct RecordLine {
     /// The default is 0.
     #[schema(value_type = Option<IdInput>)]
     warehouse_id: Option<Number>,
-    /// The default is the id of the variant, or the product of a record that exists.
+    /// The default is the product of the variant's other records, or else the id of the variant.
     #[schema(value_type = Option<IdInput>)]
     product_id: Option<Number>,
     /// Number of units. All of them are available.

@@ -63,6 +63,39 @@ async fn a_resident_record_is_refused_without_the_settings_of_its_instances() {
     let said = shop.apply("sku,stock\nHOT,5\nCOLD,5\n").await;
     said.is(1, "0 created, 1 reset, 0 unchanged, 1 refused")
         .complains("refused: line 2", "is resident");
+    let said = shop
+        .apply_with("sku,product_id\nHOT,7\nCOLD,7\n", &["--regroup"])
+        .await;
+    said.is(1, "0 created, 0 reset, 0 unchanged, 1 regrouped, 1 refused")
+        .complains("refused: line 2", "is resident");
+}
+
+#[tokio::test]
+async fn a_new_product_and_a_shortage_reach_caches_and_resident_records() {
+    for repository in ["redlock", "resident"] {
+        let backend = Backend::mariadb().await;
+        let redis = RedisServer::start().await.unwrap();
+        let shop = shop_with_redis(&backend, &redis, repository);
+        shop.apply("sku,variant_id,stock\nA,1,10\n").await;
+        let program = shop.serve().await;
+        let client = &program.client;
+        let lock = async || client.change(1, "lock", json!({"quantity": 1})).await.ok();
+        let shown = async || client.get("/v1/stocks/1/0").await.ok();
+        lock().await;
+        assert_eq!(shown().await["product_id"], 1);
+
+        let said = shop
+            .apply_with("sku,product_id\nA,7\n", &["--regroup"])
+            .await;
+        said.is(0, "0 created, 0 reset, 0 unchanged, 1 regrouped");
+        eventually(LAG, async || shown().await["product_id"] == 7).await;
+        let record = lock().await;
+        assert_eq!([&record["product_id"], &record["locked_stock"]], [7, 2]);
+
+        shop.apply_with("sku,stock\nA,0\n", &["--below-committed", "zero"])
+            .await;
+        eventually(LAG, async || shown().await["stock"] == 2).await;
+    }
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 mod advice;
 mod names;
 mod numbers;
+mod products;
 mod rules;
 mod shapes;
 mod systems;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::get;
+use super::{get, order};
 
 /// `stock export`.
 pub(super) fn export() -> Value {
@@ -41,6 +41,12 @@ pub(super) fn changes(export_of_release: &str) -> Vec<Value> {
         import(tabs, "--apply --from-line 3"),
         import(german, &format!("--apply {columns} --warehouse Köln=3")),
         import(german, "--encoding none"),
+        import("sku,product_id,stock\nFILED,70,7\n", "--apply"),
+        import("sku,product_id\nFILED,70\n", "--apply --regroup"),
+        import("sku,warehouse,stock\nFILED,1,4\n", "--apply"),
+        order("filed-lock", "22/0/lock", 2, "filed"),
+        import("sku,stock\nFILED,0\n", "--apply"),
+        import("sku,stock\nFILED,0\n", "--apply --below-committed zero"),
         export(),
     ]
 }

@@ -148,6 +148,6 @@ async fn a_renamed_article_keeps_its_record_and_its_orders() {
         let said = shop.apply(file).await;
         said.is(0, "0 created, 0 reset, 1 unchanged").is_clean();
     }
-    let row = format!("\nTEE-RED-L,{variant},0,{variant},6,4,2,0,\n");
+    let row = format!("\nTEE-RED-L,{variant},0,101,6,4,2,0,\n");
     assert!(shop.export().await.contains(&row));
 }

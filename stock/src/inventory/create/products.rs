@@ -1,0 +1,33 @@
+//! Decides the product of a new record whose line names none.
+
+use std::collections::HashMap;
+
+use super::new_record::Line;
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::record::StockRecord;
+
+/// The products that variants were given.
+pub(super) struct Products(HashMap<Id, Id>);
+
+impl Products {
+    /// Takes the first product of each variant: from its `stored` records, oldest first, or else from the lines.
+    ///
+    /// A product that is the variant's own id is only the default. So if the records of a variant disagree, a product
+    /// that the shop has chosen wins.
+    pub(super) fn new(stored: &[StockRecord], lines: &[Line], keys: &[StockKey]) -> Self {
+        let stored = stored.iter().map(|record| (record.key, record.product_id));
+        let named = keys.iter().zip(lines);
+        let named = named.filter_map(|(key, line)| Some((*key, line.product_id?)));
+        let mut products = HashMap::new();
+        for (key, product_id) in stored.chain(named) {
+            if product_id != key.variant_id {
+                products.entry(key.variant_id).or_insert(product_id);
+            }
+        }
+        Self(products)
+    }
+
+    pub(super) fn of(&self, variant_id: Id) -> Id {
+        self.0.get(&variant_id).copied().unwrap_or(variant_id)
+    }
+}

@@ -1,0 +1,45 @@
+//! Gives variants another product.
+
+use std::collections::HashMap;
+
+use super::Inventory;
+use super::create::despite_conflicts;
+use super::error::Error;
+use crate::domain::note::Reason;
+use crate::domain::operation::{Id, StockKey};
+
+/// The reason that the log has for each moved record.
+const REASON: &str = "regrouped";
+
+impl Inventory {
+    /// Gives all records of each variant its product, all or nothing. `products` maps variants to products. The call can
+    /// be repeated.
+    pub(crate) async fn regroup(&self, products: &HashMap<Id, Id>) -> Result<(), Error> {
+        let variant_ids: Vec<_> = products.keys().copied().collect();
+        let records = self.records_of_variants(&variant_ids).await?;
+        let mut keys: Vec<_> = records.iter().map(|record| record.key).collect();
+        keys.sort_unstable();
+        let outcome = despite_conflicts(|| self.try_to_regroup(&keys, products)).await;
+        // Also after an error, because the outcome of the commit may be unknown.
+        if let Some(cache) = self.instance.cache() {
+            cache.catch_up(keys).await;
+        }
+        outcome
+    }
+
+    async fn try_to_regroup(
+        &self,
+        keys: &[StockKey],
+        products: &HashMap<Id, Id>,
+    ) -> Result<(), Error> {
+        let reason = Reason::new(REASON)?;
+        let work = async {
+            let verdict = self.store().regroup(keys, products, &reason).await?;
+            verdict.map_err(Error::from)
+        };
+        match self.instance.resident() {
+            Some(resident) => resident.while_released(keys, work).await,
+            None => work.await,
+        }
+    }
+}

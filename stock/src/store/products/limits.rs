@@ -1,0 +1,103 @@
+//! Lets the limits of orders follow a variant to its new product.
+//!
+//! An order keeps a limit by its product. Suppose a cart has one shirt with a limit of one, and expires. The shirt moves
+//! to product 7, and the customer buys another. Unless the first order gets its limit for product 7 too, its late payment
+//! would pass unchecked.
+
+use std::collections::{BTreeSet, HashMap};
+
+use crate::domain::customer::{Check, CustomerRow};
+use crate::domain::operation::Id;
+use crate::domain::record::StockRow;
+use crate::domain::request::{Customer, OrderId};
+use crate::store::db::row::Row;
+use crate::store::db::statement::{Sql, Statement};
+use crate::store::{StoreError, Transaction, customers};
+
+/// How many holds share their statements.
+const AT_ONCE: usize = 500;
+
+/// The open and the expired holds of records, if their orders have a limit for the record's product.
+const LIMITED_HOLDS: Sql = Sql {
+    mysql: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
+        FROM JSON_TABLE(?, '$[*]' COLUMNS (wanted BIGINT PATH '$[0]', product BIGINT PATH '$[1]')) AS k
+        STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_stock) ON h.stock_id = k.wanted
+        STRAIGHT_JOIN stock_customer_orders AS c FORCE INDEX (PRIMARY) ON c.order_id = h.order_id
+        WHERE c.product_id = k.product AND (h.state <> 'closed' OR h.lapsed <> 0)",
+    sqlite: "SELECT DISTINCT h.order_id, h.variant_id, c.customer, c.product_id
+        FROM json_each(?) AS k
+        CROSS JOIN stock_holds AS h ON h.stock_id = k.value ->> 0
+        CROSS JOIN stock_customer_orders AS c ON c.order_id = h.order_id
+        WHERE c.product_id = k.value ->> 1 AND (h.state <> 'closed' OR h.lapsed <> 0)",
+};
+
+struct LimitedHold {
+    order_id: OrderId,
+    customer: Customer,
+    variant_id: Id,
+    /// The product before the move.
+    product_id: Id,
+}
+
+impl Transaction {
+    /// `rows` are locked, and still have their old products. `products` has the new product of each variant.
+    pub(super) async fn pass_on_limits(
+        &mut self,
+        rows: &[StockRow],
+        products: &HashMap<Id, Id>,
+    ) -> Result<(), StoreError> {
+        let records = rows
+            .iter()
+            .map(|row| [row.record.id, row.record.product_id.get()]);
+        let statement = Statement::new(&LIMITED_HOLDS, []).rows(records);
+        let holds = self.find(statement, limited_hold).await?;
+        for holds in holds.chunks(AT_ONCE) {
+            let names: BTreeSet<_> = holds.iter().map(|hold| hold.customer.clone()).collect();
+            let statement = customers::of_customers(&names);
+            let mut known = self.find(statement, customers::customer_row).await?;
+            let stored = known.len();
+            for hold in holds {
+                known.extend(limit_for(products[&hold.variant_id], hold, &known));
+            }
+            self.execute_all(customers::insert(&known[stored..]))
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+/// The row that gives the hold's order its limit for a new product. `None` if the order already keeps the same
+/// or a smaller limit for that product. `known` has all rows of the customer.
+fn limit_for(product_id: Id, hold: &LimitedHold, known: &[CustomerRow]) -> Option<CustomerRow> {
+    let of_customer = || known.iter().filter(|row| row.customer == hold.customer);
+    let of_order = || of_customer().filter(|row| row.order_id == hold.order_id);
+    let kept = |product_id: Id| {
+        let checks = of_order().filter_map(|row| row.check);
+        let of_product = checks.filter(|check| check.product_id == product_id);
+        Some(of_product.max_by_key(|check| check.turn)?.limit)
+    };
+    let limit = kept(hold.product_id)?;
+    if kept(product_id).is_some_and(|present| present <= limit) {
+        return None;
+    }
+    let turns = of_customer().filter_map(|row| Some(row.check?.turn));
+    Some(CustomerRow {
+        order_id: hold.order_id.clone(),
+        position: of_order().map(|row| row.position).max()? + 1,
+        customer: hold.customer.clone(),
+        check: Some(Check {
+            turn: turns.max()? + 1,
+            product_id,
+            limit,
+        }),
+    })
+}
+
+fn limited_hold(row: &Row) -> Result<LimitedHold, StoreError> {
+    Ok(LimitedHold {
+        order_id: OrderId::stored(row.string("order_id")?),
+        customer: Customer::stored(row.string("customer")?),
+        variant_id: row.id("variant_id")?,
+        product_id: row.id("product_id")?,
+    })
+}

@@ -1,0 +1,99 @@
+//! Which rows change the product of a variant.
+
+use crate::support::files::{Shop, levels};
+
+const REGROUP: [&str; 1] = ["--regroup"];
+
+/// The product of each record, oldest first.
+async fn products(shop: &Shop) -> Vec<u64> {
+    let product = |row: &str| row.split(',').nth(3).unwrap().parse().unwrap();
+    shop.export().await.lines().skip(1).map(product).collect()
+}
+
+#[tokio::test]
+async fn only_the_flag_changes_a_product() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,variant_id,qty\nA,1,5\nB,2,5\nC,3,5\n")
+        .await;
+    let file = "sku,product_id,qty\nA,7,4\nB,7,\nC,,5\nD,7,1\nE,7,\n";
+    shop.apply(file)
+        .await
+        .complains("invalid: line 2", "--regroup");
+    let said = shop.import(file, &REGROUP).await;
+    said.is(
+        0,
+        "line 3: keep `B` in warehouse 0 at 5, and move its variant from product 2 to 7",
+    );
+    assert_eq!(products(&shop).await, [1, 2, 3]);
+    for summary in [
+        "1 created, 1 reset, 1 unchanged, 2 regrouped, 1 without a quantity",
+        "0 created, 0 reset, 3 unchanged, 2 without a quantity",
+    ] {
+        shop.apply_with(file, &REGROUP)
+            .await
+            .is(0, summary)
+            .is_clean();
+    }
+    assert_eq!(products(&shop).await, [7, 7, 3, 7]);
+    let right = [("A", 4), ("B", 5), ("C", 5), ("D", 1)];
+    assert_eq!(shop.levels().await, levels(&right));
+}
+
+#[tokio::test]
+async fn one_row_moves_all_records_of_its_variant() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,warehouse,product_id,qty\nA,1,5,1\n").await;
+    let file = "sku,warehouse,product_id,qty\nA,2,6,1\n";
+    shop.apply(file)
+        .await
+        .complains("warning: line 2", "--regroup");
+    assert_eq!(products(&shop).await, [5, 6]);
+    shop.apply_with(file, &REGROUP).await.is_clean();
+    assert_eq!(products(&shop).await, [6, 6]);
+
+    let file = "sku,product_id\nA,7\n";
+    shop.apply(file)
+        .await
+        .complains("stock: file.csv", "--regroup");
+    shop.apply_with(file, &REGROUP).await.is_clean();
+    assert_eq!(products(&shop).await, [7, 7]);
+}
+
+#[tokio::test]
+async fn a_file_with_unclear_products_changes_nothing() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,product_id,qty\nA,5,1\n").await;
+    for (file, cause) in [
+        (
+            "sku,warehouse,product_id\nA,0,6\nA,1,7\n",
+            "line 3 gives this variant another product",
+        ),
+        (
+            "sku,product_id\nA,6\nTYPO,6\n",
+            "`TYPO`: the article does not exist",
+        ),
+        ("sku,product_id\nA,shirts\n", "not a number"),
+        ("sku,group,qty\nA,6,1\n", "--column product_id="),
+        ("sku,group\nA,6\n", "--column product_id="),
+    ] {
+        let said = shop.apply_with(file, &REGROUP).await;
+        assert_eq!(said.complains("", cause).status, Some(1));
+    }
+    assert_eq!(products(&shop).await, [5]);
+}
+
+#[tokio::test]
+async fn an_old_sheet_can_regroup_without_bringing_shipped_units_back() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nA,5\n").await;
+    shop.ship("1", &[("A", 2)]).await;
+    let file = "sku,product_id,qty\nA,7,5\n";
+    shop.apply_with(file, &["--regroup", "--create-only"])
+        .await
+        .is_clean();
+    assert_eq!(products(&shop).await, [7]);
+    assert_eq!(shop.levels().await, levels(&[("A", 3)]));
+    // The log entry of the new product is no count.
+    let said = shop.import(file, &[]).await;
+    said.complains("warning: line 2", "units were shipped");
+}

@@ -95,10 +95,13 @@ const ALIGN: Sql = Sql {
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
             ON h.stock_id = n.s AND h.order_id = ", unhex!(ascii, "n.o"), "
         SET h.expires_at = UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND"),
-    sqlite: concat!("UPDATE stock_holds SET expires_at = strftime('%Y-%m-%d %H:%M:%f', 'now', n.seconds || ' seconds')
-        FROM (SELECT h.id AS hold, k.value ->> 2 AS seconds FROM json_each(?) AS k CROSS JOIN stock_holds AS h
-            ON h.stock_id = k.value ->> 1 AND h.order_id = ", unhex!(sqlite, "k.value ->> 0"), ") AS n
-        WHERE id = n.hold"),
+    // With `UPDATE … FROM`, SQLite would scan all holds.
+    sqlite: concat!("WITH n AS MATERIALIZED (
+            SELECT h.id AS hold, k.value ->> 2 AS seconds FROM json_each(?) AS k CROSS JOIN stock_holds AS h
+                ON h.stock_id = k.value ->> 1 AND h.order_id = ", unhex!(sqlite, "k.value ->> 0"), ")
+        UPDATE stock_holds
+        SET expires_at = strftime('%Y-%m-%d %H:%M:%f', 'now', (SELECT seconds FROM n WHERE hold = id) || ' seconds')
+        WHERE id IN (SELECT hold FROM n)"),
 };
 
 impl Transaction {

@@ -20,6 +20,7 @@ pub(super) struct Totals {
     /// The total of units that were released, or cancelled after their payment.
     refunded: Option<u64>,
     /// The total of expired units, including those that were locked again.
+    #[schema(example = 0)]
     expired: Option<u64>,
     /// The total of `return`.
     returned: Option<u64>,

@@ -14,6 +14,8 @@ pub(crate) struct Removal {
     name: Name,
     /// As they were read.
     pub(super) units: u64,
+    /// All units of the record, including the ordered ones.
+    pub(super) stock: u64,
 }
 
 impl fmt::Display for Removal {
@@ -38,6 +40,7 @@ pub(super) async fn removals(
         key: record.item.key,
         name: Name::of(&record),
         units: record.item.levels.available(),
+        stock: record.item.levels.stock(),
     });
     Ok(removals.collect())
 }

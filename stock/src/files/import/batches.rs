@@ -208,7 +208,8 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
     match (record, row.product_id, row.committed) {
         (Some(record), Some(product_id), _) if product_id != record.product_id && !regroups => {
             let cause = format!(
-                "the record belongs to product {}; --regroup moves its variant to this product",
+                "the record belongs to product {}; --regroup moves its variant to this product. With \
+                 --create-only as well, the record keeps its stock",
                 record.product_id
             );
             Err(row.problem(columns, Role::ProductId, cause))

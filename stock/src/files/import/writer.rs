@@ -33,6 +33,9 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// How often the removals of a batch are read again while orders take units of their records.
 const REMOVAL_ATTEMPTS: u32 = 50;
 
+/// The quantities that the file has for records.
+type Counts = HashMap<StockKey, Quantity>;
+
 /// Applies each [`Outcome::Changed`], or turns it into [`Outcome::Refused`]. Applies each [`Outcome::Removed`].
 ///
 /// Returns the warnings that have come up only now.
@@ -51,7 +54,7 @@ pub(super) async fn write(
     for outcomes in outcomes.chunks_mut(MAX_CHANGES) {
         shortages.extend(reset_all(inventory, file, outcomes, &reason).await?);
         empty_short_records(inventory, columns, outcomes, &reason).await?;
-        remove_all(inventory, &absent_keys(outcomes), &reason).await?;
+        remove_all(inventory, &absent_keys(outcomes), &Counts::new(), &reason).await?;
     }
     Ok(shortages)
 }
@@ -136,7 +139,10 @@ async fn empty_short_records(
 ) -> Result<(), Error> {
     let short_key = |plan: &Plan| Some(plan.record.filter(|_| plan.is_short)?.key);
     while let Some((places, keys)) = select(outcomes, short_key) {
-        let error = match remove_all(inventory, &keys, reason).await {
+        let plans = outcomes.iter().filter_map(Outcome::plan);
+        let counts = plans.filter_map(|plan| Some((short_key(plan)?, plan.row.quantity?)));
+        let counts = Counts::from_iter(counts);
+        let error = match remove_all(inventory, &keys, &counts, reason).await {
             Ok(()) => break,
             Err(error) if is_temporary(inventory, &error) => return Err(error),
             Err(error) => error,
@@ -159,27 +165,35 @@ fn absent_keys(outcomes: &[Outcome]) -> Vec<StockKey> {
 async fn remove_all(
     inventory: &Inventory,
     keys: &[StockKey],
+    counts: &Counts,
     reason: &Reason,
 ) -> Result<(), Error> {
     for _ in 1..REMOVAL_ATTEMPTS {
-        match remove_available(inventory, keys, reason).await {
+        match remove_available(inventory, keys, counts, reason).await {
             Err(error) if error.code() == Code::InsufficientStock => {}
             outcome => return outcome,
         }
     }
-    remove_available(inventory, keys, reason).await
+    remove_available(inventory, keys, counts, reason).await
 }
 
-/// Removes the units that are available at this moment.
+/// Removes the units that are available at this moment, but takes no record below its count.
+///
+/// An example: the file counts 2 of 10 units, and a cart holds 3. If that cart has just expired, 8 units go, not all 10.
 async fn remove_available(
     inventory: &Inventory,
     keys: &[StockKey],
+    counts: &Counts,
     reason: &Reason,
 ) -> Result<(), Error> {
     let mut changes = Vec::new();
     for removal in patiently(inventory, || absent::removals(inventory, keys)).await? {
-        let change = Change::remove(removal.key, Quantity::new(removal.units)?);
-        changes.push(change.reason(reason.clone()));
+        let count = counts.get(&removal.key).map_or(0, |count| count.get());
+        let units = removal.units.min(removal.stock.saturating_sub(count));
+        if units > 0 {
+            let change = Change::remove(removal.key, Quantity::new(units)?);
+            changes.push(change.reason(reason.clone()));
+        }
     }
     if !changes.is_empty() {
         let request = Request::batch(changes);

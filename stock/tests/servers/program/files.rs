@@ -156,11 +156,20 @@ async fn an_old_sheet_does_not_raise_shipped_records_silently() {
 
 /// Locks 3 of the 10 units of variant 2, and commits that once the import waits for the row.
 async fn behind_an_order(backend: &Backend, import: impl Future<Output = Said>) -> Said {
-    let mut seller = MySqlConnection::connect(&backend.url).await.unwrap();
-    seller.execute("BEGIN").await.unwrap();
     let order = "UPDATE product_stocks SET locked_stock = 3, available_stock = 7, version = 1
         WHERE variant_id = 2 AND warehouse_id = 0";
-    seller.execute(order).await.unwrap();
+    behind(order, backend, import).await
+}
+
+/// Runs a statement, and commits it once the import waits for one of its rows.
+async fn behind(
+    statement: &'static str,
+    backend: &Backend,
+    import: impl Future<Output = Said>,
+) -> Said {
+    let mut seller = MySqlConnection::connect(&backend.url).await.unwrap();
+    seller.execute("BEGIN").await.unwrap();
+    seller.execute(statement).await.unwrap();
     let commit = async {
         let waiting = "SELECT COUNT(*) FROM information_schema.PROCESSLIST
             WHERE db = DATABASE() AND id <> CONNECTION_ID() AND info LIKE '%product_stocks%FOR UPDATE%'";
@@ -195,6 +204,20 @@ async fn an_order_between_reading_and_writing_may_hold_more_than_the_quantity() 
         said.complains(start, cause);
         assert_eq!(shop.levels().await, levels(&[("A", stock)]));
     }
+}
+
+#[tokio::test]
+async fn a_cart_that_ends_between_reading_and_removing_leaves_the_counted_units() {
+    let backend = Backend::mariadb().await;
+    let shop = Shop::with(&[("DATABASE_URL", &backend.url)]);
+    shop.apply("sku,stock\nA,10\nB,10\n").await;
+    let carts = "UPDATE product_stocks SET locked_stock = 3, available_stock = 7, version = 1";
+    backend.by_hand(carts).await;
+    let expiry = "UPDATE product_stocks SET locked_stock = 0, available_stock = 10, version = 2";
+    // The reset of B waits for the expiry, and the removal from A follows.
+    let import = shop.apply_with("sku,stock\nA,2\nB,9\n", &["--below-committed", "zero"]);
+    behind(expiry, &backend, import).await;
+    assert_eq!(shop.levels().await, levels(&[("A", 2), ("B", 9)]));
 }
 
 #[tokio::test]

@@ -92,6 +92,7 @@ pub struct Store {
 #[derive(Debug, Default)]
 struct SharedQueries {
     records: SharedQuery<StockKey, HashSet<StockKey>>,
+    records_of_variants: SharedQuery<Id, Vec<StockKey>>,
     variants_of_skus: SharedQuery<Sku, HashMap<Sku, Binding>>,
     skus_of_variants: SharedQuery<Id, HashMap<Id, Binding>>,
     holds_of_requests: SharedQuery<Arc<Request>, HashMap<OrderId, Vec<HoldRow>>>,

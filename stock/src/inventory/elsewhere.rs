@@ -3,10 +3,9 @@
 use super::Inventory;
 use super::error::Error;
 use crate::domain::code::Code;
-use crate::store::{Filter, PageSize};
 
 /// How many warehouses a message lists.
-const LISTED: u32 = 10;
+const LISTED: usize = 10;
 
 impl Inventory {
     /// If a record does not exist, adds the warehouses that have its variant to the error. They are only a hint, so a
@@ -15,15 +14,12 @@ impl Inventory {
         let Some(key) = error.key().filter(|_| error.code() == Code::NotFound) else {
             return error;
         };
-        let filter = Filter::Variant(key.variant_id);
-        let read = self.store().list(&filter, None, PageSize::clamped(LISTED));
-        let page = match Box::pin(read).await {
-            Ok(page) if !page.items.is_empty() => page,
+        let warehouses = match Box::pin(self.store().warehouses_of(key.variant_id)).await {
+            Ok(warehouses) if !warehouses.is_empty() => warehouses,
             _ => return error,
         };
-        let warehouses = page.items.iter().map(|record| record.key.warehouse_id);
-        let mut listed: Vec<_> = warehouses.map(|id| id.to_string()).collect();
-        if page.next.is_some() {
+        let mut listed = Vec::from_iter(warehouses.iter().take(LISTED).map(ToString::to_string));
+        if warehouses.len() > LISTED {
             listed.push("…".into());
         }
         let listed = listed.join(", ");

@@ -54,10 +54,10 @@ pub(super) mod writes;
 
 pub(crate) use self::lists::{PrefixSearch, Search};
 use super::db::row::Row;
-use super::db::statement::{Sql, Statement};
-use super::{Store, StoreError, Transaction};
+use super::db::statement::{Sql, Statement, distinct};
+use super::{MAX_PAGE, PageSize, Store, StoreError, Transaction};
 use crate::domain::hold::Held;
-use crate::domain::operation::StockKey;
+use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::timing::row_wait_millis;
 
@@ -114,6 +114,23 @@ impl Store {
             Ok(found.into_iter().collect())
         };
         Ok(self.shared.records.run(&[key], read).await?.contains(&key))
+    }
+
+    /// Returns warehouses in which a variant has a record. Callers that wait together share one page of records, so the
+    /// list can be incomplete.
+    pub(crate) async fn warehouses_of(&self, variant_id: Id) -> Result<Vec<Id>, StoreError> {
+        let read = |variant_ids: Vec<Id>| async move {
+            let variant_ids = distinct(variant_ids.into_iter());
+            let page = self.list_variants(&variant_ids, None, None, PageSize::clamped(MAX_PAGE));
+            Ok(page.await?.items.iter().map(|it| it.item.key).collect())
+        };
+        let keys = self
+            .shared
+            .records_of_variants
+            .run(&[variant_id], read)
+            .await?;
+        let own = keys.iter().filter(|key| key.variant_id == variant_id);
+        Ok(own.map(|key| key.warehouse_id).collect())
     }
 }
 

@@ -14,8 +14,8 @@ use crate::store::{self, DatabaseUrl, InvalidDatabaseUrl};
 
 /// Copies a SQLite database into the empty MySQL or MariaDB database of DATABASE_URL. Stop all instances first.
 ///
-/// Copies records, SKUs, orders and the log with its request ids, and then compares both sides. Fails if the source changes
-/// meanwhile. No instance starts on an unfinished copy: run the command again.
+/// Copies records, SKUs, orders and the log with its request ids, and then compares both sides. Fails if the source is in
+/// use, or changes meanwhile. No instance starts on an unfinished copy: run the command again.
 #[derive(Debug, Args)]
 pub(crate) struct CopyDatabase {
     /// The database to copy, such as sqlite:stock.db.

@@ -45,14 +45,14 @@ pub(crate) async fn copy(
     report: &mut impl FnMut(Progress<'_>),
 ) -> anyhow::Result<u64> {
     let tables = tables::copied().await?;
-    let mut source = Source::open(file).await?;
+    let source = Source::open(file).await?;
     let target = Target::new(store);
     if target.take_over().await? {
         report(Progress::Clearing);
         target.undo(&tables).await?;
     }
     target.begin(&tables).await?;
-    let copied = fill(&tables, &mut source, &target, report).await;
+    let copied = fill(&tables, source, &target, report).await;
     let rows = copied.context("the copy is unfinished, and cannot be served")?;
     target.finish().await?;
     Ok(rows)
@@ -61,7 +61,7 @@ pub(crate) async fn copy(
 /// Does all work on a target that has its mark.
 async fn fill(
     tables: &[Table],
-    source: &mut Source,
+    mut source: Source,
     target: &Target<'_>,
     report: &mut impl FnMut(Progress<'_>),
 ) -> anyhow::Result<u64> {
@@ -69,16 +69,16 @@ async fn fill(
     report(Progress::Copying { rows });
     let mut digests = Vec::new();
     for table in tables {
-        let copied = copy_table(table, source, target, report).await;
+        let copied = copy_table(table, &mut source, target, report).await;
         digests.push(copied.with_context(|| table.name.clone())?);
     }
-    feed::carry_over(source, target).await?;
+    feed::carry_over(&mut source, target).await?;
     report(Progress::Comparing { rows });
     for (table, written) in tables.iter().zip(digests) {
         let compared = compare_table(table, written, target, report).await;
         compared.with_context(|| table.name.clone())?;
     }
-    source.watch.ensure_unchanged().await?;
+    source.close().await?;
     Ok(rows)
 }
 

@@ -1,11 +1,12 @@
-//! The SQLite file that is copied. It is only read.
+//! The SQLite file that is copied. Its rows are only read.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use futures_util::stream::{Stream, StreamExt as _};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
-use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _};
+use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection as _, Executor as _};
 
 use super::BATCH;
 use super::rows::Cells;
@@ -21,8 +22,15 @@ const LAST_NUMBER: &str = "SELECT COALESCE((SELECT seq FROM sqlite_sequence WHER
 /// Changes with each commit of another connection.
 const DATA_VERSION: &str = "PRAGMA data_version";
 
+/// Fails if another connection has the file open with a write-ahead log, as even an idle instance does.
+const READ_ALONE: &str = "PRAGMA locking_mode = EXCLUSIVE; SELECT COUNT(*) FROM sqlite_schema";
+
+/// How long another program may take to close the file.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
 pub(super) struct Source {
+    file: PathBuf,
     pub(super) reader: SqliteConnection,
     pub(super) watch: Watch,
 }
@@ -35,9 +43,10 @@ pub(super) struct Watch {
 }
 
 impl Source {
-    /// Fails unless the file has exactly the tables of this version.
+    /// Fails unless the file is unused, and has exactly the tables of this version.
     pub(super) async fn open(file: &Path) -> anyhow::Result<Self> {
         ensure!(file.is_file(), "there is no file {}", file.display());
+        ensure_unused(file).await?;
         // The driver's thread fills the buffer while the server writes the previous batch.
         let options = SqliteConnectOptions::new()
             .filename(file)
@@ -52,7 +61,19 @@ impl Source {
             connection,
             first_version,
         };
-        Ok(Self { reader, watch })
+        Ok(Self {
+            file: file.to_owned(),
+            reader,
+            watch,
+        })
+    }
+
+    /// Fails if the file has changed since it was opened, or if an instance has started on it.
+    pub(super) async fn close(mut self) -> anyhow::Result<()> {
+        self.watch.ensure_unchanged().await?;
+        self.watch.connection.close().await?;
+        self.reader.close().await?;
+        ensure_unused(&self.file).await
     }
 
     /// The number of rows in these tables.
@@ -99,6 +120,25 @@ pub(super) fn batches<'a>(
     let rows = reader.fetch(AssertSqlSafe(table.select_in_file()));
     let rows = rows.map(|row| table.cells(&Row::Sqlite(row?)));
     rows.chunks(BATCH).map(|rows| rows.into_iter().collect())
+}
+
+/// An instance on the file would sell the same units as the instances on the copy.
+async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
+    let options = SqliteConnectOptions::new().filename(file);
+    let mut connection = options.busy_timeout(CLOSE_TIMEOUT).connect().await?;
+    let read = connection.execute(READ_ALONE).await;
+    connection.close().await?;
+    match read.map_err(StoreError::from) {
+        Ok(_) => {}
+        Err(StoreError::Conflict(_)) => bail!(
+            "the source is in use; stop all instances first. For a rehearsal, copy a file that `stock backup` has written"
+        ),
+        // The lock needs the right to write the file, and the copy does not.
+        Err(error) => {
+            tracing::warn!(%error, "cannot tell whether an instance still serves the source");
+        }
+    }
+    Ok(())
 }
 
 async fn check_schema(reader: &mut SqliteConnection, file: &Path) -> anyhow::Result<()> {

@@ -93,6 +93,32 @@ mod servers {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn a_file_that_an_idle_instance_serves_is_refused_and_its_backup_is_not() {
+        let target = SqlDatabase::shared().await.unwrap();
+        let (shop, idle) = Shop::open().await;
+        assert_fails(&shop.try_copy(&target).await, "the source is in use");
+        assert_eq!(column(&target, "SHOW TABLES").await, [""; 0]);
+        place(&idle.client, "undisturbed").await;
+
+        run(&shop.0, &["backup", "monday.db"], &[]).await;
+        let rehearsal = ["copy", "--from", "sqlite:monday.db"];
+        let copied = run(&shop.0, &rehearsal, &[("DATABASE_URL", &target.url())]).await;
+        assert!(copied.status.success(), "{copied:?}");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_copy_fails_if_a_program_opens_the_source_meanwhile() {
+        let target = SqlDatabase::shared().await.unwrap();
+        let shop = Shop::closed().await;
+        let copy = shop.copy_until(&target, "comparing").await;
+        let url = format!("sqlite:{}/stock.db", shop.0.path().display());
+        let _idle = crate::support::backends::open(&url).await.unwrap();
+        let output = copy.wait_with_output().await.unwrap();
+        assert_fails(&output, "the source is in use");
+        assert_cannot_be_served(&shop, &target).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn a_source_that_cannot_be_copied_is_named_and_the_target_stays_empty() {
         let target = SqlDatabase::shared().await.unwrap();
         let shop = Shop::closed().await;

@@ -33,13 +33,17 @@ x-stock: &stock
     # The folder with the Dockerfile and the files that it copies.
     context: ${STOCK_BUILD_CONTEXT:-.}
     target: ${STOCK_BUILD_TARGET:-service}
-  # The public `monitor` token is added only beside the public `admin` token. Compose 1 cannot express this condition.
+  # The two public tokens apply only if you have set no token of your own. Compose 1 cannot express this condition.
   entrypoint:
     - sh
     - -c
     - |
       if [ "$$STOCK_API_TOKEN" = for-a-machine-of-ones-own ]; then
-        export STOCK_TOKENS="$${STOCK_TOKENS:-monitor:for-prometheus-on-this-machine}"
+        if [ -n "$$STOCK_TOKENS" ]; then
+          unset STOCK_API_TOKEN
+        else
+          export STOCK_TOKENS=monitor:for-prometheus-on-this-machine
+        fi
       fi
       exec stock "$$@"
     - stock
@@ -69,8 +73,8 @@ x-stock: &stock
     # Allowed host names, beside localhost and IP addresses. The default tokens are public, so without this list another
     # website could use the service through a browser, under a host name of its own.
     STOCK_HOSTS: ${STOCK_HOSTS:-stock-1,stock-2}
-    # The default tokens are for your own machine. Elsewhere set STOCK_API_TOKEN, which turns both off. For Prometheus,
-    # also set STOCK_TOKENS=monitor:…, and write that token in config/token.
+    # The default tokens are for your own machine. Elsewhere set STOCK_API_TOKEN or STOCK_TOKENS: each turns both off.
+    # For Prometheus, add monitor:… to STOCK_TOKENS, and write that token in config/token.
     STOCK_API_TOKEN: ${STOCK_API_TOKEN:-for-a-machine-of-ones-own}
     STOCK_TOKENS: ${STOCK_TOKENS:-}
   depends_on:

@@ -439,19 +439,25 @@ async fn compose_brings_up_a_system_that_works() {
     assert_eq!(project.docker(&status).await, "0", "it ends in good order");
     assert_eq!(second.get("/v1/stocks/1/0").await["locked_stock"], 3);
 
-    assert_own_token_turns_public_ones_off(&project).await;
+    for (variable, scope) in [("STOCK_API_TOKEN", ""), ("STOCK_TOKENS", "monitor:")] {
+        assert_own_token_turns_public_ones_off(&project, variable, scope).await;
+    }
 }
 
-/// Starts `stock-1` with another `STOCK_API_TOKEN`.
-async fn assert_own_token_turns_public_ones_off(project: &Project) {
+/// Starts `stock-1` with another token in this variable.
+async fn assert_own_token_turns_public_ones_off(project: &Project, variable: &str, scope: &str) {
     const OWN_TOKEN: &str = "a-token-that-no-other-machine-has";
     let args = ["up", "-d", "--no-deps", "stock-1"];
     let mut up = compose(&project.name, project.context.path(), &args);
-    up.env("STOCK_API_TOKEN", OWN_TOKEN);
+    up.env(variable, format!("{scope}{OWN_TOKEN}"));
     project.run(up).await;
     let instance = project.client("stock-1").await;
     eventually(SOON, async || instance.scrape(OWN_TOKEN).await == Some(200)).await;
     for public in [TOKEN, MONITOR_TOKEN] {
-        assert_eq!(instance.scrape(public).await, Some(401), "{public}");
+        assert_eq!(
+            instance.scrape(public).await,
+            Some(401),
+            "{variable}: {public}"
+        );
     }
 }

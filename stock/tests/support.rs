@@ -5,6 +5,8 @@ pub(crate) mod backends;
 pub(crate) mod browser;
 pub(crate) mod cache;
 pub(crate) mod changes;
+#[path = "../../examples/checkout/src/checkout.rs"]
+pub(crate) mod checkout;
 #[cfg(feature = "server-tests")]
 pub(crate) mod cluster;
 pub(crate) mod command;

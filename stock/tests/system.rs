@@ -9,6 +9,7 @@ mod deploy_files;
 mod deployment;
 mod documents;
 mod galera;
+mod nginx;
 pub(crate) mod outages;
 mod python;
 mod restore;

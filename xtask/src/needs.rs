@@ -110,6 +110,14 @@ const HAPROXY: Need = Need {
     needed_by: |test| test.is_in("deployment"),
 };
 
+const NGINX: Need = Need {
+    what: "nginx",
+    packages: &["nginx"],
+    present: || on_path("nginx"),
+    replaceable: false,
+    needed_by: |test| test.is_in("nginx"),
+};
+
 const TWEMPROXY: Need = Need {
     what: "twemproxy",
     packages: &["nutcracker"],
@@ -166,7 +174,7 @@ const JAVASCRIPT: Need = Need {
 pub(crate) const LINT: [&Need; 3] = [&PYTHON, &LUACHECK, &JAVASCRIPT];
 
 /// What all tests need on a machine without a container engine.
-const WITHOUT_CONTAINERS: [&Need; 13] = [
+const WITHOUT_CONTAINERS: [&Need; 14] = [
     &REDIS,
     &SQL,
     &SQL_CLIENTS,
@@ -177,6 +185,7 @@ const WITHOUT_CONTAINERS: [&Need; 13] = [
     &SYSTEMD,
     &PROMTOOL,
     &HAPROXY,
+    &NGINX,
     &TWEMPROXY,
     &CHROMIUM,
     &PYTHON,

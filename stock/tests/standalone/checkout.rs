@@ -1,8 +1,5 @@
 //! The example's checkout meets an ordinary day. `CHECKOUT_SEED` sets another seed.
 
-#[path = "../../../examples/checkout/src/checkout.rs"]
-mod example;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
@@ -14,8 +11,8 @@ use stock::expiry::HoldExpiry;
 use tokio::task::block_in_place;
 use ureq::middleware::MiddlewareNext;
 
-use self::example::{Checkout, Held, Payment};
 use crate::support::backends::Backend;
+use crate::support::checkout::{Checkout, Held, Payment};
 use crate::support::program::Service;
 use crate::support::service::Client;
 

@@ -25,6 +25,7 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("stock/docs/backup.md", "sh", "restore.rs"),
     ("stock/docs/clusters.md", "ini", "checks/clusters.rs"),
     ("stock/docs/clusters.md", "sql", "checks/clusters.rs"),
+    ("stock/docs/deploying.md", "nginx", "nginx.rs"),
     ("stock/docs/deploying.md", "sql", "this file"),
 ];
 

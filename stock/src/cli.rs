@@ -5,6 +5,7 @@
 
 mod admin;
 mod backup;
+mod check;
 mod command_inventory;
 mod copy;
 mod demo;
@@ -49,8 +50,8 @@ const NO_FILE: &str = "stock reads no configuration file. Give each of its setti
 const STATUSES: &str = "\
 Exit status:
   0  success
-  1  failure, or a failed check (demo: the protected sale oversold; health: not ready; reconcile: a record
-     disagrees; import: a row is invalid or refused)
+  1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and reconcile:
+     a record differs; import: a row is invalid or refused)
   2  invalid settings";
 
 /// An inventory service that never oversells, however many buyers want one article at once.
@@ -74,6 +75,8 @@ enum Command {
     Health(health::Health),
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Migrate(admin::Migrate),
+    #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
+    Check(check::Check),
     #[command(mut_args = help::show_only_settings(&["database-url"]))]
     Backup(backup::Backup),
     #[command(mut_args = help::show_only_settings(&["database-url"]))]
@@ -116,6 +119,7 @@ impl Command {
             Self::Config(show) => show.settings.base.clone(),
             Self::Health(health) => health.settings.base.clone(),
             Self::Migrate(migrate) => migrate.settings.clone(),
+            Self::Check(check) => check.settings.clone(),
             Self::Backup(backup) => backup.settings.clone(),
             Self::Restore(restore) => restore.settings.clone(),
             Self::Copy(copy) => copy.settings.clone(),
@@ -232,6 +236,7 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         Command::Demo(demo) => return demo.run(settings).await,
         Command::Import(import) => return import.run().await,
         Command::Health(health) => return health.run(&settings).await,
+        Command::Check(check) => return check.run().await,
         Command::Reconcile(_) => return resident::reconcile(&settings).await,
         Command::Residents(residents) => return residents.run(&settings).await,
         Command::Config(show) => show::show(

@@ -12,6 +12,8 @@
 // `pruning` write several tables. `db` knows none.
 pub(crate) mod changes;
 mod changeset;
+#[cfg(feature = "service")]
+pub(crate) mod check;
 pub(crate) mod conflict;
 #[cfg(feature = "service")]
 pub(crate) mod copy;
@@ -141,8 +143,24 @@ pub async fn open(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
 /// Like [`open`], with other settings.
 pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, StoreError> {
     let setbacks = Setbacks::default();
-    let [transactions, reads] = Pool::open(url, access, &setbacks).await?;
-    Ok(Arc::new(Store {
+    let pools = Pool::open(url, access, &setbacks).await?;
+    Ok(with_pools(url, pools, setbacks))
+}
+
+/// Like [`open`], but neither makes nor changes a SQLite file. So the file can be a backup.
+#[cfg(feature = "service")]
+pub(crate) async fn open_for_reading(url: &DatabaseUrl) -> Result<Arc<Store>, StoreError> {
+    let DatabaseUrl::Sqlite(file) = url else {
+        return open(url).await;
+    };
+    let pool = db::sqlite::open_read_only(file).await?;
+    let pools = [pool.clone(), pool].map(Pool::Sqlite);
+    Ok(with_pools(url, pools, Setbacks::default()))
+}
+
+fn with_pools(url: &DatabaseUrl, pools: [Pool; 2], setbacks: Setbacks) -> Arc<Store> {
+    let [transactions, reads] = pools;
+    Arc::new(Store {
         url: url.clone(),
         transactions,
         reads,
@@ -150,7 +168,7 @@ pub async fn open_with(url: &DatabaseUrl, access: Access) -> Result<Arc<Store>, 
         has_holds_elsewhere: AtomicBool::new(false),
         setbacks,
         seen: Mutex::default(),
-    }))
+    })
 }
 
 /// A record, and the sums of its log and its holds, at one moment. `None` if there is no such record.

@@ -178,6 +178,15 @@ impl SqlServer {
         self.host.is_in_container()
     }
 
+    /// The name of its container, in which `docker exec` finds the server's own tools.
+    #[must_use]
+    pub fn container_name(&self) -> Option<&str> {
+        match &self.host {
+            Host::Container(host) => Some(host.name()),
+            _ => None,
+        }
+    }
+
     /// Disconnects a server in a container from its network. Its connections break.
     ///
     /// # Errors

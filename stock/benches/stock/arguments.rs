@@ -9,6 +9,7 @@ use testkit::{RedisServer, SqlServer};
 
 use super::baskets::{History, Shape};
 use super::chart;
+use super::check::{self, Checked};
 use super::contender::Contender;
 use super::copy::{self, Copied};
 use super::feed;
@@ -81,6 +82,9 @@ struct Arguments {
     /// Measures only `stock copy`, with 100,000 and 1,000,000 log entries from SQLite to MariaDB.
     #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json", "import"])]
     copy: bool,
+    /// Measures only `stock check`, with 100,000 and 1,000,000 log entries on MariaDB, alone and beside a sale.
+    #[arg(long, conflicts_with_all = ["database", "engine", "scene", "json", "import", "copy"])]
+    check: bool,
     /// Also writes all figures to this file, as JSON.
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -110,6 +114,9 @@ pub(super) async fn measure() -> anyhow::Result<()> {
     }
     if arguments.copy {
         return measure_copy().await;
+    }
+    if arguments.check {
+        return measure_check().await;
     }
     let mut sheets = Vec::new();
     let (nodes, levels) = tokio::try_join!(RedisServer::fleet(5), RedisServer::start())?;
@@ -167,6 +174,18 @@ async fn measure_copy() -> anyhow::Result<()> {
         let copied = Copied::measure(&database, entries).await?;
         println!("{copied}");
         figures.push(copied);
+    }
+    println!("{}", figures[1].compared_with(&figures[0]));
+    Ok(())
+}
+
+async fn measure_check() -> anyhow::Result<()> {
+    let mut figures = Vec::new();
+    for entries in check::SIZES {
+        let (_server, database) = start(Engine::Mariadb).await?;
+        let checked = Checked::measure(&database, entries).await?;
+        println!("{checked}");
+        figures.push(checked);
     }
     println!("{}", figures[1].compared_with(&figures[0]));
     Ok(())

@@ -21,6 +21,7 @@ mod arguments;
 mod bare_axum;
 mod baskets;
 mod chart;
+mod check;
 mod child;
 mod conditional;
 mod connection;
@@ -50,6 +51,7 @@ mod unit_rows;
 mod usage;
 
 pub(crate) use self::baskets::History;
+pub(crate) use self::check::Checked;
 pub(crate) use self::child::INSTANCE;
 pub(crate) use self::contender::Contender;
 pub(crate) use self::copy::Copied;

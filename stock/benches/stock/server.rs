@@ -39,9 +39,13 @@ impl Server {
                 process: Process::BareAxum(Box::new(instance)),
             });
         }
-        let spawned = command(orders, host)?.spawn();
-        let mut child =
-            spawned.with_context(|| format!("cannot start {}", orders.program.display()))?;
+        let spawned = Self::spawn(&mut command(orders, host)?).await;
+        spawned.with_context(|| format!("cannot start {}", orders.program.display()))
+    }
+
+    /// Starts a `stock serve` whose output is piped, and returns when it listens.
+    pub(super) async fn spawn(command: &mut Command) -> anyhow::Result<Self> {
+        let mut child = command.spawn()?;
         let output = child.stdout.take().context("a service without output")?;
         let mut lines = BufReader::new(output).lines();
         let line = timeout(PATIENCE, lines.next_line()).await??;

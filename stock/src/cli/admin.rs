@@ -136,6 +136,11 @@ impl Cache {
 
 async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
     let (url, store) = open_existing(settings).await?;
+    let schema = store.schema_version().await;
+    anyhow::ensure!(
+        schema.with_context(|| url.to_string())? > 0,
+        "{url} has no tables of stock, so nothing was restored there; load the backup before you start an instance"
+    );
     // The backup may be from an older version.
     if settings.migrates() {
         store.migrate().await.with_context(|| url.to_string())?;

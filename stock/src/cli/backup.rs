@@ -69,6 +69,9 @@ impl Restore {
                 "Redis still has newer records: run `stock cache clear`, or with resident, empty its database",
             )?;
         }
+        say(
+            "units that were sold after the backup are on sale again; the last step is `stock check`",
+        )?;
         Ok(())
     }
 }
@@ -77,8 +80,8 @@ fn sqlite_file(settings: &Settings) -> Result<PathBuf, SettingsError> {
     match settings.database()? {
         DatabaseUrl::Sqlite(file) => Ok(file.path),
         server @ DatabaseUrl::MySql(_) => {
-            let reason = "this command is for SQLite; back up a server with `mysqldump --single-transaction`, and \
-                          restore it with `mysql`";
+            let reason = "this command is for SQLite; back up a server with `mysqldump --single-transaction \
+                          --loose-set-gtid-purged=OFF`, and restore it as docs/backup.md shows";
             Err(SettingsError::new("DATABASE_URL", server, reason))
         }
     }

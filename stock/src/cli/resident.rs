@@ -28,6 +28,8 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 ///
 /// First writes waiting orders to the database. Also lists orders that were accepted, but that the database refused
 /// later. Can run while instances sell. The exit status is 1 if a record disagrees or an order was refused.
+///
+/// To compare records with their log and their holds, run `stock check`.
 #[derive(Debug, Args)]
 pub(crate) struct Reconcile {
     #[command(flatten)]
@@ -99,6 +101,9 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
              stream: redis-cli DEL product_stock:resident:refused"
         ))?;
     }
+    say(
+        "this compares only Redis with the database; `stock check` compares records with their log and holds",
+    )?;
     Ok(if disagree == 0 && refused == 0 {
         ExitCode::SUCCESS
     } else {

@@ -27,6 +27,17 @@ struct Begun {
 }
 
 impl Store {
+    /// How many of this version's migrations are done. 0 if the database has no tables of this program.
+    #[cfg(feature = "service")]
+    pub(crate) async fn schema_version(&self) -> Result<u64, StoreError> {
+        match self.check_migrations().await {
+            Ok(_) => Ok(migrations::SQLITE.iter().count() as u64),
+            Err(StoreError::OlderSchema { missing }) => Ok(missing - 1),
+            Err(StoreError::MissingTable(_)) => Ok(0),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Creates or updates the tables, and finishes a migration that was cut off. Several processes may do so at once: the
     /// others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {

@@ -1,6 +1,7 @@
 //! Checks that hold on SQLite, MariaDB and MySQL alike.
 
 mod carts;
+mod consistency;
 mod fences;
 mod inventory;
 mod order_model;

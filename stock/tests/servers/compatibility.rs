@@ -6,7 +6,7 @@ mod waiting_orders;
 
 use std::path::Path;
 
-use releases::site::Servers;
+use releases::site::{Servers, Site};
 use releases::{Release, conversation};
 
 use crate::support::program::STOCK;
@@ -27,6 +27,25 @@ async fn sqlite_and_redis_of_each_release_open_and_get_the_same_answers() -> any
 #[tokio::test]
 async fn mariadb_and_redis_of_each_release_open_and_get_the_same_answers() -> anyhow::Result<()> {
     replay(Servers::MariaDb).await
+}
+
+#[tokio::test]
+async fn the_data_of_each_release_passes_the_check_before_and_after_its_migration()
+-> anyhow::Result<()> {
+    Release::check_all(async |release| {
+        for servers in [Servers::Redis, Servers::MariaDb] {
+            let site = Site::restore(servers, release).await?;
+            let before = site.expect(stock(), &["check"]).await?;
+            assert!(!before.contains("log entries: 0"), "{before}");
+            site.expect(stock(), &["migrate"]).await?;
+            assert_eq!(site.expect(stock(), &["check"]).await?, before);
+            // This writes the orders that the release has left waiting in Redis.
+            site.expect(stock(), &["reconcile"]).await?;
+            assert_ne!(site.expect(stock(), &["check"]).await?, before);
+        }
+        Ok(Vec::new())
+    })
+    .await
 }
 
 #[tokio::test]

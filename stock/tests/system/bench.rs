@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::support::backends::Backend;
 use crate::support::program::STOCK;
-use program::{Contender, Copied, History, INSTANCE, Imported, Plan, Scene};
+use program::{Checked, Contender, Copied, History, INSTANCE, Imported, Plan, Scene};
 
 #[path = "../../benches/stock/main.rs"]
 pub(crate) mod program;
@@ -282,4 +282,16 @@ async fn the_copy_is_measured_with_its_rate_and_its_memory() {
     );
     let holds = backend.by_hand("SELECT COUNT(*) FROM stock_holds").await;
     assert_eq!(holds, [Some(625)]);
+}
+
+#[tokio::test]
+async fn the_check_is_measured_alone_and_beside_a_sale() {
+    let backend = Backend::mariadb().await;
+    let line = Checked::measure(&backend.url, 12_500)
+        .await
+        .unwrap()
+        .to_string();
+    for words in ["12500 log entries in", "peak memory", "; 0 of "] {
+        assert!(line.contains(words), "{line}");
+    }
 }

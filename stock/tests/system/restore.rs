@@ -1,71 +1,38 @@
-//! Backups during a sale, taken and restored by the commands of the manual.
+//! Backups during a sale, taken and restored by the commands of the manual, on servers with their own defaults.
 
+mod manual;
 mod setbacks;
 
-use std::path::Path;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use rustix::process::Signal;
 use serde_json::json;
-use stock::operation::StockKey;
-use tempfile::TempDir;
-use testkit::documents::{Document, UNSET_SETTINGS};
-use testkit::{SqlDatabase, eventually};
-use tokio::process::Command;
+use testkit::{SqlServer, eventually};
 
-use crate::support::backends::migrated;
-use crate::support::command::Program;
-use crate::support::program::STOCK;
-use crate::support::records::explained;
+use self::manual::Operator;
 
 const VARIANTS: [u64; 3] = [1, 2, 3];
 
-/// The clients ignore the user's own option files.
-const CLIENTS: &str = r#"
-mysql() { command mysql --no-defaults "$@"; }
-mysqldump() { command mysqldump --no-defaults "$@"; }
-"#;
-
-/// Runs the block of the manual that begins with these words. `here` replaces names in it.
-async fn follow_manual(folder: &TempDir, start: &str, here: &[(&str, String)]) {
-    let manual = Document::read("stock/docs/backup.md");
-    let block = manual
-        .in_language("sh")
-        .find(|it| it.text.starts_with(start));
-    let mut commands = block.unwrap().text.clone();
-    for (theirs, ours) in here {
-        commands = commands.replace(theirs, ours);
-    }
-    let programs = Path::new(STOCK).parent().unwrap().display();
-    let script = format!("{UNSET_SETTINGS}\nPATH='{programs}':$PATH{CLIENTS}{commands}");
-    let mut shell = Command::new("bash");
-    let output = shell.args(["-ec", &script]).current_dir(folder).output();
-    let output = output.await.unwrap();
-    assert!(output.status.success(), "{commands}: {output:?}");
-}
-
-/// What takes the place of the manual's host.
-fn host_of(server: &testkit::SqlServer) -> (&'static str, String) {
-    let address = server.addr();
-    let here = format!("--host={} --port={}", address.ip(), address.port());
-    ("--host=db", here)
-}
-
-/// Sells before, during and after the backup. Then kills the service, and restores the backup.
-async fn check(folder: &TempDir, url: &str, [backup, restore]: [&str; 2], here: &[(&str, String)]) {
-    let variables = [("DATABASE_URL", url), ("STOCK_REPOSITORY", "row-lock")];
-    let program = Program::start(folder, &variables).await;
+/// Sells before, during and after the backup, and kills the service. Returns how many units the backup may have locked.
+async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
+    let program = operator.serve().await;
+    let client = &program.client;
     for variant in VARIANTS {
-        program.client.make(variant, 1_000_000).await;
+        client.make(variant, 1_000_000).await;
     }
+    let records = json!({"records": [{"sku": "茶碗-🍵", "stock": 5}]});
+    client.post("/v1/stocks", records).await.ok();
+    let cart = json!({"request_id": "cart", "expires_in": 3_600, "lines": [{"sku": "茶碗-🍵", "quantity": 2}]});
+    client.post("/v1/orders/open/lock", cart).await.ok();
     let (sold, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
     let buy = async |variant: u64| {
         for order in (0..).take_while(|_| !is_over.load(SeqCst)) {
             let id = format!("{variant}-{order}");
             let body = json!({"quantity": 1, "order_id": id, "request_id": id});
-            program.client.change(variant, "lock", body).await.ok();
+            client.change(variant, "lock", body).await.ok();
             sold.fetch_add(1, SeqCst);
         }
     };
@@ -76,7 +43,7 @@ async fn check(folder: &TempDir, url: &str, [backup, restore]: [&str; 2], here: 
     };
     let back_up = async {
         let before = sell_more().await;
-        follow_manual(folder, backup, here).await;
+        operator.run(&operator.backup).await;
         sell_more().await;
         is_over.store(true, SeqCst);
         before
@@ -84,32 +51,111 @@ async fn check(folder: &TempDir, url: &str, [backup, restore]: [&str; 2], here: 
     let (_, sold_before) = tokio::join!(join_all(VARIANTS.map(buy)), back_up);
     program.signal(Signal::KILL);
     program.ended().await;
+    sold_before..sold.load(SeqCst)
+}
 
-    follow_manual(folder, restore, here).await;
-    let (store, mut locked) = (migrated(url).await, 0);
-    for variant in VARIANTS {
-        let audit = explained(&store, StockKey::new(variant, 0).unwrap()).await;
-        locked += audit.record.levels.locked();
+async fn assert_broken_backups_change_nothing(operator: &Operator) {
+    let file = operator.backup_file();
+    let whole = std::fs::read(&file).unwrap();
+    let half = &whole[..whole.len() / 2];
+    let mut broken = vec![Vec::new(), half.to_vec()];
+    let position = |words: &[u8]| whole.windows(words.len()).position(|it| it == words);
+    if let Some(skus) = position(b"INSERT INTO `stock_skus`") {
+        // The first loads without an error. The second has the last line of a whole dump.
+        broken.push(whole[..skus].to_vec());
+        broken.push([&whole[..skus], &whole[skus + 3..]].concat());
     }
-    let moment = sold_before..sold.load(SeqCst);
+    let state = "stock check && stock export";
+    let before = operator.run(state).await;
+    for backup in broken {
+        std::fs::write(&file, backup).unwrap();
+        let output = operator.try_run(&operator.restore).await;
+        assert!(!output.status.success(), "{output:?}");
+        assert_eq!(operator.run(state).await, before);
+    }
+    std::fs::write(&file, whole).unwrap();
+}
+
+async fn back_up_restore_and_pay(operator: &Operator) {
+    let moment = back_up_during_a_sale(operator).await;
+    assert_broken_backups_change_nothing(operator).await;
+    operator.restore_and_check().await;
+
+    let program = operator.serve().await;
+    let client = &program.client;
+    let mut locked = 0;
+    for variant in VARIANTS {
+        let record = client.get(&format!("/v1/stocks/{variant}/0")).await.ok();
+        locked += record["locked_stock"].as_u64().unwrap();
+    }
     assert!(moment.contains(&locked), "{locked} is not in {moment:?}");
+    let payment = json!({"request_id": "paid", "lines": [{"sku": "茶碗-🍵", "quantity": 2}]});
+    let paid = client.post("/v1/orders/open/reserve", payment).await.ok();
+    assert_eq!(paid["records"][0]["reserved_stock"], 2);
+    // The log's numbers have jumped by now.
+    operator
+        .run("stock check && stock logs prune --before 0s && stock check")
+        .await;
+}
+
+/// Also runs what only a server needs: a restore that has loaded nothing, and a move from SQLite.
+async fn follow_manual_on(server: &SqlServer) -> Operator {
+    let operator = Operator::of_new(server).await;
+    let cleared = operator.try_run("stock cache clear --restored").await;
+    let said = String::from_utf8_lossy(&cleared.stderr);
+    assert!(
+        !cleared.status.success() && said.contains("has no tables"),
+        "{cleared:?}"
+    );
+    assert_eq!(server.query("stock", "SHOW TABLES").await.unwrap().len(), 0);
+
+    let moving = "printf 'variant_id,stock\\n9,5\\n' > list.csv &&
+        stock import list.csv --apply --database-url sqlite:stock.db && stock copy --from sqlite:stock.db";
+    operator.run(moving).await;
+    back_up_restore_and_pay(&operator).await;
+    operator
 }
 
 #[tokio::test]
-async fn a_backup_of_sqlite_during_a_sale_restores_to_levels_that_its_log_explains() {
-    let folder = TempDir::new().unwrap();
-    let url = format!("sqlite:{}", folder.path().join("stock.db").display());
-    check(&folder, &url, ["stock backup", "stock restore"], &[]).await;
+async fn the_manual_restores_a_shop_on_sqlite() {
+    let operator = Operator::of_sqlite();
+    back_up_restore_and_pay(&operator).await;
+
+    let backup = std::fs::read(operator.backup_file()).unwrap();
+    operator
+        .run("stock check --database-url sqlite:monday.db")
+        .await;
+    let is_unchanged = std::fs::read(operator.backup_file()).unwrap() == backup;
+    assert!(is_unchanged, "a check has changed the backup");
 }
 
 #[tokio::test]
-async fn a_backup_of_mariadb_during_a_sale_restores_to_levels_that_its_log_explains() {
-    let server = testkit::SqlServer::start().await.unwrap();
-    let database = SqlDatabase::on(server).await.unwrap();
-    let here = [
-        host_of(database.server()),
-        ("stock", database.name().to_owned()),
-    ];
-    let folder = TempDir::new().unwrap();
-    check(&folder, &database.url(), ["mysqldump ", "mysql "], &here).await;
+async fn the_manual_restores_a_shop_on_mariadb() {
+    let server = SqlServer::builder().own_defaults().start().await.unwrap();
+    follow_manual_on(&server).await;
+}
+
+mod containers {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_manual_restores_a_shop_on_mysql_with_gtids_binary_log_and_tls() {
+        // Early versions of MySQL 9 have no GTIDs by default.
+        let builder = SqlServer::builder()
+            .own_defaults()
+            .arg("--gtid-mode=ON")
+            .arg("--enforce-gtid-consistency=ON");
+        let server = builder.start_container().await.unwrap();
+        let operator = follow_manual_on(&server).await;
+
+        // This dump has the GTIDs, which a server with a binary log refuses to load.
+        let plain = operator.backup.replace("--loose-set-gtid-purged=OFF", "");
+        operator.run(&plain).await;
+        operator.run("grep --quiet GTID_PURGED monday.sql").await;
+        operator.restore_and_check().await;
+
+        let only_tls = "ALTER USER stock@'%' REQUIRE SSL";
+        server.query("", only_tls).await.unwrap();
+        operator.run("stock check").await;
+    }
 }

@@ -95,6 +95,11 @@ impl ContainerHost {
         Ok(SocketAddr::new(ip, self.recipe.port))
     }
 
+    /// The name, for the command `docker`.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
     /// The image, for messages.
     pub(crate) fn image(&self) -> String {
         self.recipe.image.to_owned()

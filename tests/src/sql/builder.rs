@@ -11,8 +11,8 @@ use crate::sql::install::{self, Installation};
 
 const IMAGE: &str = "mysql:9";
 
-/// The arguments of every server. It is small, because several run side by side, and durable.
-const ALWAYS: [&str; 8] = [
+/// The usual arguments of a server. It is small, because several run side by side, and durable.
+const SMALL: [&str; 8] = [
     "--performance-schema=OFF",
     "--skip-name-resolve",
     "--skip-log-bin",
@@ -29,6 +29,7 @@ const ALWAYS: [&str; 8] = [
 pub struct SqlBuilder {
     args: Vec<String>,
     env: Vec<(String, String)>,
+    has_own_defaults: bool,
 }
 
 impl SqlBuilder {
@@ -36,6 +37,19 @@ impl SqlBuilder {
     pub fn arg(mut self, arg: impl Into<String>) -> Self {
         self.args.push(arg.into());
         self
+    }
+
+    /// Keeps the server's own defaults, such as MySQL's binary log. Default: settings that make it small.
+    pub fn own_defaults(mut self) -> Self {
+        self.has_own_defaults = true;
+        self
+    }
+
+    fn all_args(&self) -> Vec<String> {
+        if self.has_own_defaults {
+            return self.args.clone();
+        }
+        [&SMALL.map(str::to_owned)[..], &self.args].concat()
     }
 
     /// Adds a variable to the environment of a server that is a child process.
@@ -67,8 +81,7 @@ impl SqlBuilder {
         let (folder, port) = (Folder::create()?, Port::draw()?);
         let folder = installation.prepare(folder).await?;
         let mut args = installation.args(folder.path(), &port);
-        args.extend(ALWAYS.map(str::to_owned));
-        args.extend(self.args.iter().cloned());
+        args.extend(self.all_args());
         let host = LocalHost::new(installation.server().to_owned(), args, folder, port)
             .with_env(&self.env);
         host.launch().await?;
@@ -96,8 +109,7 @@ impl SqlBuilder {
     /// As [`SqlServer::container_mysql9`].
     pub async fn start_container(&self) -> Result<SqlServer, StartError> {
         let mut command = vec!["mysqld".to_owned()];
-        command.extend(ALWAYS.iter().map(|&word| word.to_owned()));
-        command.extend(self.args.iter().cloned());
+        command.extend(self.all_args());
         let env = &["MYSQL_ALLOW_EMPTY_PASSWORD=yes", "MYSQL_DATABASE=test"];
         let host = Host::Container(
             ContainerHost::start(Recipe {

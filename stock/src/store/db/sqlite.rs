@@ -49,6 +49,16 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
     Ok([writer, readers.connect_lazy_with(options)])
 }
 
+/// Opens a file that exists, and leaves its journal mode as it is.
+#[cfg(feature = "service")]
+pub(in crate::store) async fn open_read_only(url: &SqliteUrl) -> Result<SqlitePool, StoreError> {
+    let options = SqliteConnectOptions::new()
+        .filename(&url.path)
+        .read_only(true)
+        .busy_timeout(BUSY_TIMEOUT);
+    Ok(SqlitePool::connect_with(options).await?)
+}
+
 /// Opens the connection that writes. SQLite does not wait for other processes while it turns WAL on. So if several processes
 /// open a new file at once, all but one try again.
 async fn writer(options: &SqliteConnectOptions) -> Result<SqlitePool, StoreError> {

@@ -43,16 +43,21 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
         .await
         .unwrap();
     assert_eq!(waiting, Reply::Int(20), "a look at it writes nothing");
+    let checked = run(&folder, &["check"], &variables).await;
+    assert!(checked.status.success(), "while orders wait: {checked:?}");
     program.signal(Signal::TERM);
     assert_eq!(program.ended().await, Some(0));
 
     let reconciled = run(&folder, &["reconcile"], &variables).await;
     let said = String::from_utf8_lossy(&reconciled.stdout).into_owned();
     assert_eq!(
-        (reconciled.status.code(), said.trim()),
-        (Some(0), "1 resident records agree, 0 do not"),
+        (reconciled.status.code(), said.lines().next()),
+        (Some(0), Some("1 resident records agree, 0 do not")),
         "{reconciled:?}"
     );
+    assert!(said.contains("`stock check`"), "{said}");
+    let checked = run(&folder, &["check"], &variables).await;
+    assert!(checked.status.success(), "{checked:?}");
     redis
         .command(&[
             "HSET",

@@ -157,6 +157,7 @@ async fn errors_of_commands_say_what_to_do() {
             2,
             "0 to 600 seconds, without a unit",
         ),
+        (&["check"], 1, "the file does not exist; set DATABASE_URL"),
         (&["reconcile"], 2, "REDIS_HOST is not set"),
         (&["cache", "clear"], 2, "REDIS_HOST is not set"),
         (

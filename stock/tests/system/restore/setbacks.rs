@@ -3,14 +3,11 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tempfile::TempDir;
-use testkit::{RedisServer, eventually};
+use testkit::{RedisServer, SqlServer, eventually};
 
-use super::{follow_manual, host_of};
-use crate::support::backends::Backend;
+use super::manual::Operator;
 use crate::support::changes::{after, changes};
 use crate::support::cluster::{self, Cluster, Kind};
-use crate::support::command::{Program, run};
 use crate::support::followed::versions;
 use crate::support::program::Service;
 use crate::support::service::Client;
@@ -109,12 +106,12 @@ async fn running_instances_notice_a_lossy_failover_a_restore_and_a_truncated_log
     shop.assert_recovery(&cursor).await;
     shop.until_all_read(1, 100).await;
 
-    let folder = TempDir::new().unwrap();
-    follow_manual(&folder, "mysqldump ", &[host_of(replica)]).await;
+    let operator = Operator::of(replica);
+    operator.run(&operator.backup).await;
     sell(&shop.client(0), 1, 20).await;
     shop.until_all_read(1, 80).await;
     let cursor = newest(&shop.client(1)).await;
-    follow_manual(&folder, "mysql ", &[host_of(replica)]).await;
+    operator.run(&operator.restore).await;
     shop.assert_recovery(&cursor).await;
     shop.until_all_read(1, 100).await;
 
@@ -126,26 +123,18 @@ async fn running_instances_notice_a_lossy_failover_a_restore_and_a_truncated_log
 }
 
 /// Restores the same backup twice, while no instance runs.
-async fn restored_ends_the_cursors(
-    folder: &TempDir,
-    url: &str,
-    [backup, restore]: [&str; 2],
-    here: &[(&str, String)],
-) {
-    let variables = [("DATABASE_URL", url)];
-    let mut program = Program::start(folder, &variables).await;
+async fn restored_ends_the_cursors(operator: &Operator) {
+    let mut program = operator.serve().await;
     program.client.make(2, 100).await;
-    follow_manual(folder, backup, here).await;
+    operator.run(&operator.backup).await;
     for _ in 0..2 {
         sell(&program.client, 2, 5).await;
         let cursor = newest(&program.client).await;
         program.signal(rustix::process::Signal::KILL);
         program.ended().await;
 
-        follow_manual(folder, restore, here).await;
-        let cleared = run(folder, &["cache", "clear", "--restored"], &variables).await;
-        assert!(cleared.status.success(), "{cleared:?}");
-        program = Program::start(folder, &variables).await;
+        operator.restore_and_check().await;
+        program = operator.serve().await;
         sell(&program.client, 2, 10).await;
         program
             .client
@@ -158,16 +147,11 @@ async fn restored_ends_the_cursors(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_ends_the_cursors_after_a_restore_of_sqlite() {
-    let folder = TempDir::new().unwrap();
-    let commands = ["stock backup", "stock restore"];
-    restored_ends_the_cursors(&folder, "sqlite:stock.db", commands, &[]).await;
+    restored_ends_the_cursors(&Operator::of_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_ends_the_cursors_after_a_restore_of_mariadb() {
-    let backend = Backend::own_server().await;
-    let name = backend.database().name().to_owned();
-    let here = [host_of(backend.server()), ("stock", name)];
-    let folder = TempDir::new().unwrap();
-    restored_ends_the_cursors(&folder, &backend.url, ["mysqldump ", "mysql "], &here).await;
+    let server = SqlServer::start().await.unwrap();
+    restored_ends_the_cursors(&Operator::of_new(&server).await).await;
 }

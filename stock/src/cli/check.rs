@@ -1,0 +1,104 @@
+//! `stock check`: says whether the stock is consistent.
+
+use std::process::ExitCode;
+
+use anyhow::Context as _;
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::output::say;
+use crate::settings::Settings;
+use crate::store::check::{self, Event, Summary, Variant};
+use crate::store::{self, DatabaseUrl};
+
+/// Compares each record with its log and its holds, also while the service runs.
+///
+/// Reads the database as of one moment, and changes nothing. Names each record that differs, and then exits with status 1.
+/// A variant with two products is only a warning.
+#[derive(Debug, Args)]
+pub(crate) struct Check {
+    #[command(flatten)]
+    pub(crate) settings: Settings,
+}
+
+impl Check {
+    pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
+        let url = self.settings.database()?;
+        let checked = check_with_progress(&url).await;
+        let Summary {
+            records,
+            entries,
+            open_holds,
+            differing,
+        } = checked.with_context(|| format!("cannot check {url}"))?;
+        let counts =
+            format!("records: {records}, log entries: {entries}, open holds: {open_holds}");
+        if differing > 0 {
+            say(format_args!(
+                "{url} is not consistent; {counts}; records that differ: {differing}"
+            ))?;
+            return Ok(ExitCode::FAILURE);
+        }
+        if records == 0 {
+            say("warning: the database has no records")?;
+        }
+        say(format_args!("{url} is consistent; {counts}"))?;
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+async fn check_with_progress(url: &DatabaseUrl) -> anyhow::Result<Summary> {
+    if let DatabaseUrl::Sqlite(file) = url
+        && matches!(file.path.try_exists(), Ok(false))
+    {
+        anyhow::bail!("the file does not exist; set DATABASE_URL");
+    }
+    let store = store::open_for_reading(url).await?;
+    let style = ProgressStyle::with_template("{msg:11} {wide_bar} {human_pos} rows")?;
+    let bar = ProgressBar::no_length().with_style(style);
+    let checked = check::check(&store, |event| show(event, &bar)).await;
+    bar.finish_and_clear();
+    store.close().await;
+    checked
+}
+
+/// The bar is hidden unless standard error is a terminal.
+fn show(event: Event, bar: &ProgressBar) -> anyhow::Result<()> {
+    let text = match event {
+        Event::Read { what, rows } => {
+            bar.set_message(what);
+            bar.inc(rows);
+            return Ok(());
+        }
+        Event::Comparing { records, entries } => {
+            bar.set_length(entries);
+            bar.reset();
+            format!("comparing {records} records with their log and their holds")
+        }
+        Event::Differs {
+            variant,
+            warehouse_id,
+            differences,
+        } => {
+            let record = format!("{} in warehouse {warehouse_id}", name(&variant));
+            let lines = differences.iter().map(|it| format!("{record}: {it}"));
+            Vec::from_iter(lines).join("\n")
+        }
+        Event::SeveralProducts {
+            variant,
+            ids: [one, other],
+        } => format!(
+            "warning: {} has the products {one} and {other}, and a limit counts each by itself; \
+             give it one with `stock import --regroup`",
+            name(&variant)
+        ),
+    };
+    bar.suspend(|| say(text))
+}
+
+fn name(Variant { id, sku }: &Variant) -> String {
+    match sku {
+        Some(sku) => format!("{sku} (variant {id})"),
+        None => format!("variant {id}"),
+    }
+}

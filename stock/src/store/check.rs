@@ -1,0 +1,185 @@
+//! Compares every record with its log and its holds, as of one moment. It locks no row, and writes nothing.
+//!
+//! Each table is read in the order of its primary key, and each row is added to the tally of its record. Reading record by
+//! record instead would cost a disk access for each entry, once the log is larger than the database's memory.
+
+mod snapshot;
+mod tally;
+mod window;
+
+use anyhow::ensure;
+
+use self::snapshot::{ENTRIES, HOLDS, RECORDS, Snapshot, Table};
+use self::window::Window;
+use super::{Store, StoreError};
+
+pub(crate) use self::snapshot::Variant;
+pub(crate) use self::tally::Difference;
+
+/// How many records one pass over the tables compares. Their tallies take about 50 MB.
+const RECORDS_AT_ONCE: usize = 200_000;
+
+/// What a check reports while it runs.
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// A pass has read so many records, and expects about so many log entries for them.
+    Comparing { records: u64, entries: u64 },
+    /// So many more rows of a table were read.
+    Read { what: &'static str, rows: u64 },
+    /// A record is not consistent.
+    Differs {
+        variant: Variant,
+        warehouse_id: i64,
+        differences: Vec<Difference>,
+    },
+    /// The records of a variant have at least these two products.
+    SeveralProducts { variant: Variant, ids: [i64; 2] },
+}
+
+/// What a check has read, and how many records differ.
+#[derive(Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) records: u64,
+    pub(crate) entries: u64,
+    pub(crate) open_holds: u64,
+    pub(crate) differing: u64,
+}
+
+/// Checks the tables of this version or of an older one. Stops if `report` fails.
+pub(crate) async fn check(
+    store: &Store,
+    report: impl FnMut(Event) -> anyhow::Result<()>,
+) -> anyhow::Result<Summary> {
+    check_in_passes(store, RECORDS_AT_ONCE, report).await
+}
+
+async fn check_in_passes(
+    store: &Store,
+    records_at_once: usize,
+    report: impl FnMut(Event) -> anyhow::Result<()>,
+) -> anyhow::Result<Summary> {
+    let schema = store.schema_version().await?;
+    ensure!(schema > 0, "it has no tables of stock");
+    let snapshot = match Snapshot::open(store, schema).await {
+        // The usual advice, to migrate, does not bring a lost table back.
+        Err(StoreError::MissingTable(cause)) => anyhow::bail!("a table is missing: {cause}"),
+        opened => opened?,
+    };
+    let mut check = Check {
+        snapshot,
+        summary: Summary::default(),
+        report,
+    };
+    let mut next = Some(Window::new(records_at_once));
+    while let Some(mut window) = next {
+        check.fill(&mut window).await?;
+        check.judge(&window).await?;
+        next = window.following();
+    }
+    check.compare_products().await?;
+    Ok(check.summary)
+}
+
+struct Check<R> {
+    snapshot: Snapshot,
+    summary: Summary,
+    report: R,
+}
+
+impl<R: FnMut(Event) -> anyhow::Result<()>> Check<R> {
+    async fn fill(&mut self, window: &mut Window) -> anyhow::Result<()> {
+        self.read(&RECORDS, window).await?;
+        let expected = window.tallies().map(tally::Tally::expected_entries);
+        (self.report)(Event::Comparing {
+            records: window.tallies().count() as u64,
+            entries: expected.fold(0, u64::saturating_add),
+        })?;
+        self.read(&ENTRIES, window).await?;
+        self.read(&HOLDS, window).await
+    }
+
+    async fn read(&mut self, table: &'static Table, window: &mut Window) -> anyhow::Result<()> {
+        let mut next = Some(0);
+        while let Some(start) = next {
+            let page = self.snapshot.page(table, start, window.ids()).await?;
+            let rows = page.items.len() as u64;
+            for fact in page.items {
+                window.add(fact);
+            }
+            let what = table.what;
+            (self.report)(Event::Read { what, rows })?;
+            next = page.next;
+        }
+        Ok(())
+    }
+
+    async fn judge(&mut self, window: &Window) -> anyhow::Result<()> {
+        for tally in window.tallies() {
+            self.summary.records += 1;
+            self.summary.entries += tally.entries;
+            self.summary.open_holds += tally.open_holds;
+            let differences = tally.differences();
+            if !differences.is_empty() {
+                self.summary.differing += 1;
+                let variant = self.snapshot.variant(tally.key.variant_id).await?;
+                (self.report)(Event::Differs {
+                    variant,
+                    warehouse_id: tally.key.warehouse_id,
+                    differences,
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn compare_products(&mut self) -> anyhow::Result<()> {
+        let mut next = Some(0);
+        while let Some(start) = next {
+            let page = self.snapshot.variants_with_several_products(start).await?;
+            for (variant_id, ids) in page.items {
+                let variant = self.snapshot.variant(variant_id).await?;
+                (self.report)(Event::SeveralProducts { variant, ids })?;
+            }
+            next = page.next;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::operation::{Quantity, StockKey};
+    use crate::store::db::statement::{Sql, Statement};
+
+    #[tokio::test]
+    async fn the_number_of_passes_does_not_change_the_result() {
+        const DELETE: Sql = Sql::same("DELETE FROM product_stocks WHERE id IN (1, 4, 7)");
+        let folder = tempfile::tempdir().unwrap();
+        let url = format!("sqlite:{}/stock.db", folder.path().display());
+        let store = crate::store::open(&url.parse().unwrap()).await.unwrap();
+        store.migrate().await.unwrap();
+        for variant in 1..=7 {
+            let key = StockKey::new(variant, 0).unwrap();
+            let units = Quantity::new(5).unwrap();
+            store.create(key.variant_id, key, units).await.unwrap();
+        }
+        store.execute(Statement::new(&DELETE, [])).await.unwrap();
+        for records_at_once in 1..=8 {
+            let mut passes = 0;
+            let mut named = Vec::new();
+            let summary = check_in_passes(&store, records_at_once, |event| {
+                match event {
+                    Event::Comparing { .. } => passes += 1,
+                    Event::Differs { variant, .. } => named.push(variant.id),
+                    _ => {}
+                }
+                Ok(())
+            });
+            let summary = summary.await.unwrap();
+            assert_eq!((summary.records, summary.entries), (7, 7));
+            assert_eq!(named, [1, 4, 7]);
+            assert_eq!(passes, 7_usize.div_ceil(records_at_once));
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The records that one pass over the tables compares. Their number is limited, and so is the memory of a check.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::tally::{Fact, Tally};
+
+/// The tallies of a range of record numbers. The range has no end at first, and shrinks whenever it has too many records.
+#[derive(Debug)]
+pub(super) struct Window {
+    capacity: usize,
+    first: u64,
+    /// The first number that is left to the next pass.
+    end: Option<u64>,
+    /// In boxes, because a map that is filled in order leaves half of its slots empty.
+    tallies: BTreeMap<u64, Box<Tally>>,
+}
+
+impl Window {
+    pub(super) fn new(capacity: usize) -> Self {
+        Self {
+            capacity,
+            first: 0,
+            end: None,
+            tallies: BTreeMap::new(),
+        }
+    }
+
+    /// The empty window of the next pass. `None` after the last pass.
+    pub(super) fn following(self) -> Option<Self> {
+        Some(Self {
+            first: self.end?,
+            ..Self::new(self.capacity)
+        })
+    }
+
+    pub(super) fn ids(&self) -> RangeInclusive<u64> {
+        self.first..=self.end.map_or(u64::MAX, |end| end - 1)
+    }
+
+    /// Ignores a row whose record belongs to another pass.
+    pub(super) fn add(&mut self, fact: Fact) {
+        if !self.ids().contains(&fact.stock_id) {
+            return;
+        }
+        let new = || Box::new(Tally::new(fact.key));
+        self.tallies
+            .entry(fact.stock_id)
+            .or_insert_with(new)
+            .add(fact);
+        if self.tallies.len() > self.capacity {
+            self.end = self.tallies.pop_last().map(|(stock_id, _)| stock_id);
+        }
+    }
+
+    pub(super) fn tallies(&self) -> impl Iterator<Item = &Tally> {
+        self.tallies.values().map(Box::as_ref)
+    }
+}

@@ -131,7 +131,8 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
     match read.map_err(StoreError::from) {
         Ok(_) => {}
         Err(StoreError::Conflict(_)) => bail!(
-            "the source is in use; stop all instances first. For a rehearsal, copy a file that `stock backup` has written"
+            "the source is in use; stop all instances and other programs on it first. \
+             For a rehearsal, copy a file that `stock backup` has written"
         ),
         // The lock needs the right to write the file, and the copy does not.
         Err(error) => {

@@ -82,7 +82,8 @@ async fn a_copy_that_was_taken_over_writes_nothing_more(target: SqlDatabase) {
     let cut_off = shop.copy_until(&target, "comparing").await.kill().await;
     cut_off.unwrap();
     let slow = shop.copy_until(&target, "deleting the rows").await;
-    shop.copy(&target).await;
+    // The slow copy has its file open, so this one needs another.
+    Shop::closed().await.copy(&target).await;
     let output = slow.wait_with_output().await.unwrap();
     assert_fails(&output, "another `stock copy`");
     let entries = "SELECT COUNT(*) FROM product_stock_logs";

@@ -417,11 +417,12 @@ async fn compose_brings_up_a_system_that_works() {
     eventually(SOON, async || {
         let too_many = || Some(json!({"quantity": 99, "request_id": "too-many"}));
         let path = "/v1/stocks/1/0/lock";
-        let (one, other) = tokio::join!(
-            first.ask(Method::POST, path, too_many()),
-            second.ask(Method::POST, path, too_many())
-        );
-        assert_eq!((one.0, other.0), (409, 409));
+        // A burst makes the record busy, however slow the machine is.
+        let burst = [&first, &second].repeat(8).into_iter();
+        let burst = burst.map(|instance| instance.ask(Method::POST, path, too_many()));
+        for (status, text) in futures_util::future::join_all(burst).await {
+            assert_eq!(status, 409, "{text}");
+        }
         let rooms = [first.get("/v1/room").await, second.get("/v1/room").await];
         rooms.iter().any(|room| room["writers"] != json!([]))
     })

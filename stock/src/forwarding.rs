@@ -76,9 +76,10 @@ impl Forwarding {
             let member = member.clone();
             let election = election.clone();
             let redlock = instance.locks().redlock.clone();
+            let config = config.clone();
             async move {
                 let elections = election.run(member.clone(), redlock);
-                tokio::join!(member.stay_registered(advertised), elections);
+                tokio::join!(member.stay_registered(advertised, config), elections);
             }
         });
         Some(Self {

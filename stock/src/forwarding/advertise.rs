@@ -3,11 +3,14 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use anyhow::Context as _;
-use sqlx::mysql::MySqlConnectOptions;
 use tokio::net::{UdpSocket, lookup_host};
+use url::Url;
 
+use crate::instance::Config;
 use crate::store::DatabaseUrl;
 use crate::store::instances::Endpoint;
+
+const REDIS_PORT: u16 = 6379;
 
 /// How this instance listens.
 #[derive(Debug, Clone)]
@@ -20,13 +23,14 @@ pub(crate) struct Advertised {
 }
 
 impl Advertised {
-    pub(super) async fn endpoint(&self, database: &DatabaseUrl) -> anyhow::Result<Endpoint> {
+    pub(super) async fn endpoint(&self, config: &Config) -> anyhow::Result<Endpoint> {
         let address = match &self.address {
             Some(address) => address.clone(),
             None if self.bound.ip().is_unspecified() => {
-                let ip = self.ip_towards(database).await;
-                let ip =
-                    ip.context("no local address leads to the database; set STOCK_ADVERTISE")?;
+                let ip = self.own_ip(config).await;
+                let ip = ip.context(
+                    "no local address leads to the database or a lock node; set STOCK_ADVERTISE",
+                )?;
                 SocketAddr::new(ip, self.bound.port()).to_string()
             }
             None => self.bound.to_string(),
@@ -38,24 +42,46 @@ impl Advertised {
     }
 
     /// The local address from which the database is reached. Other instances are probably in that network too.
-    async fn ip_towards(&self, database: &DatabaseUrl) -> Option<IpAddr> {
-        let hosts = match database {
-            DatabaseUrl::MySql(url) if url.options.get_socket().is_none() => url.hosts(),
-            _ if self.bound.is_ipv4() => return Some(Ipv4Addr::LOCALHOST.into()),
-            _ => return Some(Ipv6Addr::LOCALHOST.into()),
+    ///
+    /// A database behind a sidecar or a socket is reached over the loopback, although other instances may be on other
+    /// machines. Then the route to a lock node counts. The loopback remains if the lock nodes are local too.
+    async fn own_ip(&self, config: &Config) -> Option<IpAddr> {
+        let loopback = match self.bound {
+            SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+            SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
         };
-        // The name of a host that is down may be unknown.
-        for options in &hosts {
-            if let Some(ip) = self.ip_towards_host(options).await {
-                return Some(ip);
+        let (hosts, mut fallback) = match &config.database {
+            // All instances of a file are on one machine.
+            DatabaseUrl::Sqlite(_) => return Some(loopback),
+            DatabaseUrl::MySql(url) if url.options.get_socket().is_some() => {
+                (Vec::new(), Some(loopback))
+            }
+            DatabaseUrl::MySql(url) => (url.hosts(), None),
+        };
+        let hosts = hosts
+            .iter()
+            .map(|it| (it.get_host().to_owned(), it.get_port()));
+        let servers: Vec<_> = hosts
+            .chain(
+                config
+                    .node_urls()
+                    .iter()
+                    .filter_map(|url| node_address(url)),
+            )
+            .collect();
+        for (host, port) in servers {
+            match self.ip_towards(&host, port).await {
+                Some(ip) if !ip.to_canonical().is_loopback() => return Some(ip),
+                // The name of a host that is down may be unknown.
+                local_or_unknown => fallback = fallback.or(local_or_unknown),
             }
         }
-        None
+        fallback
     }
 
-    async fn ip_towards_host(&self, options: &MySqlConnectOptions) -> Option<IpAddr> {
-        let host = options.get_host().trim_matches(['[', ']']);
-        for server in lookup_host((host, options.get_port())).await.ok()? {
+    async fn ip_towards(&self, host: &str, port: u16) -> Option<IpAddr> {
+        let host = host.trim_matches(['[', ']']);
+        for server in lookup_host((host, port)).await.ok()? {
             let any: IpAddr = match server {
                 SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
                 SocketAddr::V6(_) if self.bound.is_ipv6() => Ipv6Addr::UNSPECIFIED.into(),
@@ -70,4 +96,10 @@ impl Advertised {
         }
         None
     }
+}
+
+/// The host and the port of a lock node. `None` for a Unix socket.
+fn node_address(url: &str) -> Option<(String, u16)> {
+    let url = Url::parse(url).ok()?;
+    Some((url.host_str()?.to_owned(), url.port().unwrap_or(REDIS_PORT)))
 }

@@ -8,6 +8,7 @@ use tokio::sync::SetOnce;
 
 use super::advertise::Advertised;
 use super::identity::Identity;
+use crate::instance::Config;
 use crate::store::Store;
 
 /// The pause between two renewals of this instance's row. A restored database lacks the row until then.
@@ -49,10 +50,10 @@ impl Member {
     }
 
     /// Writes the row of this instance, again and again.
-    pub(super) async fn stay_registered(&self, advertised: Advertised) {
+    pub(super) async fn stay_registered(&self, advertised: Advertised, config: Config) {
         let mut has_failed = false;
         loop {
-            match self.register(&advertised).await {
+            match self.register(&advertised, &config).await {
                 Ok(()) => {
                     let _ = self.registered.set(());
                     has_failed = false;
@@ -74,8 +75,8 @@ impl Member {
         }
     }
 
-    async fn register(&self, advertised: &Advertised) -> anyhow::Result<()> {
-        let endpoint = advertised.endpoint(self.store.url()).await?;
+    async fn register(&self, advertised: &Advertised, config: &Config) -> anyhow::Result<()> {
+        let endpoint = advertised.endpoint(config).await?;
         let name = self.identity.name();
         Ok(self.store.register_instance(name, &endpoint).await?)
     }

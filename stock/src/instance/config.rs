@@ -136,7 +136,7 @@ impl Config {
     }
 
     /// The URLs of the lock nodes. Empty for nodes in this process, and for those of a caller.
-    pub(super) fn node_urls(&self) -> Vec<String> {
+    pub(crate) fn node_urls(&self) -> Vec<String> {
         match &self.locks {
             LockSource::Servers(urls) => urls.iter().map(|url| url.reveal().to_owned()).collect(),
             LockSource::None | LockSource::InProcess | LockSource::Caller(_) => Vec::new(),

@@ -9,7 +9,7 @@ const FIND: Sql =
 
 const RENEW: Sql = Sql {
     mysql: "INSERT INTO stock_instances (public_key, address, certificate, renewed_at) VALUES (?, ?, ?, UTC_TIMESTAMP(6))
-        ON DUPLICATE KEY UPDATE renewed_at = UTC_TIMESTAMP(6)",
+        ON DUPLICATE KEY UPDATE address = VALUES(address), renewed_at = UTC_TIMESTAMP(6)",
     sqlite: "REPLACE INTO stock_instances (public_key, address, certificate, renewed_at)
         VALUES (?, ?, ?, strftime('%Y-%m-%d %H:%M:%f', 'now'))",
 };

@@ -1,5 +1,6 @@
 //! Instances that forward requests to the writer.
 
+mod addresses;
 mod election;
 mod failures;
 mod fence;

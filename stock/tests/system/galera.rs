@@ -1,5 +1,6 @@
 //! Galera clusters.
 
+mod donor;
 mod limits;
 mod sale;
 mod slow_prepare;

@@ -1,5 +1,6 @@
 //! Connections to a MySQL or MariaDB server.
 
+mod backoff;
 mod connect;
 mod hosts;
 mod migrate;
@@ -12,12 +13,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use sqlx::Connection as _;
 use sqlx::mysql::{MySql, MySqlConnection, MySqlPool};
 use sqlx::pool::PoolConnection;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
+use self::backoff::Backoff;
 use self::connect::{Mode, Purpose, connect, reach};
 use self::hosts::Hosts;
 use self::pool::Link;
@@ -37,6 +40,9 @@ const EXPIRY_LOCK: &str = "SELECT GET_LOCK(CONCAT('sweep:', SHA2(DATABASE(), 224
 /// The pause between two checks of which address of a host name responds.
 const ADDRESS_CHECK: Duration = Duration::from_secs(1);
 
+/// How long new connections may use certificate files that were read earlier.
+const CERTIFICATE_RELOAD: Duration = Duration::from_secs(1);
+
 /// The connections to the host in use, or the reason why no host is in use.
 type Chosen = Result<Link, StoreError>;
 
@@ -46,7 +52,7 @@ pub(in crate::store) struct Server {
     chosen: watch::Receiver<Chosen>,
     purpose: Purpose,
     access: Access,
-    /// Follows the writing host, or the addresses of a single one.
+    /// Follows the writing host, or the addresses of a single one. Also reloads the certificates.
     task: Arc<AbortOnDropHandle<()>>,
 }
 
@@ -104,9 +110,9 @@ pub(super) async fn open(
     access: Access,
     setbacks: &Setbacks,
 ) -> Result<[Server; 2], StoreError> {
-    let (chosen, task) = if url.has_several_hosts() {
+    let (chosen, follow) = if url.has_several_hosts() {
         let hosts = Hosts::open(url, access, setbacks.clone()).await?;
-        (hosts.chosen(), tokio::spawn(hosts.follow()))
+        (hosts.chosen(), hosts.follow().boxed())
     } else {
         let (mut connection, options) = reach(&url.options).await?;
         check_server(&mut connection).await?;
@@ -114,8 +120,12 @@ pub(super) async fn open(
         connection.close().await?;
         let link = Link::new(&options, &status, access, Mode::ReadWrite, setbacks);
         let (_, chosen) = watch::channel(Ok(link.clone()));
-        (chosen, tokio::spawn(follow_address(url.clone(), link)))
+        (chosen, follow_address(url.clone(), link).boxed())
     };
+    let reload = reload_certificates(chosen.clone());
+    let task = tokio::spawn(async {
+        tokio::join!(follow, reload);
+    });
     let task = Arc::new(AbortOnDropHandle::new(task));
     Ok(Purpose::ALL.map(|purpose| Server {
         chosen: chosen.clone(),
@@ -148,17 +158,28 @@ pub(in crate::store) async fn migrate(server: &Server) -> Result<(), StoreError>
 
 /// Lets the pools make new connections to the address of the host name that responds.
 async fn follow_address(url: MySqlUrl, link: Link) {
-    if url.options.get_host().parse::<IpAddr>().is_ok() {
+    let host = url.options.get_host().trim_matches(['[', ']']);
+    if host.parse::<IpAddr>().is_ok() {
         return;
     }
+    let mut backoff = Backoff::new(ADDRESS_CHECK);
     loop {
-        tokio::time::sleep(ADDRESS_CHECK).await;
-        if let Ok((connection, options)) = reach(&url.options).await {
-            for purpose in Purpose::ALL {
-                let pool = &link.connections(purpose).pool;
-                pool.set_connect_options(options.clone());
-            }
+        tokio::time::sleep(backoff.pause()).await;
+        let reached = reach(&url.options).await;
+        backoff.note(reached.as_ref().err());
+        if let Ok((connection, options)) = reached {
+            link.connect_with(&options);
             let _ = within(PING_TIMEOUT, connection.close()).await;
+        }
+    }
+}
+
+/// Lets the pools pick up a renewed authority or client certificate. Only a new connection reads the files.
+async fn reload_certificates(chosen: watch::Receiver<Chosen>) {
+    loop {
+        tokio::time::sleep(CERTIFICATE_RELOAD).await;
+        if let Ok(link) = &*chosen.borrow() {
+            link.reload_certificates();
         }
     }
 }

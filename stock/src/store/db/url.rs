@@ -81,7 +81,7 @@ impl DatabaseUrl {
 }
 
 impl MySqlUrl {
-    pub(super) fn has_several_hosts(&self) -> bool {
+    pub(in crate::store) fn has_several_hosts(&self) -> bool {
         !self.other_hosts.is_empty()
     }
 
@@ -91,6 +91,14 @@ impl MySqlUrl {
         let others = self.other_hosts.iter();
         let others = others.map(|(host, port)| first().host(host).port(*port));
         std::iter::once(first()).chain(others).collect()
+    }
+}
+
+/// Names a host in logs and metrics.
+pub(in crate::store) fn address(options: &MySqlConnectOptions) -> String {
+    match options.get_socket() {
+        Some(socket) => socket.display().to_string(),
+        None => format!("{}:{}", options.get_host(), options.get_port()),
     }
 }
 

@@ -135,7 +135,15 @@ impl Setup {
 
 /// A connection outside of the pools. The caller closes it.
 pub(super) async fn connect(options: &MySqlConnectOptions) -> Result<MySqlConnection, StoreError> {
-    Setup::default().connect(options).await
+    Setup::default()
+        .connect(&with_current_certificates(options))
+        .await
+}
+
+/// Returns options whose first connection reads the certificate files again. The driver keeps the files in the options
+/// and all their clones, until a TLS option is set.
+pub(super) fn with_current_certificates(options: &MySqlConnectOptions) -> MySqlConnectOptions {
+    options.clone().ssl_mode(options.get_ssl_mode())
 }
 
 /// Connects outside of the pools. Returns the connection, which the caller closes, and options for the same address.

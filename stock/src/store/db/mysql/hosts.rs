@@ -1,34 +1,29 @@
 //! Checks the hosts of a URL all the time, and moves the connections to the one that takes writes.
 
 mod choice;
+mod monitor;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+use sqlx::mysql::MySqlConnectOptions;
 use tokio::sync::watch;
 
 use self::choice::{Choice, Chooser};
-use super::connect::{Mode, connect};
+use self::monitor::Monitor;
+use super::Chosen;
+use super::connect::Mode;
 use super::pool::Link;
 use super::status::Status;
-use super::{Chosen, check_server};
 use crate::store::db::setbacks::Setbacks;
-use crate::store::db::timeout::within;
-use crate::store::db::url::MySqlUrl;
+use crate::store::db::url::{MySqlUrl, address};
 use crate::store::{Access, StoreError};
 
-/// The pause between two checks of a host.
-const PAUSE: Duration = Duration::from_millis(250);
-
-/// A host that needs longer for a check counts as silent.
-const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
-
 /// Of two hosts that take writes, one must be silent for this long before the other is used. It may be the right one.
-const HICCUP: Duration = Duration::from_secs(5);
+const SPLIT_BRAIN_GRACE: Duration = Duration::from_secs(5);
 
 /// The hosts of a URL.
 pub(super) struct Hosts {
@@ -77,7 +72,7 @@ impl Hosts {
         let mut checks: FuturesUnordered<_> = monitors.map(Monitor::check_later).collect();
         while let Some((monitor, status)) = checks.next().await {
             let has_two_writers = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
-            let is_hiccup = status.is_none() && monitor.responded.elapsed() < HICCUP;
+            let is_hiccup = status.is_none() && monitor.responded.elapsed() < SPLIT_BRAIN_GRACE;
             if !(has_two_writers && is_hiccup) {
                 self.note(monitor.host, status);
             }
@@ -103,10 +98,11 @@ impl Hosts {
         let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
             return;
         };
-        // Transactions on a healthy Galera node may finish.
+        // Transactions may finish on a Galera node that is synced, or stays in use.
         let is_healthy = matches!(
             (&before, choice),
-            (Some(Choice::Writer { host, .. }), Choice::Writer { .. }) if self.chooser.takes_writes(*host)
+            (Some(Choice::Writer { host, .. }), Choice::Writer { host: next, .. })
+                if host == next || self.chooser.is_synced_writer(*host)
         );
         if !is_healthy {
             former.abandon();
@@ -149,64 +145,6 @@ impl Pools {
             &self.setbacks,
         ))
     }
-}
-
-/// Checks one host, over a connection of its own. A restart of the server breaks the connection, so it is always noticed.
-struct Monitor {
-    host: usize,
-    options: MySqlConnectOptions,
-    connection: Option<MySqlConnection>,
-    is_failing: bool,
-    responded: Instant,
-}
-
-impl Monitor {
-    fn new((host, options): (usize, MySqlConnectOptions)) -> Self {
-        Self {
-            host,
-            options,
-            connection: None,
-            is_failing: false,
-            responded: Instant::now(),
-        }
-    }
-
-    async fn check_later(mut self) -> (Self, Option<Status>) {
-        tokio::time::sleep(PAUSE).await;
-        let status = self.check().await.ok();
-        (self, status)
-    }
-
-    async fn check(&mut self) -> Result<Status, StoreError> {
-        let status = self.status().await;
-        if let Err(error) = &status
-            && !self.is_failing
-        {
-            let error = error as &dyn std::error::Error;
-            let host = address(&self.options);
-            tracing::warn!(host, error, "a database host cannot be used");
-        }
-        self.is_failing = status.is_err();
-        status
-    }
-
-    async fn status(&mut self) -> Result<Status, StoreError> {
-        let mut connection = if let Some(connection) = self.connection.take() {
-            connection
-        } else {
-            let mut connection = connect(&self.options).await?;
-            check_server(&mut connection).await?;
-            connection
-        };
-        let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
-        self.connection = Some(connection);
-        self.responded = Instant::now();
-        Ok(status)
-    }
-}
-
-fn address(options: &MySqlConnectOptions) -> String {
-    format!("{}:{}", options.get_host(), options.get_port())
 }
 
 fn unavailable(reason: String) -> StoreError {

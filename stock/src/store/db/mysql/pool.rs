@@ -7,7 +7,7 @@ use sqlx::Connection as _;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlPool, MySqlPoolOptions};
 use tokio_util::sync::CancellationToken;
 
-use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup};
+use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup, with_current_certificates};
 use super::status::Status;
 use crate::store::db::refusals::{Latest, Refusals};
 use crate::store::db::setbacks::Setbacks;
@@ -71,6 +71,17 @@ impl Link {
             Purpose::Transactions => &self.transactions,
             Purpose::SingleStatements => &self.reads,
         }
+    }
+
+    /// Makes new connections with these options, and with the certificate files as they are then.
+    pub(super) fn connect_with(&self, options: &MySqlConnectOptions) {
+        let options = with_current_certificates(options);
+        self.reads.pool.set_connect_options(options.clone());
+        self.transactions.pool.set_connect_options(options);
+    }
+
+    pub(super) fn reload_certificates(&self) {
+        self.connect_with(&self.reads.pool.connect_options());
     }
 
     /// Fails the statements that wait for this host, and all later ones.
@@ -154,5 +165,5 @@ pub(super) fn pool(
             let setup = setup.clone();
             Box::pin(async move { setup.prepare(connection).await })
         })
-        .connect_lazy_with(options.clone())
+        .connect_lazy_with(with_current_certificates(options))
 }

@@ -13,7 +13,7 @@ const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
     'group_replication_group_name')";
 
 const GALERA: &str = "SHOW STATUS WHERE Variable_name IN
-    ('wsrep_cluster_state_uuid', 'wsrep_cluster_status', 'wsrep_local_state_comment')";
+    ('wsrep_cluster_state_uuid', 'wsrep_cluster_status', 'wsrep_local_state_comment', 'wsrep_ready')";
 
 const MEMBERS: &str = "SELECT MEMBER_STATE FROM performance_schema.replication_group_members";
 
@@ -25,6 +25,9 @@ pub(super) struct Status {
     pub(super) name: String,
     /// Its group in Group Replication.
     pub(super) group: Option<String>,
+    /// Whether it is a Galera node that sends its state to another one, or catches up after a transfer. Its sessions wait
+    /// for the changes that it has not applied yet, so it is correct, but may be slow.
+    pub(super) is_donor: bool,
 }
 
 /// What a server can be used for.
@@ -46,12 +49,14 @@ impl Status {
         let value = |name: &str| found.get(name).map(String::as_str);
         let is_on = |name: &str| value(name).is_some_and(|value| value != "OFF");
         let group = value("group_replication_group_name").filter(|name| !name.is_empty());
-        let is_synced = value("wsrep_cluster_status") == Some("Primary")
-            && value("wsrep_local_state_comment") == Some("Synced");
+        let state = value("wsrep_local_state_comment");
+        let is_donor = matches!(state, Some("Donor/Desynced" | "Joined")) && is_on("wsrep_ready");
+        let is_in_service = value("wsrep_cluster_status") == Some("Primary")
+            && (state == Some("Synced") || is_donor);
         let is_read_only = is_on("read_only")
             || is_on("innodb_read_only")
             || group.is_some() && lacks_majority(connection).await?;
-        let role = if is_galera && !is_synced {
+        let role = if is_galera && !is_in_service {
             Role::NotSynced
         } else if is_read_only {
             Role::ReadOnly
@@ -63,6 +68,7 @@ impl Status {
             role,
             name: cluster.unwrap_or_else(|| server_name(&found)),
             group: group.map(str::to_owned),
+            is_donor,
         })
     }
 

@@ -23,6 +23,8 @@ pub(super) enum Choice {
 pub(super) struct Chooser {
     hosts: Vec<Host>,
     choice: Option<Choice>,
+    /// The latest host that was chosen for writes, and its name.
+    last_writer: Option<(usize, String)>,
     /// Whether the chosen writer has taken writes at each check since it was chosen.
     is_settled: bool,
 }
@@ -31,21 +33,60 @@ pub(super) struct Chooser {
 struct Host {
     /// `None` if it does not answer.
     status: Option<Status>,
-    /// Whether it may lack changes, because it was the writer before, or took writes beside the writer. That ends when it is
-    /// read-only, as a replica is.
-    is_outdated: bool,
+    standing: Standing,
+    /// Whether it was read-only, and has responded to each check since.
+    was_replica: bool,
+}
+
+/// Whether a host may lack changes. It is trusted again when it is read-only, as a replica is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Standing {
+    #[default]
+    Trusted,
+    /// It has taken writes beside the writer. It may be a promoted replica, or a former primary.
+    Rival,
+    /// This instance has written to it, and later to another host.
+    FormerPrimary,
+}
+
+impl Host {
+    fn note(&mut self, status: Option<Status>) {
+        match status.as_ref().map(|status| status.role) {
+            Some(Role::ReadOnly) => {
+                self.standing = Standing::Trusted;
+                self.was_replica = true;
+            }
+            Some(Role::Writer) => {}
+            Some(Role::NotSynced) | None => self.was_replica = false,
+        }
+        self.status = status;
+    }
+
+    /// Its name, while it takes writes.
+    fn writes_as(&self) -> Option<&String> {
+        let status = self.status.as_ref()?;
+        (status.role == Role::Writer).then_some(&status.name)
+    }
+
+    fn suspect(&mut self) {
+        if self.standing == Standing::Trusted {
+            self.standing = Standing::Rival;
+        }
+    }
 }
 
 impl Chooser {
     /// Begins with the status of each host.
     pub(super) fn new(statuses: impl IntoIterator<Item = Option<Status>>) -> Self {
-        let host = |status| Host {
-            status,
-            is_outdated: false,
+        let host = |status| {
+            let mut host = Host::default();
+            host.note(status);
+            host
         };
         let mut chooser = Self {
             hosts: statuses.into_iter().map(host).collect(),
             choice: None,
+            last_writer: None,
             is_settled: false,
         };
         chooser.choose();
@@ -57,51 +98,60 @@ impl Chooser {
         self.choice.as_ref()
     }
 
-    pub(super) fn takes_writes(&self, host: usize) -> bool {
-        self.with_role(Role::Writer).any(|(found, _)| found == host)
+    pub(super) fn is_synced_writer(&self, host: usize) -> bool {
+        self.with_role(Role::Writer)
+            .any(|(found, status)| found == host && !status.is_donor)
     }
 
     /// The hosts that take writes, and must not be used all the same.
     pub(super) fn stale_writers(&self) -> Vec<usize> {
         let writers = self.with_role(Role::Writer).map(|(host, _)| host);
         writers
-            .filter(|host| self.hosts[*host].is_outdated)
+            .filter(|host| self.hosts[*host].standing != Standing::Trusted)
             .collect()
     }
 
     /// Takes in the result of a check.
     pub(super) fn note(&mut self, host: usize, status: Option<Status>) {
-        let role = status.as_ref().map(|status| status.role);
-        let writer = self.settled_writer().cloned();
         let is_chosen =
             matches!(self.choice, Some(Choice::Writer { host: chosen, .. }) if chosen == host);
-        if role == Some(Role::ReadOnly) {
-            self.hosts[host].is_outdated = false;
-        }
-        if role == Some(Role::ReadOnly) && is_chosen && writer.is_some() {
-            // A planned switchover: the running writer steps down, perhaps after its successor was made writable.
-            for successor in self.hosts.iter_mut().filter(|it| it.status.is_some()) {
-                successor.is_outdated = false;
+        if is_chosen && let Some(writer) = self.settled_writer().cloned() {
+            match status.as_ref().map(|status| status.role) {
+                Some(Role::ReadOnly) => self.trust_promoted_replicas(),
+                // Only a new response of the writer proves that two hosts take writes at once.
+                Some(Role::Writer) => self.suspect_rivals_of(&writer),
+                Some(Role::NotSynced) | None => {}
             }
         }
-        // Only a new response of the writer proves that both take writes at once.
-        if let Some(writer) = writer.filter(|_| role == Some(Role::Writer) && is_chosen) {
-            let is_rival = |it: &Status| it.role == Role::Writer && it.name != writer;
-            for other in &mut self.hosts {
-                other.is_outdated |= other.status.as_ref().is_some_and(is_rival);
-            }
-        }
-        self.hosts[host].status = status;
+        self.hosts[host].note(status);
         self.choose();
+    }
+
+    /// In a planned switchover, a replica may be made writable before the writer steps down. A host that came back
+    /// writable after an outage is no such successor: it lacks the changes that were made meanwhile.
+    fn trust_promoted_replicas(&mut self) {
+        for host in &mut self.hosts {
+            if host.standing == Standing::Rival && host.was_replica {
+                host.standing = Standing::Trusted;
+            }
+        }
+    }
+
+    fn suspect_rivals_of(&mut self, writer: &str) {
+        for host in &mut self.hosts {
+            match host.writes_as() {
+                // A node of the writer's own cluster has all its changes.
+                Some(name) if name == writer => host.standing = Standing::Trusted,
+                Some(_) => host.suspect(),
+                None => {}
+            }
+        }
     }
 
     /// The name of the chosen writer, while it takes writes.
     fn settled_writer(&self) -> Option<&String> {
-        let Some(Choice::Writer { host, status }) = &self.choice else {
-            return None;
-        };
-        let is_unchanged = self.hosts[*host].status.as_ref() == Some(status);
-        (self.is_settled && is_unchanged).then_some(&status.name)
+        let (host, name) = self.last_writer.as_ref()?;
+        (self.is_settled && self.hosts[*host].writes_as() == Some(name)).then_some(name)
     }
 
     fn choose(&mut self) {
@@ -110,23 +160,35 @@ impl Chooser {
         let Some(choice) = writer.or_else(|| self.reader()) else {
             return;
         };
-        if let Some(Choice::Writer { host, status }) = &self.choice
-            && let Choice::Writer { status: next, .. } = &choice
-            && status.name != next.name
-        {
-            self.hosts[*host].is_outdated = true;
-        }
-        if let Choice::Writer { host, .. } = &choice {
-            self.hosts[*host].is_outdated = false;
+        if let Choice::Writer { host, status } = &choice {
+            self.note_writer(*host, &status.name);
         }
         self.choice = Some(choice);
     }
 
-    /// The choice among the hosts that take writes. A settled writer yields only to an earlier node of its own cluster.
+    /// Distrusts the hosts that lose against this writer, because they will lack its changes.
+    fn note_writer(&mut self, writer: usize, name: &str) {
+        if let Some(Choice::Neither(both)) = self.choice {
+            for host in both {
+                self.hosts[host].suspect();
+            }
+        }
+        if let Some((former, former_name)) = self.last_writer.replace((writer, name.to_owned()))
+            && former_name != name
+        {
+            self.hosts[former].standing = Standing::FormerPrimary;
+        }
+        self.hosts[writer].standing = Standing::Trusted;
+    }
+
+    /// The choice among the hosts that take writes. A settled writer yields only to a node of its own cluster: the first
+    /// one that is synced, or else the first donor.
     fn writer(&self) -> Option<Choice> {
         let settled = self.settled_writer();
+        let standing = |host: usize| self.hosts[host].standing;
         let writers = self.with_role(Role::Writer);
         let writers: Vec<_> = writers
+            .filter(|(host, _)| standing(*host) != Standing::FormerPrimary)
             .filter(|(_, status)| settled.is_none_or(|name| *name == status.name))
             .collect();
         let (first, first_status) = *writers.first()?;
@@ -134,8 +196,10 @@ impl Chooser {
         if let Some((rival, _)) = others.find(|(_, status)| status.name != first_status.name) {
             return Some(Choice::Neither([first, *rival]));
         }
-        let may_be_used = |host: usize| settled.is_some() || !self.hosts[host].is_outdated;
-        let (host, status) = writers.into_iter().find(|(host, _)| may_be_used(*host))?;
+        let (host, status) = writers
+            .into_iter()
+            .filter(|(host, _)| standing(*host) == Standing::Trusted)
+            .min_by_key(|(_, status)| status.is_donor)?;
         let status = status.clone();
         Some(Choice::Writer { host, status })
     }

@@ -1,7 +1,7 @@
 //! Each history is a list of steps: the hosts, and the choice that follows.
 //!
 //! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `G` is a synced node of a Galera
-//! cluster, `j` one that is joining, and `H` a node of another cluster.
+//! cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
 
 use super::*;
 
@@ -10,11 +10,16 @@ fn status(host: usize, letter: char) -> Option<Status> {
         'W' => (Role::Writer, host.to_string()),
         'r' => (Role::ReadOnly, host.to_string()),
         'G' | 'H' => (Role::Writer, letter.to_string()),
+        'd' => (Role::Writer, "G".to_owned()),
         'j' => (Role::NotSynced, "G".to_owned()),
         _ => return None,
     };
-    let group = None;
-    Some(Status { role, name, group })
+    Some(Status {
+        role,
+        name,
+        group: None,
+        is_donor: letter == 'd',
+    })
 }
 
 #[track_caller]
@@ -105,4 +110,67 @@ fn a_former_primary_is_used_only_after_it_was_a_replica() {
 #[test]
 fn an_instance_starts_on_a_replica_and_waits_for_a_writer() {
     assert_history(&[("--", "none"), ("-r", "read 1"), ("Wr", "write 0")]);
+}
+
+#[test]
+fn a_former_primary_stays_out_while_its_successor_is_read_only() {
+    assert_history(&[
+        ("Wr", "write 0"),
+        ("-W", "write 1"),
+        ("WW", "write 1"),
+        ("Wr", "read 1"),
+        ("WW", "write 1"),
+        ("rW", "write 1"),
+        ("WW", "write 1"),
+        ("Wr", "write 0"),
+    ]);
+    // The instance has started after the failover.
+    assert_history(&[("-W", "write 1"), ("WW", "write 1"), ("Wr", "read 1")]);
+    // The former primary was a replica for a while, and has restarted writable.
+    assert_history(&[
+        ("Wr", "write 0"),
+        ("rW", "write 1"),
+        ("-W", "write 1"),
+        ("WW", "write 1"),
+        ("Wr", "read 1"),
+    ]);
+}
+
+#[test]
+fn a_former_primary_is_remembered_across_a_time_without_a_writer() {
+    assert_history(&[
+        ("Wr", "write 0"),
+        ("rr", "read 0"),
+        ("-W", "write 1"),
+        ("-r", "read 1"),
+        ("Wr", "read 1"),
+    ]);
+    assert_history(&[
+        ("WW", "neither [0, 1]"),
+        ("-W", "write 1"),
+        ("-r", "read 1"),
+        ("Wr", "read 1"),
+    ]);
+}
+
+#[test]
+fn a_donor_is_used_only_if_no_node_is_synced() {
+    assert_history(&[
+        ("jd-", "write 1"),
+        ("jdG", "write 2"),
+        ("jd-", "write 1"),
+        ("jG-", "write 1"),
+        ("GG-", "write 0"),
+        ("dG-", "write 1"),
+    ]);
+}
+
+#[test]
+fn a_node_that_joins_a_new_cluster_is_used_again() {
+    assert_history(&[
+        ("G-", "write 0"),
+        ("--", "write 0"),
+        ("-H", "write 1"),
+        ("HH", "write 0"),
+    ]);
 }

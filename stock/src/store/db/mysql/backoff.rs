@@ -1,0 +1,83 @@
+//! The pause before the next check of a host.
+//!
+//! MySQL blocks a client after `max_connect_errors` broken handshakes in a row, which is 100 by default. So the pause
+//! doubles while a certificate or a login is rejected. A host that is only down keeps the usual pause, because a failover
+//! may wait for it.
+
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use crate::store::StoreError;
+
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+const LONGEST_BACKOFF: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub(super) struct Backoff {
+    usual: Duration,
+    pause: Duration,
+    /// The pause after the next rejection. Only a success resets it.
+    next: Duration,
+}
+
+impl Backoff {
+    pub(super) fn new(usual: Duration) -> Self {
+        Self {
+            usual,
+            pause: usual,
+            next: FIRST_BACKOFF,
+        }
+    }
+
+    pub(super) fn pause(&self) -> Duration {
+        self.pause
+    }
+
+    /// Takes in the error of a check, or `None` after a success.
+    pub(super) fn note(&mut self, error: Option<&StoreError>) {
+        match error {
+            None => *self = Self::new(self.usual),
+            Some(error) if is_rejection(error) => {
+                self.pause = self.next;
+                self.next = LONGEST_BACKOFF.min(2 * self.next);
+            }
+            Some(_) => self.pause = self.usual,
+        }
+    }
+}
+
+/// Whether the host responds, and the error lasts until an operator changes a setting.
+fn is_rejection(error: &StoreError) -> bool {
+    match error {
+        StoreError::Unavailable(error) => match &**error {
+            // rustls reports a failed handshake as invalid data.
+            sqlx::Error::Io(error) => error.kind() == ErrorKind::InvalidData,
+            error => matches!(error, sqlx::Error::Tls(_)),
+        },
+        StoreError::Other(_) | StoreError::TooOld { .. } | StoreError::Unsupported { .. } => true,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_rejections_lengthen_the_pause_and_a_success_resets_it() {
+        let error = |kind: ErrorKind| StoreError::from(sqlx::Error::Io(kind.into()));
+        let rejected = error(ErrorKind::InvalidData);
+        let mut backoff = Backoff::new(Duration::ZERO);
+        let mut seconds_after = |error: Option<&StoreError>| {
+            backoff.note(error);
+            backoff.pause().as_secs()
+        };
+        let pauses = [Some(&rejected); 8].map(&mut seconds_after);
+        assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60]);
+        assert_eq!(seconds_after(Some(&error(ErrorKind::ConnectionRefused))), 0);
+        assert_eq!(seconds_after(Some(&error(ErrorKind::TimedOut))), 0);
+        assert_eq!(seconds_after(Some(&rejected)), 60);
+        assert_eq!(seconds_after(None), 0);
+        assert_eq!(seconds_after(Some(&rejected)), 1);
+    }
+}

@@ -1,0 +1,80 @@
+//! Checks one host of a list, and reports whether it is up.
+
+use std::time::{Duration, Instant};
+
+use metrics::gauge;
+use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
+
+use crate::store::StoreError;
+use crate::store::db::mysql::backoff::Backoff;
+use crate::store::db::mysql::check_server;
+use crate::store::db::mysql::connect::connect;
+use crate::store::db::mysql::status::{Role, Status};
+use crate::store::db::timeout::within;
+use crate::store::db::url::address;
+
+/// The usual pause between two checks.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A host that needs longer for a check counts as silent.
+const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// Has a connection of its own. A restart of the server breaks the connection, so it is always noticed.
+pub(super) struct Monitor {
+    pub(super) host: usize,
+    pub(super) responded: Instant,
+    options: MySqlConnectOptions,
+    connection: Option<MySqlConnection>,
+    is_failing: bool,
+    backoff: Backoff,
+}
+
+impl Monitor {
+    pub(super) fn new((host, options): (usize, MySqlConnectOptions)) -> Self {
+        Self {
+            host,
+            responded: Instant::now(),
+            options,
+            connection: None,
+            is_failing: false,
+            backoff: Backoff::new(CHECK_INTERVAL),
+        }
+    }
+
+    pub(super) async fn check_later(mut self) -> (Self, Option<Status>) {
+        tokio::time::sleep(self.backoff.pause()).await;
+        let status = self.check().await.ok();
+        (self, status)
+    }
+
+    pub(super) async fn check(&mut self) -> Result<Status, StoreError> {
+        let status = self.status().await;
+        let host = address(&self.options);
+        self.backoff.note(status.as_ref().err());
+        // A host that was down can come back with a wrong certificate, so each failed handshake is logged.
+        if let Err(error) = &status
+            && (!self.is_failing || self.backoff.pause() > CHECK_INTERVAL)
+        {
+            let error = error as &dyn std::error::Error;
+            tracing::warn!(host, error, "a database host cannot be used");
+        }
+        self.is_failing = status.is_err();
+        let is_up = status.as_ref().is_ok_and(|it| it.role != Role::NotSynced);
+        gauge!("stock_database_up", "host" => host).set(f64::from(is_up));
+        status
+    }
+
+    async fn status(&mut self) -> Result<Status, StoreError> {
+        let mut connection = if let Some(connection) = self.connection.take() {
+            connection
+        } else {
+            let mut connection = connect(&self.options).await?;
+            check_server(&mut connection).await?;
+            connection
+        };
+        let status = within(CHECK_TIMEOUT, Status::of(&mut connection)).await?;
+        self.connection = Some(connection);
+        self.responded = Instant::now();
+        Ok(status)
+    }
+}

@@ -40,7 +40,7 @@ stock() {
       [ -z "$served" ] || { kill $served; wait $served; }
       command stock "$@" >said &
       served=$!
-      until curl -sf "localhost:$PORT/readyz" >/dev/null; do kill -0 $served || return; sleep 0.1; done
+      until curl -sf "localhost:$PORT/readyz" >/dev/null && [ -s said ]; do kill -0 $served || return; sleep 0.1; done
       cat said ;;
     *) command stock "$@" ;;
   esac

@@ -8,10 +8,31 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-      - alert: StockWritesFail
-        expr: sum by (instance) (redlock_node_votes) <= count by (instance) (redlock_node_votes) / 2
+      - alert: StockDatabaseDown
+        expr: max by (instance) (stock_database_up) == 0
         for: 30s
         labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use any host of the database"
+      - alert: StockDatabaseRejectsWrites
+        expr: max by (instance) (stock_database_writable) == 0 and max by (instance) (stock_database_up) == 1
+        # Longer than the election of a new primary.
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reaches the database, but cannot write to it"
+      - alert: StockDatabaseHostDown
+        # An instance without any host is left to StockDatabaseDown.
+        expr: min by (host) (stock_database_up == 0 and on (instance) stock_database_up == 1)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The database host {{ $labels.host }} cannot be used"
+      - alert: StockWritesFail
+        # Despite the name, writes succeed under row locks.
+        expr: sum by (instance) (redlock_node_votes) <= count by (instance) (redlock_node_votes) / 2
+        for: 30s
+        labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has no quorum of lock nodes, and sells hot records slowly"
       - alert: StockLockNodeMissing

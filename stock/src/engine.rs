@@ -5,6 +5,7 @@
 //! - `stuck_rows`: rows that frozen processes keep locked
 //! - `transaction`: one transaction, and its retries
 //! - `lost_commit`: the outcome of a COMMIT without a response
+//! - `waits`: what a request has waited for
 //!
 //! Three loops can retry a request. Each has its own cause, and the inner ones end before the outer one goes on:
 //!
@@ -22,6 +23,7 @@ mod lost_commit;
 mod stuck_rows;
 mod transaction;
 mod verdict;
+mod waits;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +35,7 @@ pub(crate) use self::job::{Forwarded, Job};
 pub(crate) use self::leases::Queuing;
 use self::transaction::{Outcome, Runner};
 pub(crate) use self::verdict::{Failure, Verdict};
+pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
 use crate::store::conflict::Cause;
 use crate::store::{LockWait, Store};

@@ -1,12 +1,13 @@
 //! The HTTP service.
 //!
 //! Reading order: `server` (connections, layers, tokens), `api` and `internal` (handlers), `app` (their shared state), `problem`
-//! (errors), `readiness`, `control_room`, `pages`.
+//! (errors), `memory` (bodies), `readiness`, `control_room`, `pages`.
 
 mod api;
 mod app;
 mod control_room;
 mod internal;
+mod memory;
 mod pages;
 mod problem;
 mod readiness;
@@ -129,6 +130,7 @@ impl BoundListener {
             .and_then(|it| Forwarding::start(&instance, it))
             .map(Arc::new);
         let room = ControlRoom::open(instance.clone(), forwarding.clone(), mode, closing.clone());
+        let store = instance.store().clone();
         let app = Arc::new(Shared::new(
             instance,
             forwarding,
@@ -136,11 +138,9 @@ impl BoundListener {
             room,
             closing,
         ));
-        let upkeep = app
-            .closing
-            .clone()
-            .run_until_cancelled_owned(metrics::run_upkeep());
-        tokio::spawn(upkeep);
+        tokio::spawn(app.closing.clone().run_until_cancelled_owned(async move {
+            tokio::join!(metrics::run_upkeep(), store.report_health())
+        }));
         let router = router(app.clone(), mode, self.tokens);
         self.listener.routes.open(router);
         Service {

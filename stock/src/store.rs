@@ -22,6 +22,10 @@ mod customers;
 mod db;
 pub mod error;
 mod facts;
+#[cfg(feature = "service")]
+pub(crate) mod grants;
+#[cfg(feature = "service")]
+mod health;
 mod holds;
 #[cfg(feature = "service")]
 pub(crate) mod instances;

@@ -13,6 +13,8 @@ mod database;
 #[cfg(feature = "server-tests")]
 mod feed;
 pub(crate) mod files;
+#[cfg(feature = "server-tests")]
+mod grants;
 pub(crate) mod inventory;
 pub(crate) mod limits;
 pub(crate) mod migrations;

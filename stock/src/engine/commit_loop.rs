@@ -27,6 +27,7 @@ use super::error::RepositoryError;
 use super::leases::{Admission, LeaseKeeper, LeaseResponse, Queuing, Response};
 use super::stuck_rows::{RowWaiter, StuckRows, Versions};
 use super::transaction::{Leases, Outcome, Runner};
+use super::waits::Wait;
 use crate::domain::operation::StockKey;
 use crate::domain::unit_of_work::Rejection;
 use crate::failpoint;
@@ -241,7 +242,10 @@ impl CommitLoop {
                 {
                     queued.finish(Err(Cause::NotBegunInTime.into()));
                 }
-                Admission::Waits { .. } => self.waiting.push(queued),
+                Admission::Waits { .. } => {
+                    queued.job.waits.begin(Wait::Lease);
+                    self.waiting.push(queued);
+                }
                 Admission::Under(_) | Admission::WithoutLease => {
                     changes += more;
                     jobs.push(queued);
@@ -287,6 +291,10 @@ impl CommitLoop {
                     }
                 }
                 Outcome::RowsLocked(rows) => {
+                    queued
+                        .job
+                        .waits
+                        .set_record(rows.first().map(|(key, _)| *key));
                     locked.extend(rows);
                     queued.met_locked_rows = true;
                     again.push(queued);

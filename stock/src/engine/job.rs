@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use super::waits::Waits;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{Request, ResidentAccess};
 
@@ -17,6 +18,7 @@ pub struct Job {
     pub(crate) lease: Option<StockKey>,
     /// Set if another instance has sent the job.
     pub(crate) forwarded: Option<Forwarded>,
+    pub(crate) waits: Waits,
 }
 
 /// The conditions under which a forwarded job may commit. If one fails, the job goes back to its sender.
@@ -37,12 +39,17 @@ impl Job {
             [key] if request.resident_access == ResidentAccess::Denied => Some(key),
             _ => None,
         };
+        let request = Arc::new(request);
+        let waits = Waits::current();
+        waits.set_request(&request);
+        waits.set_record(keys.first().copied());
         Self {
-            request: Arc::new(request),
+            request,
             keys,
             arrived: Instant::now(),
             lease,
             forwarded: None,
+            waits,
         }
     }
 

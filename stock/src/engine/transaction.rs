@@ -23,6 +23,7 @@ use super::error::RepositoryError;
 use super::job::Job;
 use super::lost_commit::find_commit;
 use super::verdict::{Failure, Verdict};
+use super::waits::Wait;
 use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
@@ -113,6 +114,7 @@ struct Batch<'a, 'j> {
 impl Batch<'_, '_> {
     /// One transaction. Returns the verdicts of the jobs that are still members.
     async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
+        self.wait_for(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
         let (verdicts, entries) = match self.write(&mut transaction).await {
             Ok((verdicts, Some(entries))) => (verdicts, entries),
@@ -121,6 +123,7 @@ impl Batch<'_, '_> {
                 return refused_or_failed.map(|(verdicts, _)| verdicts);
             }
         };
+        self.wait_for(Wait::Commit);
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
             // The transaction has changed no stock, so it does not matter whether the COMMIT took effect.
@@ -139,6 +142,7 @@ impl Batch<'_, '_> {
         if !entries.is_empty() {
             self.meters.batches.record(self.members.len() as f64);
         }
+        self.wait_for(Wait::Database);
         Ok(verdicts)
     }
 
@@ -147,7 +151,9 @@ impl Batch<'_, '_> {
         &mut self,
         transaction: &mut Transaction,
     ) -> Result<(Vec<Verdict>, Option<Vec<Entry>>), StoreError> {
+        self.wait_for(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
+        self.wait_for(Wait::Database);
         let any_row = locked.rows.first().copied();
         let (verdicts, mut changeset) = self.decide(locked);
         if changeset.rows.is_empty() {
@@ -187,6 +193,11 @@ impl Batch<'_, '_> {
                 .map_err(|rejected| Failure::rejected(rejected, work.records(&job.keys)))
         });
         (verdicts.collect(), work.finish())
+    }
+
+    /// Notes what the jobs wait for from now on.
+    fn wait_for(&self, wait: Wait) {
+        self.jobs().for_each(|job| job.waits.begin(wait));
     }
 
     fn jobs(&self) -> impl Iterator<Item = &Job> {

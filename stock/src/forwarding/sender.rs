@@ -13,7 +13,7 @@ use super::wire::{Reply, WireJob, WireRequest};
 use crate::domain::operation::StockKey;
 use crate::domain::request::Request;
 use crate::domain::unit_of_work::Answer;
-use crate::engine::{Failure, Job, Verdict};
+use crate::engine::{Failure, Job, Verdict, Wait};
 use crate::repository::{BoxFuture, RepositoryError, StockRepository, public_view};
 use crate::store::Store;
 use crate::store::conflict::Cause;
@@ -75,6 +75,7 @@ impl Sender {
             millis: u64::try_from(wait.as_millis()).unwrap_or_default(),
             request: WireRequest::of(&job.request),
         };
+        job.waits.begin(Wait::Writer);
         let verdict = match writer.send(forwarded, job.size()).await {
             Delivery::Unsent | Delivery::Replied(Reply::Returned) => return None,
             Delivery::Replied(Reply::OtherFence(value)) => {

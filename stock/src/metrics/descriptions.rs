@@ -92,7 +92,7 @@ const METRICS: &[Metric] = &[
         name: "stock_forwarded_total",
         kind: Kind::Counter,
         labels: "`direction`: `sent`, `received`",
-        help: "requests forwarded to the writer of their record",
+        help: "requests forwarded to the writer",
     },
     Metric {
         name: "stock_cache_reads_total",
@@ -117,6 +117,18 @@ const METRICS: &[Metric] = &[
         kind: Kind::Gauge,
         labels: "",
         help: "1 while Redis answers and messages from other instances arrive, else 0",
+    },
+    Metric {
+        name: "stock_database_up",
+        kind: Kind::Gauge,
+        labels: "`host`",
+        help: "1 if this instance can use the host of the database, at least for reads, else 0",
+    },
+    Metric {
+        name: "stock_database_writable",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "1 if the host in use accepts writes, else 0; on SQLite, 1 if the file can be read",
     },
     Metric {
         name: "stock_schema_is_newer",

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::control_room::ControlRoom;
+use super::memory::Allowance;
 use super::problem::{Code, Problem};
 use super::readiness::Readiness;
 use crate::domain::request::RequestId;
@@ -29,6 +30,14 @@ const WATCHERS: usize = 64;
 
 /// An argument of every handler.
 pub(super) type App = Arc<Shared>;
+
+/// A change's place in the queue, and the memory of its body. The change keeps both if its client disconnects.
+#[derive(Debug)]
+pub(super) struct WritePermit {
+    _place: OwnedSemaphorePermit,
+    /// `None` for a request without a body.
+    pub(super) memory: Option<Allowance>,
+}
 
 /// What all handlers share.
 #[derive(Debug)]
@@ -103,14 +112,15 @@ impl Shared {
     }
 
     /// A permit for a change, kept from the first byte of the body until the work is done.
-    pub(super) fn permit_write(&self) -> Result<OwnedSemaphorePermit, Problem> {
+    pub(super) fn permit_write(&self, memory: Option<Allowance>) -> Result<WritePermit, Problem> {
         if failpoint::planted("service-queue-unbounded") {
             self.writes.add_permits(1);
         }
-        self.writes
-            .clone()
-            .try_acquire_owned()
-            .map_err(|_| Problem::overloaded())
+        let place = self.writes.clone().try_acquire_owned();
+        Ok(WritePermit {
+            _place: place.map_err(|_| Problem::overloaded())?,
+            memory,
+        })
     }
 
     /// Runs a read with a permit and the request timeout. Cancelled when the client disconnects.
@@ -138,7 +148,7 @@ impl Shared {
     /// Runs work with the request timeout. The work continues if the client disconnects.
     pub(super) async fn finish<T: Send + 'static>(
         &self,
-        permit: OwnedSemaphorePermit,
+        permit: WritePermit,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
         Ok(self
@@ -152,7 +162,7 @@ impl Shared {
     /// After the request timeout its outcome is unknown.
     pub(super) async fn carry_out<T: Borrow<Answer> + Send + 'static>(
         &self,
-        permit: OwnedSemaphorePermit,
+        permit: WritePermit,
         id: RequestId,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Problem> {
@@ -182,7 +192,7 @@ impl Shared {
     /// `None` after the request timeout. An error if the work has panicked.
     fn begin<T: Send + 'static>(
         &self,
-        permit: OwnedSemaphorePermit,
+        permit: WritePermit,
         work: impl Future<Output = T> + Send + 'static,
     ) -> impl Future<Output = Option<std::thread::Result<T>>> {
         let work = AssertUnwindSafe(work).catch_unwind();

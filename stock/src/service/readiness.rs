@@ -11,6 +11,7 @@ use crate::domain::code::Code;
 use crate::instance::{Instance, LockSource};
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
+use crate::store::grants::{FOR_BACKGROUND, FOR_ORDERS};
 
 /// Time limit for the database and the lock nodes. Orchestrators give a health check one second.
 const TIME_LIMIT: Duration = Duration::from_millis(800);
@@ -57,6 +58,8 @@ pub(super) enum Effect {
     NoWrites,
     /// Changes go on under row locks.
     NoLeases,
+    /// Orders work, but forwarding or the change feed may not.
+    Limited,
 }
 
 impl Readiness {
@@ -96,20 +99,31 @@ impl Readiness {
 /// Checks all parts at the same time.
 async fn check_parts(instance: &Instance) -> Condition {
     let mut is_schema_newer = false;
+    let mut missing_grants = Vec::new();
     let schema = async {
-        is_schema_newer = instance.store().check_schema().await?;
-        Ok(())
+        let schema = instance.store().check_schema().await;
+        // A missing grant may be the cause of an error of the schema check, so both always run.
+        let grants = instance.store().missing_grants(FOR_ORDERS).await;
+        missing_grants = grants.clone().unwrap_or_default();
+        is_schema_newer = schema?;
+        Ok(grants.map(drop)?)
     };
     let database = answers("database", instance.store().url(), schema);
-    let (database, commits, levels, locks) = tokio::join!(
+    let (database, commits, background, levels, locks) = tokio::join!(
         database,
         commits(instance),
+        background_grants(instance),
         levels(instance),
         locks(instance)
     );
-    let database = database.or(commits);
+    let database = Fault::of_grants(&missing_grants, Effect::Fatal)
+        .or(database)
+        .or(commits);
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
-    let faults = database.into_iter().chain(levels).chain(missing).collect();
+    let faults = [database, background, levels, missing]
+        .into_iter()
+        .flatten()
+        .collect();
     Condition {
         votes,
         is_schema_newer,
@@ -130,6 +144,12 @@ async fn commits(instance: &Instance) -> Option<Fault> {
         retry_after: Duration::from_secs(1),
         effect: Effect::NoWrites,
     })
+}
+
+/// The missing grants that orders do not need. Errors are left to the check of the schema.
+async fn background_grants(instance: &Instance) -> Option<Fault> {
+    let missing = timeout(TIME_LIMIT, instance.store().missing_grants(FOR_BACKGROUND));
+    Fault::of_grants(&missing.await.ok()?.ok()?, Effect::Limited)
 }
 
 /// The problem of the Redis of resident records, if it has one.
@@ -215,6 +235,17 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
 }
 
 impl Fault {
+    /// `None` if no grant is missing.
+    fn of_grants(missing: &[String], effect: Effect) -> Option<Self> {
+        let why = format!("the database user lacks {}", missing.join(" and "));
+        (!missing.is_empty()).then(|| Self {
+            cause: why.clone(),
+            why,
+            retry_after: Duration::from_secs(1),
+            effect,
+        })
+    }
+
     fn of_locks(why: String, wait: Option<Duration>) -> Self {
         Self {
             cause: why.clone(),

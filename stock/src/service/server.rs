@@ -1,11 +1,10 @@
 //! The HTTP server: everything between a socket and a handler.
 //!
 //! Reading order: `listener` (connections), `routes` (before and after the start), `layers` (every
-//! request), `guard` and `scope` (tokens), `memory` (bodies).
+//! request), `guard` and `scope` (tokens).
 
 pub(super) mod guard;
 pub(super) mod layers;
 pub(super) mod listener;
-pub(super) mod memory;
 mod routes;
 pub(super) mod scope;

@@ -65,6 +65,12 @@ impl Store {
     /// Migrations of newer versions are no reason to refuse, unless their names begin with `breaking`. True if there are any.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
+        self.try_to_write().await?;
+        Ok(is_newer)
+    }
+
+    /// Fails if the server rejects writes. Changes nothing.
+    pub(super) async fn try_to_write(&self) -> Result<(), StoreError> {
         // SQLite would wait for its turn to write.
         if let Pool::MySql(..) = &self.transactions {
             // Uses a connection for reads, because those for writes may all wait for rows.
@@ -72,7 +78,7 @@ impl Store {
             session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
             session.back();
         }
-        Ok(is_newer)
+        Ok(())
     }
 
     async fn check_migrations(&self) -> Result<bool, StoreError> {

@@ -8,6 +8,7 @@ mod feed;
 mod health;
 mod http2;
 mod input;
+mod large_orders;
 mod limits;
 mod operations;
 mod order_lines;

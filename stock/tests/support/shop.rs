@@ -64,7 +64,8 @@ impl Shop {
             ("REDLOCK_RESTART_GUARD", "off"),
             ("STOCK_API_TOKEN", ADMIN),
             ("STOCK_HOSTS", "shop.example"),
-            ("RUST_LOG", "warn"),
+            // On a busy machine, any request can be slow.
+            ("RUST_LOG", "warn,stock::slow=off"),
         ];
         Service::start(&[&common, settings].concat()).await
     }

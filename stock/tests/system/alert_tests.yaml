@@ -50,3 +50,200 @@ tests:
       - eval_time: 30m
         alertname: StockHoldsStayLocked
         exp_alerts: []
+  - name: an instance restarts, and later stays down
+    interval: 1m
+    input_series:
+      - series: up{job="stock", instance="a"}
+        values: 1 0 1+0x7 0+0x20
+      - series: up{job="other", instance="b"}
+        values: 0+0x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockInstanceDown
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockInstanceDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: stock, instance: a }
+            exp_annotations: { summary: "a does not answer" }
+  - name: the only host of a quiet shop restarts, and later stays down
+    interval: 1m
+    input_series:
+      - series: stock_database_up{instance="a", host="db1"}
+        values: 1 0 1+0x7 0+0x20
+      - series: stock_database_writable{instance="a"}
+        values: 1 0 1+0x7 0+0x20
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockDatabaseDown
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseDown
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a cannot use any host of the database" }
+      - eval_time: 15m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseHostDown
+        exp_alerts: []
+  - name: one of two instances cannot use the standby
+    interval: 1m
+    input_series:
+      - series: stock_database_up{instance="a", host="db1"}
+        values: 1+0x30
+      - series: stock_database_up{instance="a", host="db2"}
+        values: 1 0 1+0x7 0+0x20
+      - series: stock_database_up{instance="b", host="db2"}
+        values: 1+0x30
+      - series: stock_database_writable{instance="a"}
+        values: 1+0x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockDatabaseHostDown
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseHostDown
+        exp_alerts:
+          - exp_labels: { severity: warning, host: db2 }
+            exp_annotations: { summary: "The database host db2 cannot be used" }
+      - eval_time: 15m
+        alertname: StockDatabaseDown
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts: []
+  - name: a failover succeeds, and later no replica is promoted
+    interval: 1m
+    input_series:
+      - series: stock_database_up{instance="a", host="db1"}
+        values: 1 0 1+0x7 0+0x20
+      - series: stock_database_up{instance="a", host="db2"}
+        values: 1+0x30
+      - series: stock_database_writable{instance="a"}
+        values: 1 0 1+0x7 0+0x20
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a reaches the database, but cannot write to it" }
+  - name: one lock node of three fails, and later a second one
+    interval: 1m
+    input_series:
+      - series: redlock_node_votes{instance="a", node="n1"}
+        values: 1 0 1+0x7 0+0x20
+      - series: redlock_node_votes{instance="a", node="n2"}
+        values: 1+0x19 0+0x10
+      - series: redlock_node_votes{instance="a", node="n3"}
+        values: 1+0x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockLockNodeMissing
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockLockNodeMissing
+        exp_alerts:
+          - exp_labels: { severity: warning, node: n1 }
+            exp_annotations: { summary: "The lock node n1 does not vote" }
+      - eval_time: 15m
+        alertname: StockWritesFail
+        exp_alerts: []
+      - eval_time: 25m
+        alertname: StockWritesFail
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a has no quorum of lock nodes, and sells hot records slowly" }
+  - name: an article is sold out and a few requests fail, and later many fail
+    interval: 1m
+    input_series:
+      - series: stock_http_requests_total{status="200"}
+        values: 0+500x30
+      - series: stock_http_requests_total{status="409"}
+        values: 0+500x30
+      - series: stock_http_requests_total{status="503"}
+        values: 0+5x15 100+25x14
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: StockRequestsFail
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: StockRequestsFail
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "More than one request in a hundred fails" }
+  - name: only reads of the feed take long, and later changes do too
+    interval: 1m
+    input_series:
+      - series: stock_http_request_seconds_bucket{method="GET", le="0.5"}
+        values: 0+0x30
+      - series: stock_http_request_seconds_bucket{method="GET", le="1"}
+        values: 0+100x30
+      - series: stock_http_request_seconds_bucket{method="GET", le="+Inf"}
+        values: 0+100x30
+      - series: stock_http_request_seconds_bucket{method="POST", le="0.5"}
+        values: 0+100x15 1590+90x14
+      - series: stock_http_request_seconds_bucket{method="POST", le="1"}
+        values: 0+100x30
+      - series: stock_http_request_seconds_bucket{method="POST", le="+Inf"}
+        values: 0+100x30
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: StockSlow
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: StockSlow
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: "One change in a hundred takes longer than half a second" }
+  - name: an article is sold out, and later the queue stays full
+    interval: 1m
+    input_series:
+      - series: stock_http_problems_total{instance="a", code="insufficient_stock"}
+        values: 0+100x30
+      - series: stock_http_problems_total{instance="a", code="overloaded"}
+        values: 3+0x15 10+10x14
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: StockOverloaded
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: StockOverloaded
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a refuses requests because too many wait" }
+  - name: the cache restarts, and later stays down
+    interval: 1m
+    input_series:
+      - series: stock_cache_connected{instance="a"}
+        values: 1 0 1+0x7 0+0x20
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockCacheDisconnected
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: StockCacheDisconnected
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: "a does not reach the Redis of the cache" }
+  - name: the database rejects one accepted order
+    interval: 1m
+    input_series:
+      - series: stock_diverged_total{instance="a"}
+        values: 0+0x9 1+0x80
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: StockOrdersLost
+        exp_alerts: []
+      - eval_time: 10m
+        alertname: StockOrdersLost
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "The database has refused orders that were already accepted" }
+      - eval_time: 80m
+        alertname: StockOrdersLost
+        exp_alerts: []

@@ -117,9 +117,25 @@ fn prometheus_loads_the_alerts() {
 }
 
 #[test]
-fn the_alert_fires_if_expired_holds_stay_locked() {
+fn the_alerts_pass_their_rule_tests() {
     let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/system/alert_tests.yaml");
     assert_succeeds(Command::new("promtool").args(["test", "rules", cases]));
+}
+
+#[test]
+fn each_alert_has_advice_and_a_rule_test_in_which_it_fires_and_one_in_which_it_does_not() {
+    let rules = include_str!("../../deploy/alerts.yaml").lines();
+    let alerts = Vec::from_iter(rules.filter_map(|it| it.trim().strip_prefix("- alert: ")));
+    let cases = Vec::from_iter(include_str!("alert_tests.yaml").split_whitespace()).join(" ");
+    let manual = include_str!("../../docs/monitoring.md");
+    assert!(!alerts.is_empty());
+    for alert in alerts {
+        for expected in ["- exp_labels", "[]"] {
+            let case = format!("alertname: {alert} exp_alerts: {expected}");
+            assert!(cases.contains(&case), "no rule test has `{case}`");
+        }
+        assert!(manual.contains(&format!("| `{alert}` |")), "{alert}");
+    }
 }
 
 fn assert_succeeds(command: &mut Command) {

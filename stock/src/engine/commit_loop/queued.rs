@@ -6,6 +6,7 @@ use tokio::sync::oneshot;
 
 use crate::engine::job::Job;
 use crate::engine::verdict::Verdict;
+use crate::engine::waits::Wait;
 
 /// How long a job stays queued after its deadline. Its lease request may fail meanwhile, which gives the caller a more
 /// precise error than a timeout.
@@ -29,6 +30,7 @@ pub(super) struct Queued {
 
 impl Queued {
     pub(super) fn new(job: Job, wait: Duration) -> (Self, oneshot::Receiver<Verdict>) {
+        job.waits.begin(Wait::Queue);
         let (caller, verdict) = oneshot::channel();
         let queued = Self {
             until: job.forwarded.map_or(job.arrived + wait, |it| it.until),

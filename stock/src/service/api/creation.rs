@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, Bounded, CheckedInUrl, InPath, Listed, RecordPath};
+use super::input::{Body, Bounded, CheckedInUrl, InPath, LineCount, Listed, RecordPath};
 use super::lines::each_line;
 use super::numbers::{IdInput, Number, optional_id};
 use crate::inventory::{self, Created};
@@ -26,6 +26,8 @@ pub(super) struct NewRecord {
     /// Number of units. All of them are available.
     stock: Number,
 }
+
+impl LineCount for NewRecord {}
 
 impl CheckedInUrl for NewRecord {
     const FIELDS: &[&str] = &["product_id", "stock"];
@@ -64,6 +66,12 @@ pub(super) async fn put_record(
 pub(super) struct NewRecords {
     #[schema(value_type = Vec<RecordLine>, min_items = 1, max_items = 1000)]
     records: Bounded<RecordLine>,
+}
+
+impl LineCount for NewRecords {
+    fn line_count(&self) -> usize {
+        self.records.len()
+    }
 }
 
 impl CheckedInUrl for NewRecords {

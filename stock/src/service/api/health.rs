@@ -86,7 +86,7 @@ async fn is_ready(State(app): State<App>) -> Result<Json<Ready>, Problem> {
         ..
     } = app.readiness.check().await;
     let problem = |Fault { why, effect, .. }: &Fault| match effect {
-        Effect::Fatal => why.clone(),
+        Effect::Fatal | Effect::Limited => why.clone(),
         Effect::NoWrites => format!("writes do not work: {why}"),
         Effect::NoLeases => format!("changes take no leases: {why}"),
     };

@@ -11,7 +11,7 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use utoipa::IntoParams;
 
-pub(super) use self::body::Body;
+pub(super) use self::body::{Body, LineCount};
 pub(super) use self::bounded::{Bounded, Listed};
 pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
 pub(super) use self::url_fields::CheckedInUrl;

@@ -10,7 +10,7 @@ use utoipa_axum::routes;
 
 use super::answer::{Changed, Records};
 use super::input::{
-    Body, Bounded, CheckedInUrl, IdempotencyKey, InPath, Listed, RecordPath, SentKeys,
+    Body, Bounded, CheckedInUrl, IdempotencyKey, InPath, LineCount, Listed, RecordPath, SentKeys,
 };
 use super::lines::{NamedSkus, each_line, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
@@ -95,6 +95,8 @@ operation! {
     }
 }
 
+impl LineCount for NewOperation {}
+
 impl CheckedInUrl for NewOperation {
     const FIELDS: &[&str] = &[
         "request_id",
@@ -161,6 +163,12 @@ pub(super) struct Batch {
     /// Carried out in this order.
     #[schema(value_type = Vec<Part>, min_items = 1, max_items = 1000)]
     operations: Bounded<Part>,
+}
+
+impl LineCount for Batch {
+    fn line_count(&self) -> usize {
+        self.operations.len()
+    }
 }
 
 impl CheckedInUrl for Batch {

@@ -7,7 +7,6 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -22,7 +21,7 @@ use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
 use crate::domain::unit_of_work::Done;
 use crate::inventory::{Call, MoveOrder, Order};
-use crate::service::app::App;
+use crate::service::app::{App, WritePermit};
 use crate::service::problem::{Code, Problem};
 use crate::store::{MAX_PAGE, PageSize};
 
@@ -208,7 +207,7 @@ verb! {
 /// Runs a request that was made of these lines. Its response and its error have the SKUs of their records.
 async fn answer_order(
     app: &App,
-    permit: OwnedSemaphorePermit,
+    permit: WritePermit,
     request: Result<OrderRequest, Problem>,
     lines: Lines<'_>,
 ) -> Answered {

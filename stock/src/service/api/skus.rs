@@ -5,7 +5,7 @@ use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::input::{Body, CheckedInUrl};
+use super::input::{Body, CheckedInUrl, LineCount};
 use crate::service::app::App;
 use crate::service::problem::Problem;
 
@@ -21,6 +21,8 @@ pub(super) struct Rename {
     #[schema(min_length = 1, max_length = 128, example = "TEE-RED-L")]
     to: String,
 }
+
+impl LineCount for Rename {}
 
 impl CheckedInUrl for Rename {
     const FIELDS: &[&str] = &["from", "to"];

@@ -5,6 +5,7 @@
 mod headers;
 mod meters;
 mod request_body;
+mod slow_requests;
 
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
@@ -23,11 +24,12 @@ use tracing::{Instrument as _, Level, Span, field};
 
 use self::meters::Meters;
 use self::request_body::RequestBody;
+use self::slow_requests::SlowRequests;
 use super::guard::{self, Guard};
-use super::memory::BodyMemory;
 use crate::forwarding;
 use crate::metrics::Counted;
 use crate::service::app::App;
+use crate::service::memory::BodyMemory;
 use crate::service::problem::Code;
 use crate::service::problem::{self, Problem};
 use crate::settings::Token;
@@ -44,6 +46,7 @@ pub(in crate::service) struct Front {
     cross_origin: Option<CorsLayer>,
     memory: BodyMemory,
     meters: Meters,
+    slow_requests: SlowRequests,
 }
 
 impl Front {
@@ -54,6 +57,7 @@ impl Front {
             cross_origin: (!origins.is_empty()).then(|| guard::cross_origin(origins)),
             memory: BodyMemory::new(app.settings.base.body_limit),
             meters: Meters::new(),
+            slow_requests: SlowRequests::new(app.inventory.clone()),
             app,
         }
     }
@@ -63,7 +67,12 @@ impl Front {
         if let Err(problem) = self.guard.admit(&mut request) {
             return problem.into_response();
         }
-        match AssertUnwindSafe(next.run(request)).catch_unwind().await {
+        // Reads of the change feed wait on purpose, and the sender of a forwarded request logs it.
+        let is_timed = !request.method().is_safe() && is_of_client(&request);
+        let stopwatch = is_timed.then(|| self.slow_requests.time(Span::current()));
+        let waits = stopwatch.as_ref().map(|it| it.waits.clone());
+        let handler = waits.unwrap_or_default().scope(next.run(request));
+        match AssertUnwindSafe(handler).catch_unwind().await {
             Ok(response) => problem::to_problem(response),
             Err(_) => {
                 tracing::error!(target: LOG_TARGET, "a request panicked");
@@ -90,7 +99,7 @@ pub(in crate::service) async fn serve(
     next: Next,
 ) -> Response {
     let is_http1 = request.version() < Version::HTTP_2;
-    let is_of_client = !request.uri().path().starts_with(forwarding::PREFIX);
+    let is_of_client = is_of_client(&request);
     let log = RequestLog::begin(&request, &front.meters);
     let body = RequestBody::of(&mut request, &front.memory);
     let span = log.span.clone();
@@ -108,6 +117,11 @@ pub(in crate::service) async fn serve(
         response.headers_mut().insert(CONNECTION, close);
     }
     response
+}
+
+/// False for a request of another instance.
+fn is_of_client(request: &Request) -> bool {
+    !request.uri().path().starts_with(forwarding::PREFIX)
 }
 
 /// Answers a request that comes before the service is open.

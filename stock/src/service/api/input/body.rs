@@ -9,12 +9,12 @@ use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_path_to_error::Segment;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::url_fields::{CheckedInUrl, UrlFields};
-use crate::service::app::App;
+use crate::engine::{Wait, Waits};
+use crate::service::app::{App, WritePermit};
+use crate::service::memory::Allowance;
 use crate::service::problem::{Code, Problem};
-use crate::service::server::memory::Allowance;
 
 /// The values of `Content-Encoding` that name a compression. Some clients write a charset there.
 const COMPRESSIONS: [&str; 6] = ["gzip", "x-gzip", "deflate", "br", "zstd", "compress"];
@@ -29,14 +29,21 @@ const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 /// byte is read, so slow bodies count as work.
 pub(in crate::service::api) struct Body<T>(
     pub(in crate::service::api) T,
-    pub(in crate::service::api) OwnedSemaphorePermit,
+    pub(in crate::service::api) WritePermit,
 );
 
-impl<T: DeserializeOwned + CheckedInUrl> FromRequest<App> for Body<T> {
+/// A type of body. Its lines count towards the memory for bodies.
+pub(in crate::service::api) trait LineCount {
+    fn line_count(&self) -> usize {
+        0
+    }
+}
+
+impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T> {
     type Rejection = Problem;
 
     async fn from_request(request: Request, app: &App) -> Result<Self, Problem> {
-        let permit = app.permit_write()?;
+        let permit = app.permit_write(request.extensions().get().cloned())?;
         check_headers(request.headers())?;
         let in_url = UrlFields::of::<T>(&request);
         let read = read(request, app.settings.base.body_limit);
@@ -45,13 +52,17 @@ impl<T: DeserializeOwned + CheckedInUrl> FromRequest<App> for Body<T> {
             .map_err(|_| {
                 Problem::new(Code::REQUEST_TIMEOUT, "the body did not arrive in time")
             })??;
+        Waits::current().begin(Wait::Database);
         let text = utf8(&bytes)?;
         let body = parse(text);
         // NOTE: a `Value` has no limits for its lists, so it is made only of a body that is valid or small.
         if !in_url.is_empty() && (body.is_ok() || text.len() <= SMALL) {
             in_url.check(&parse(text)?)?;
         }
-        let body = body?;
+        let body: T = body?;
+        if let Some(memory) = &permit.memory {
+            memory.grow_to_parsed(text.len(), body.line_count())?;
+        }
         if may_have_unnamed_list(text) {
             refuse_fields_by_position(&parse(text)?)?;
         }

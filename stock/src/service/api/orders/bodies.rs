@@ -9,7 +9,7 @@ use crate::domain::operation::Quantity;
 use crate::domain::request::{MAX_ORDER_RECORDS, MAX_WAREHOUSES};
 use crate::domain::sku::Sku;
 use crate::inventory::{Call, Line, LockOrder, MoveOrder, Order, RecordName};
-use crate::service::api::input::{Bounded, CheckedInUrl, Listed, SentKeys};
+use crate::service::api::input::{Bounded, CheckedInUrl, LineCount, Listed, SentKeys};
 use crate::service::api::lines::{each_line, record_name};
 use crate::service::api::numbers::{IdInput, Number, OrderIdInput};
 use crate::service::problem::Problem;
@@ -109,6 +109,12 @@ body! {
     }
 }
 
+impl LineCount for OrderLock {
+    fn line_count(&self) -> usize {
+        self.lines().count()
+    }
+}
+
 impl CheckedInUrl for OrderLock {
     const FIELDS: &[&str] = &[
         "request_id",
@@ -120,17 +126,33 @@ impl CheckedInUrl for OrderLock {
     ];
 }
 
+impl LineCount for OrderMove {
+    fn line_count(&self) -> usize {
+        self.lines().count()
+    }
+}
+
 impl CheckedInUrl for OrderMove {
     const FIELDS: &[&str] = &["request_id"];
 }
+
+impl LineCount for OrderCancellation {}
 
 impl CheckedInUrl for OrderCancellation {
     const FIELDS: &[&str] = &["request_id"];
 }
 
+impl LineCount for OrderReturn {
+    fn line_count(&self) -> usize {
+        self.lines().count()
+    }
+}
+
 impl CheckedInUrl for OrderReturn {
     const FIELDS: &[&str] = &["request_id"];
 }
+
+impl LineCount for OrderExtension {}
 
 impl CheckedInUrl for OrderExtension {
     const FIELDS: &[&str] = &["request_id", "expires_in"];
@@ -178,6 +200,12 @@ impl Listed for Warehouse {
 pub(super) struct Lines<'a>(&'a [OrderLineInput]);
 
 impl<'a> Lines<'a> {
+    /// Eight `warehouse_ids` take as much memory as a line, and count as one more.
+    fn count(self) -> usize {
+        let lists = self.0.iter().filter_map(|it| it.warehouse_ids.as_ref());
+        self.0.len() + lists.map(|ids| ids.len()).sum::<usize>() / 8
+    }
+
     /// The SKU of each line.
     pub(super) fn skus(self) -> impl Iterator<Item = Option<&'a str>> {
         self.0.iter().map(|line| line.sku.as_deref())

@@ -12,7 +12,7 @@ use axum::extract::Request;
 use hyper::body::Frame;
 use parking_lot::Mutex;
 
-use crate::service::server::memory::{Allowance, BodyMemory};
+use crate::service::memory::{Allowance, BodyMemory};
 
 /// How long to wait for the rest of a body after the answer is known.
 const REST: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Limits the memory that the bodies of all requests take together.
+//! Limits the memory that the bodies of all requests take together, as text and as parsed lines.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,13 +13,19 @@ const BYTES_OF_EACH: usize = 8 * 1024;
 /// The bytes that larger bodies share.
 const BYTES_OF_ALL: usize = 64 * 1024 * 1024;
 
+/// What a line of a waiting request takes: parsed, checked, and as a change of its job. Its text may have only 25 bytes.
+const BYTES_OF_LINE: usize = 1024;
+
+/// The lines that each body may have for itself.
+const LINES_OF_EACH: usize = 16;
+
 /// The memory for bodies, with a permit for each byte.
 #[derive(Debug, Clone)]
-pub(in crate::service) struct BodyMemory(Arc<Semaphore>);
+pub(super) struct BodyMemory(Arc<Semaphore>);
 
 /// The part of that memory that one request has taken. The last clone returns it.
 #[derive(Debug, Clone)]
-pub(in crate::service) struct Allowance(Arc<Taken>);
+pub(super) struct Allowance(Arc<Taken>);
 
 #[derive(Debug)]
 struct Taken {
@@ -29,12 +35,12 @@ struct Taken {
 
 impl BodyMemory {
     /// The largest body always fits, although a buffer grows to twice its length.
-    pub(in crate::service) fn new(body_limit: usize) -> Self {
+    pub(super) fn new(body_limit: usize) -> Self {
         let bytes = BYTES_OF_ALL.max(body_limit.saturating_mul(2));
         Self(Arc::new(Semaphore::new(bytes.min(Semaphore::MAX_PERMITS))))
     }
 
-    pub(in crate::service) fn allowance(&self) -> Allowance {
+    pub(super) fn allowance(&self) -> Allowance {
         Allowance(Arc::new(Taken {
             from: self.clone(),
             bytes: AtomicUsize::new(0),
@@ -44,9 +50,19 @@ impl BodyMemory {
 
 impl Allowance {
     /// Takes what a buffer of this size needs, or refuses the request as `overloaded`.
-    pub(in crate::service) fn grow_to(&self, size: usize) -> Result<(), Problem> {
+    pub(super) fn grow_to(&self, size: usize) -> Result<(), Problem> {
+        self.take_in_all(size.saturating_sub(BYTES_OF_EACH))
+    }
+
+    /// The same for a body that was parsed from a text of this length. Its buffer is free then.
+    pub(super) fn grow_to_parsed(&self, length: usize, lines: usize) -> Result<(), Problem> {
+        let of_lines = lines.saturating_sub(LINES_OF_EACH) * BYTES_OF_LINE;
+        self.take_in_all(length.saturating_sub(BYTES_OF_EACH) + of_lines)
+    }
+
+    fn take_in_all(&self, total: usize) -> Result<(), Problem> {
         let Taken { from, bytes } = &*self.0;
-        let more = size.saturating_sub(BYTES_OF_EACH + bytes.load(Ordering::Relaxed));
+        let more = total.saturating_sub(bytes.load(Ordering::Relaxed));
         if more > 0 {
             let permits = u32::try_from(more).ok();
             let permits = permits.and_then(|permits| from.0.try_acquire_many(permits).ok());
@@ -75,6 +91,9 @@ mod tests {
         large.grow_to(BYTES_OF_EACH + BYTES_OF_ALL).unwrap();
         assert!(memory.allowance().grow_to(BYTES_OF_EACH).is_ok());
         assert!(memory.allowance().grow_to(BYTES_OF_EACH + 1).is_err());
+        let parsed = |lines| memory.allowance().grow_to_parsed(BYTES_OF_EACH, lines);
+        assert!(parsed(LINES_OF_EACH).is_ok());
+        assert!(parsed(LINES_OF_EACH + 1).is_err());
         drop(large);
         assert!(
             memory

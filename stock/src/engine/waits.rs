@@ -1,0 +1,146 @@
+//! What a request has waited for, and for how long. The service logs that for a slow request.
+//!
+//! The service runs each handler in a [scope](Waits::scope). A job that is made there takes the handle along, so the calls
+//! between the handler and the job need no further argument.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::domain::operation::StockKey;
+use crate::domain::request::Request;
+
+/// Shorter waits are left out of a summary.
+const NOTABLE: Duration = Duration::from_millis(50);
+
+tokio::task_local! {
+    static CURRENT: Waits;
+}
+
+/// What a request can wait for. The log has these names in lower case, and docs/monitoring.md explains them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Wait {
+    Client,
+    Queue,
+    Lease,
+    Writer,
+    Connection,
+    Rows,
+    Database,
+    Commit,
+}
+
+/// The waits of one request. Clones share them. The default notes nothing.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Waits(Option<Arc<Mutex<Timeline>>>);
+
+/// What a request has done so far.
+#[derive(Debug, Clone)]
+pub(crate) struct Timeline {
+    /// `None` until the request has become a job.
+    pub(crate) request: Option<Arc<Request>>,
+    /// The record whose row was stuck, or else the first record of the job.
+    pub(crate) record: Option<StockKey>,
+    totals: Vec<(Wait, Duration)>,
+    present: Wait,
+    since: Instant,
+}
+
+impl Waits {
+    /// Begins with the wait for the body of a request.
+    pub(crate) fn start(now: Instant) -> Self {
+        Self(Some(Arc::new(Mutex::new(Timeline {
+            request: None,
+            record: None,
+            totals: Vec::new(),
+            present: Wait::Client,
+            since: now,
+        }))))
+    }
+
+    /// Makes these waits the [current](Self::current) ones of a future.
+    pub(crate) fn scope<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
+        CURRENT.scope(self, future)
+    }
+
+    pub(crate) fn current() -> Self {
+        CURRENT.try_with(Self::clone).unwrap_or_default()
+    }
+
+    /// Ends the present wait, and begins another one.
+    pub(crate) fn begin(&self, wait: Wait) {
+        self.update(|timeline| {
+            if timeline.present != wait {
+                timeline.begin(wait, Instant::now());
+            }
+        });
+    }
+
+    pub(super) fn set_request(&self, request: &Arc<Request>) {
+        self.update(|timeline| timeline.request = Some(request.clone()));
+    }
+
+    pub(super) fn set_record(&self, record: Option<StockKey>) {
+        self.update(|timeline| timeline.record = record);
+    }
+
+    /// Returns the waits up to now.
+    pub(crate) fn timeline(&self, now: Instant) -> Option<Timeline> {
+        let mut timeline = self.0.as_ref()?.lock().clone();
+        timeline.begin(timeline.present, now);
+        Some(timeline)
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Timeline)) {
+        if let Some(timeline) = &self.0 {
+            change(&mut timeline.lock());
+        }
+    }
+}
+
+impl Timeline {
+    /// Lists the waits, the longest first: `rows 20.4 s, commit 0.6 s`.
+    pub(crate) fn summary(&self) -> String {
+        let mut totals = self.totals.clone();
+        totals.retain(|(_, total)| *total >= NOTABLE);
+        totals.sort_by_key(|(_, total)| Reverse(*total));
+        let texts = totals
+            .iter()
+            .map(|(wait, total)| format!("{wait:?} {:.1} s", total.as_secs_f64()));
+        Vec::from_iter(texts).join(", ").to_lowercase()
+    }
+
+    fn begin(&mut self, next: Wait, now: Instant) {
+        let ended = std::mem::replace(&mut self.present, next);
+        let took = now.saturating_duration_since(self.since);
+        self.since = now;
+        match self.totals.iter_mut().find(|(wait, _)| *wait == ended) {
+            Some((_, total)) => *total += took,
+            None => self.totals.push((ended, took)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_summary_adds_up_each_wait_and_begins_with_the_longest() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        let waits = Waits::start(start);
+        for (millis, wait) in [
+            (1, Wait::Lease),
+            (700, Wait::Rows),
+            (1_200, Wait::Commit),
+            (1_300, Wait::Rows),
+        ] {
+            waits.update(|timeline| timeline.begin(wait, at(millis)));
+        }
+        let summary = waits.timeline(at(1_800)).unwrap().summary();
+        assert_eq!(summary, "rows 1.0 s, lease 0.7 s, commit 0.1 s");
+    }
+}

@@ -1,0 +1,135 @@
+//! Logs a warning for a change that takes long.
+
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tracing::{Instrument as _, Span};
+
+use crate::domain::operation::Id;
+use crate::domain::request::{OrderId, Request};
+use crate::domain::sku::Sku;
+use crate::engine::{Timeline, Waits};
+use crate::inventory::Inventory;
+
+/// Users name it in `RUST_LOG`, so it must not change.
+const LOG_TARGET: &str = "stock::slow";
+
+/// A change that takes this long is slow.
+const SLOW: Duration = Duration::from_secs(2);
+
+/// The least time between two warnings. During an outage, thousands of requests are slow for the same reason.
+const WARNING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a warning waits for the SKU of its record.
+const SKU_TIMEOUT: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(super) struct SlowRequests {
+    inventory: Inventory,
+    limit: Mutex<RateLimit>,
+}
+
+/// Times a request until it is dropped. So a request is also logged if its client gives up.
+pub(super) struct Stopwatch<'a> {
+    pub(super) waits: Waits,
+    log: &'a SlowRequests,
+    span: Span,
+    began: Instant,
+}
+
+#[derive(Debug, Default)]
+struct RateLimit {
+    next_warning: Option<Instant>,
+    left_out: u64,
+}
+
+impl SlowRequests {
+    pub(super) fn new(inventory: Inventory) -> Self {
+        let limit = Mutex::default();
+        Self { inventory, limit }
+    }
+
+    pub(super) fn time(&self, span: Span) -> Stopwatch<'_> {
+        let began = Instant::now();
+        Stopwatch {
+            waits: Waits::start(began),
+            log: self,
+            span,
+            began,
+        }
+    }
+}
+
+impl Drop for Stopwatch<'_> {
+    fn drop(&mut self) {
+        let now = Instant::now();
+        let took = now - self.began;
+        if took >= SLOW
+            && let Some(left_out) = self.log.limit.lock().admit(now)
+            && let Some(timeline) = self.waits.timeline(now)
+            && let Ok(runtime) = Handle::try_current()
+        {
+            let warning = warn(self.log.inventory.clone(), timeline, took, left_out);
+            runtime.spawn(warning.instrument(self.span.clone()));
+        }
+    }
+}
+
+impl RateLimit {
+    /// Returns how many warnings were left out since the last one. `None` if this one is left out too.
+    fn admit(&mut self, now: Instant) -> Option<u64> {
+        if self.next_warning.is_some_and(|next| now < next) {
+            self.left_out += 1;
+            return None;
+        }
+        self.next_warning = Some(now + WARNING_INTERVAL);
+        Some(std::mem::take(&mut self.left_out))
+    }
+}
+
+async fn warn(inventory: Inventory, timeline: Timeline, took: Duration, left_out: u64) {
+    let request = timeline.request.as_deref();
+    let sku = match timeline.record {
+        Some(key) => sku_of(&inventory, key.variant_id).await,
+        None => None,
+    };
+    tracing::warn!(
+        target: LOG_TARGET,
+        millis = u64::try_from(took.as_millis()).ok(),
+        waited_for = timeline.summary(),
+        order = request.and_then(order_of).map(OrderId::as_str),
+        request_id = request.map(|request| request.request_id.as_str()),
+        sku = sku.as_ref().map(Sku::as_str),
+        variant_id = timeline.record.map(|key| key.variant_id.get()),
+        warehouse_id = timeline.record.map(|key| key.warehouse_id.get()),
+        left_out,
+        "a request was slow"
+    );
+}
+
+async fn sku_of(inventory: &Inventory, variant_id: Id) -> Option<Sku> {
+    let found = tokio::time::timeout(SKU_TIMEOUT, inventory.skus_to_show(&[variant_id])).await;
+    found.ok()?.ok()?.remove(&variant_id)
+}
+
+fn order_of(request: &Request) -> Option<&OrderId> {
+    match &request.order {
+        Some(order) => Some(&order.order_id),
+        None => request.changes.iter().find_map(|it| it.order_id.as_ref()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_warning_a_second_counts_those_that_were_left_out() {
+        let start = Instant::now();
+        let mut limit = RateLimit::default();
+        let admit = |millis| limit.admit(start + Duration::from_millis(millis));
+        let warnings = [0, 1, 999, 1_000, 5_000].map(admit);
+        assert_eq!(warnings, [Some(0), None, None, Some(2), Some(0)]);
+    }
+}

@@ -1,0 +1,122 @@
+//! Finds the rights that the database user lacks. A user with rights on single tables has none on a new table.
+//!
+//! The server checks the rights for a statement when it prepares it. So nothing has to run, and rights count wherever they
+//! come from, such as a role.
+
+use sqlx::mysql::MySqlDatabaseError;
+
+use self::Right::{Delete, Insert, Select, Update};
+use super::{DatabaseUrl, Store, StoreError};
+
+/// The rights without which orders or probes fail.
+pub(crate) const FOR_ORDERS: &[Grant] = &[
+    on("_sqlx_migrations", "version", &[Select]),
+    on("stock_skus", "sku", &[Select]),
+    on("stock_former_skus", "sku", &[Select]),
+    on("stock_customer_orders", "order_id", &[Select, Insert]),
+    on("product_stocks", "stock", &[Select, Update]),
+    on("product_stock_logs", "stock_id", &[Select, Insert]),
+    on("stock_holds", "locked", &[Select, Insert, Update]),
+    on("stock_lock_nodes", "id", &[Select, Update]),
+];
+
+/// The rights for forwarding and for the change feed.
+///
+/// The rights to create records, to rename SKUs and to prune are in neither list. An operator may withhold them on purpose.
+pub(crate) const FOR_BACKGROUND: &[Grant] = &[
+    on("stock_feed", "name", &[Select, Insert, Update]),
+    on("stock_facts", "name", &[Select, Insert, Update, Delete]),
+    on(
+        "stock_instances",
+        "address",
+        &[Select, Insert, Update, Delete],
+    ),
+];
+
+/// `ER_TABLEACCESS_DENIED_ERROR`.
+const DENIED: u16 = 1142;
+
+/// Rights on a table.
+#[derive(Debug)]
+pub(crate) struct Grant {
+    table: &'static str,
+    /// Any of its columns, for the statements that need one.
+    column: &'static str,
+    rights: &'static [Right],
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Right {
+    Select,
+    Insert,
+    Update,
+    Delete,
+}
+
+const fn on(table: &'static str, column: &'static str, rights: &'static [Right]) -> Grant {
+    Grant {
+        table,
+        column,
+        rights,
+    }
+}
+
+impl Grant {
+    /// Returns a text that needs these rights on the table, and runs no statement on it.
+    fn trial(&self, rights: &[Right]) -> String {
+        let Self { table, column, .. } = self;
+        let statements = rights.iter().map(|right| match right {
+            Select => format!("SELECT {column} FROM {table}"),
+            Insert => format!("INSERT INTO {table} ({column}) VALUES (?)"),
+            Update => format!("UPDATE {table} SET {column} = ? WHERE FALSE"),
+            Delete => format!("DELETE FROM {table} WHERE FALSE"),
+        });
+        statements
+            .map(|text| format!("PREPARE trial FROM '{text}';"))
+            .collect()
+    }
+}
+
+impl Store {
+    /// Returns what the user lacks of these grants, such as `SELECT, INSERT ON stock_holds`. That takes one round trip if
+    /// nothing is missing.
+    pub(crate) async fn missing_grants(&self, grants: &[Grant]) -> Result<Vec<String>, StoreError> {
+        let mut missing = Vec::new();
+        if matches!(self.url, DatabaseUrl::Sqlite(_)) {
+            return Ok(missing);
+        }
+        let all: String = grants.iter().map(|it| it.trial(it.rights)).collect();
+        if !self.is_denied(&all).await? {
+            return Ok(missing);
+        }
+        for grant in grants {
+            let mut rights = Vec::new();
+            for &right in grant.rights {
+                if self.is_denied(&grant.trial(&[right])).await? {
+                    rights.push(format!("{right:?}").to_uppercase());
+                }
+            }
+            if !rights.is_empty() {
+                missing.push(format!("{} ON {}", rights.join(", "), grant.table));
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn is_denied(&self, trial: &str) -> Result<bool, StoreError> {
+        let mut session = self.reads.session().await?;
+        let is_denied = match session
+            .text(format!("{trial}DEALLOCATE PREPARE trial"))
+            .await
+        {
+            Ok(_) => false,
+            Err(StoreError::Other(error)) => error
+                .as_database_error()
+                .and_then(|response| response.try_downcast_ref::<MySqlDatabaseError>())
+                .is_some_and(|response| response.number() == DENIED),
+            Err(error) => return Err(error),
+        };
+        session.back();
+        Ok(is_denied)
+    }
+}

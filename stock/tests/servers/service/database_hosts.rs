@@ -1,0 +1,117 @@
+//! Which host of the database an instance uses, and what its metrics say of each.
+
+use serde_json::json;
+use testkit::{SqlServer, eventually};
+
+use crate::support::backends::migrated;
+use crate::support::program::Service;
+use crate::support::service::Client;
+use crate::support::shop::SOON;
+
+const WRITABLE: &str = "stock_database_writable";
+
+/// Starts a server with the tables, and a user who may not write while it is read-only.
+async fn server() -> SqlServer {
+    let server = SqlServer::start().await.unwrap();
+    migrated(&server.url("test")).await;
+    let user = "CREATE USER clerk@'%'; GRANT ALL ON test.* TO clerk@'%'";
+    server.query("", user).await.unwrap();
+    server
+}
+
+async fn serve(servers: &[&SqlServer]) -> Service {
+    let hosts: Vec<_> = servers.iter().map(|it| it.addr().to_string()).collect();
+    let url = format!("mysql://clerk@{}/test", hosts.join(","));
+    Service::start(&[("DATABASE_URL", &url)]).await
+}
+
+async fn set_read_only(server: &SqlServer, value: &str) {
+    let statement = format!("SET GLOBAL read_only = {value}");
+    server.query("", &statement).await.unwrap();
+}
+
+/// The gauge that says whether this server is up.
+pub(super) fn up(server: &SqlServer) -> String {
+    format!(r#"stock_database_up{{host="{}"}}"#, server.addr())
+}
+
+/// Waits until a gauge exists, and has this value.
+pub(super) async fn until_gauge(service: &Service, name: &str, value: u8) {
+    let expected = format!("{name} {value}");
+    println!("waiting for {expected}");
+    eventually(SOON, async || {
+        let metrics = service.get("/metrics").await.text().await.unwrap();
+        metrics.lines().any(|line| line == expected)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
+    let (former, successor) = tokio::join!(server(), server());
+    for server in [&former, &successor] {
+        let service = serve(&[server]).await;
+        Client::new(service.url()).make(1, 1).await;
+    }
+    set_read_only(&successor, "ON").await;
+    let service = serve(&[&former, &successor]).await;
+    let client = Client::new(service.url());
+    let buy = async |id: &str| {
+        let body = json!({"quantity": 1, "request_id": id});
+        client.change(1, "lock", body).await.status
+    };
+    former.kill().await.unwrap();
+    set_read_only(&successor, "OFF").await;
+    eventually(SOON, async || buy("first").await == 200).await;
+    former.restart().await.unwrap();
+    eventually(SOON, async || service.said().contains("a second host")).await;
+
+    set_read_only(&successor, "ON").await;
+    eventually(SOON, async || {
+        assert_ne!(buy("second").await, 200, "the last unit is sold twice");
+        service.said().contains("only reading")
+    })
+    .await;
+    set_read_only(&successor, "OFF").await;
+    eventually(SOON, async || buy("second").await == 409).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_without_requests_reports_the_state_of_its_database() {
+    let server = server().await;
+    let service = serve(&[&server]).await;
+    until_gauge(&service, WRITABLE, 1).await;
+    set_read_only(&server, "ON").await;
+    until_gauge(&service, WRITABLE, 0).await;
+    until_gauge(&service, &up(&server), 1).await;
+    server.kill().await.unwrap();
+    until_gauge(&service, &up(&server), 0).await;
+    server.restart().await.unwrap();
+    until_gauge(&service, &up(&server), 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_host_of_a_list_has_a_gauge() {
+    let (first, second) = tokio::join!(server(), server());
+    let service = serve(&[&first, &second]).await;
+    // Both take writes, so the instance uses neither.
+    until_gauge(&service, WRITABLE, 0).await;
+    until_gauge(&service, &up(&first), 1).await;
+    set_read_only(&first, "ON").await;
+    until_gauge(&service, WRITABLE, 1).await;
+    first.kill().await.unwrap();
+    until_gauge(&service, &up(&first), 0).await;
+    until_gauge(&service, &up(&second), 1).await;
+}
+
+/// The address is 127.0.0.1 in the notation of IPv6, because containers often lack `::1`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_may_be_an_ipv6_address() {
+    let server = server().await;
+    let host = format!("[::ffff:7f00:1]:{}", server.port());
+    for (variant, hosts) in [(1, host.clone()), (2, format!("{host},{host}"))] {
+        let url = format!("mysql://clerk@{hosts}/test");
+        let service = Service::start(&[("DATABASE_URL", &url)]).await;
+        Client::new(service.url()).make(variant, 1).await;
+    }
+}

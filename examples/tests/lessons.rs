@@ -7,6 +7,8 @@
 #![allow(clippy::duplicate_mod, reason = "every lesson is a program of its own")]
 #![allow(dead_code, reason = "a test calls a lesson without its `main`")]
 
+#[path = "../cluster.rs"]
+mod cluster;
 #[path = "../fenced_write.rs"]
 mod fenced_write;
 #[path = "../long_job.rs"]
@@ -25,6 +27,17 @@ async fn a_long_job_outlives_its_lease_and_a_lost_one_is_dropped() {
     assert!(matches!(shown.lost, LossReason::Deadline), "{shown:?}");
     // A lease of two seconds, steps of a tenth of one.
     assert!(shown.steps <= 20, "{shown:?}");
+}
+
+#[tokio::test]
+async fn locks_on_a_cluster_use_every_shard_and_leave_only_counters() {
+    let servers = testkit::RedisCluster::start().await.unwrap();
+    cluster::lesson(servers.urls()).await.unwrap();
+    for shard in servers.shards() {
+        let counters = shard.keys("redlock:fence:*").await;
+        assert!(!counters.is_empty());
+        assert_eq!(shard.keys("*").await, counters);
+    }
 }
 
 #[tokio::test]

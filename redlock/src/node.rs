@@ -28,7 +28,7 @@ pub use self::redis::TlsFiles;
 #[doc(hidden)]
 pub use self::redis::{mask_urls, script, split_urls};
 pub use self::request::{KeyState, Reply, Request};
-pub(crate) use self::responder::Answered;
+pub(crate) use self::responder::{Answered, Condition};
 pub use self::responder::{Responder, Subscriber};
 use crate::error::Cause;
 pub use crate::error::NodeError;
@@ -42,9 +42,9 @@ pub use crate::protocol::resource::Claim;
 /// The contract, checked by [`suite::conformance`]:
 ///
 /// - `send` returns at once and never blocks. The answer comes through the responder, once.
-/// - Requests take effect in the order in which they were sent, or not at all. Only a release
-///   that has failed may be repeated later.
-/// - A request that was sent is never cancelled.
+/// - Requests with a common key take effect in the order in which they were sent, or not at all.
+///   Only a release that has failed may be repeated later.
+/// - A request that has left the process is never cancelled.
 /// - A request to a node that is known to be down is answered with an error, without waiting for the node.
 /// - The backlog is bounded: past it everything but a release is refused with [`Cause::Backlog`].
 pub trait Node: fmt::Debug + Send + Sync + 'static {
@@ -114,6 +114,8 @@ pub struct NodeStatus {
     pub hides_restarts: bool,
     /// Whether the handle accepts any TLS certificate from the server.
     pub is_unverified: bool,
+    /// How long the latest answer took. The default node timeout follows it.
+    pub(crate) response_time: Duration,
 }
 
 impl NodeStatus {

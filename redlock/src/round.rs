@@ -5,6 +5,7 @@
 
 pub(crate) mod nodes;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -39,6 +40,7 @@ pub(crate) struct Round {
     state: Mutex<State>,
     /// Wakes the waiting task at the decision, and at each later answer.
     wake: Notify,
+    is_withdrawn: AtomicBool,
 }
 
 struct State {
@@ -78,6 +80,7 @@ impl Round {
         Self {
             state: Mutex::new(state),
             wake: Notify::new(),
+            is_withdrawn: AtomicBool::new(false),
         }
     }
 
@@ -114,6 +117,14 @@ impl Round {
             Some(Err(error)) => error.sent(),
             None => !planted("late-grants-kept"),
         }
+    }
+
+    fn withdraw(&self) {
+        self.is_withdrawn.store(true, Ordering::Relaxed);
+    }
+
+    fn is_withdrawn(&self) -> bool {
+        self.is_withdrawn.load(Ordering::Relaxed)
     }
 
     fn collect(&self, node: usize, answer: Answered) {

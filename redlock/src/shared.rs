@@ -91,7 +91,7 @@ impl Shared {
             .for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
     }
 
-    /// Sends the release of `claim` to each node that `may_hold` it. If `keep` is not zero, the keys expire after it.
+    /// Sends the release of a lease's `claim` to every node. If `keep` is not zero, the keys expire after it.
     /// It is retried for `max_ttl`, or longer if the keys may be `prolonged` beyond that.
     /// Returns at once and needs no runtime.
     pub(crate) fn release(
@@ -99,18 +99,14 @@ impl Shared {
         claim: &Arc<Claim>,
         keep: Duration,
         prolonged: Duration,
-        may_hold: impl Fn(usize) -> bool,
-        on_decided: Option<OnDecided>,
+        on_decided: OnDecided,
     ) -> Arc<Round> {
-        // Without a lease there was no lock, so subscribers need no notice.
-        let notify = on_decided.is_some();
-        let ttl = self.nodes.limits.max_ttl.max(prolonged);
-        self.nodes.ask_and_then(on_decided, |node| {
-            may_hold(node).then(|| Request::Release {
+        self.nodes.ask_and_then(Some(on_decided), |_| {
+            Some(Request::Release {
                 claim: Arc::clone(claim),
-                notify,
+                notify: true,
                 keep,
-                ttl,
+                ttl: self.nodes.limits.max_ttl.max(prolonged),
             })
         })
     }

@@ -22,7 +22,8 @@ pub(crate) mod topologies;
 pub(crate) mod users;
 
 pub(crate) use self::managers::{
-    connected, count_lost, failures, impatient, over, status, take_many, unguarded, warm_up,
+    connected, count_lost, failures, impatient, over, renewed, status, take_many, unguarded,
+    warm_up,
 };
 pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{

@@ -32,7 +32,7 @@ pub use port::Port;
 pub use process::Process;
 pub use program::libfaketime;
 pub use proxy::{Mode, Proxy};
-pub use redis::{RedisBuilder, RedisServer, Restart, shared_redis};
+pub use redis::{RedisBuilder, RedisCluster, RedisServer, Restart, shared_redis};
 pub use resp::{Reply, cli};
 pub use seed::{seed, seeded_rng};
 pub use silent_host::SilentHost;

@@ -1,12 +1,14 @@
 //! Redis servers, with the faults that a distributed lock must survive.
 
 mod builder;
+mod cluster;
 mod shared;
 
 use std::io;
 use std::net::SocketAddr;
 
 pub use builder::RedisBuilder;
+pub use cluster::RedisCluster;
 pub use shared::shared_redis;
 
 use crate::error::{FaultError, StartError};

@@ -167,13 +167,11 @@ impl<'a> Acquisition<'a> {
         let start = shared.nodes.clock.now();
         let claim = shared.claim(keys, options.access, self.owner);
         let proposal = shared.proposal(keys, options.floor, plan.tokens);
-        let round = shared.nodes.ask(|_| {
-            Some(Request::Acquire {
-                claim: Arc::clone(&claim),
-                ttl: options.ttl,
-                proposal,
-                span: plan.tokens,
-            })
+        let round = shared.nodes.acquire(&Request::Acquire {
+            claim: Arc::clone(&claim),
+            ttl: options.ttl,
+            proposal,
+            span: plan.tokens,
         });
         let mut attempt = Attempt {
             acquisition: *self,
@@ -349,13 +347,16 @@ impl Attempt<'_> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if !self.has_won {
-            self.acquisition.shared.release(
-                &self.claim,
-                Duration::ZERO,
-                self.acquisition.options.at_least,
-                |node| self.round.may_hold(node),
-                None,
-            );
+            let nodes = &self.acquisition.shared.nodes;
+            let release = Request::Release {
+                claim: Arc::clone(&self.claim),
+                // Without a lease there was no lock, so subscribers need no notice.
+                notify: false,
+                keep: Duration::ZERO,
+                // `prolong` may have made the keys outlast `max_ttl`.
+                ttl: nodes.limits.max_ttl.max(self.acquisition.options.at_least),
+            };
+            nodes.undo(&self.round, &release);
         }
     }
 }

@@ -134,7 +134,7 @@ impl Guard {
 
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
         if self.lease.outlasts_restart_guard() {
-            let limit = self.shared.nodes.limits.node_timeout;
+            let limit = self.shared.nodes.timeout();
             // Boxed, so that this rare case does not enlarge the future of every release.
             let _ = timeout(limit, Box::pin(self.lease.spread())).await;
         }
@@ -189,7 +189,7 @@ impl Guard {
                 let _ = decided.send(());
             }
         });
-        let round = shared.release(lease.claim(), keep, left - keep, |_| true, Some(on_decided));
+        let round = shared.release(lease.claim(), keep, left - keep, on_decided);
         released.map(|()| Some(round))
     }
 }
@@ -212,7 +212,7 @@ impl Drop for Guard {
             // A channel, because `block_on` panics for a guard in a `thread_local!` whose thread is ending.
             let (decided, decision) = mpsc::channel();
             let _ = self.end(Ending::Awaited(decided));
-            let _ = decision.recv_timeout(self.shared.nodes.limits.node_timeout);
+            let _ = decision.recv_timeout(self.shared.nodes.timeout());
         } else {
             let _ = self.end(Ending::Usual);
         }

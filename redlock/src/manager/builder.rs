@@ -63,6 +63,7 @@ impl Redlock {
                 ttl,
                 max_ttl: ttl,
                 node_timeout: Duration::from_millis(50),
+                longest_node_timeout: Duration::from_secs(1),
                 drift_factor: 0.01,
                 remember: REMEMBER_TOKENS,
             },
@@ -122,9 +123,13 @@ impl Builder {
     }
 
     /// Sets how long a round waits for slow nodes. It ends earlier once a quorum has decided. While connections come
-    /// up, at first use and after a break, it may wait two seconds longer. Default: 50 ms.
+    /// up, at first use and after a break, it may wait two seconds longer.
+    ///
+    /// Default: three times as long as the node's latest response took, at least 50 ms and at most 1 s. A timeout that
+    /// is set here is fixed.
     pub fn node_timeout(mut self, timeout: Duration) -> Self {
         self.limits.node_timeout = timeout.min(CENTURY);
+        self.limits.longest_node_timeout = self.limits.node_timeout;
         self
     }
 
@@ -235,6 +240,7 @@ impl Limits {
             node_timeout: timeout,
             drift_factor: factor,
             remember: allowed,
+            ..
         } = self;
         if !(0.0..=0.5).contains(&factor) {
             return Err(ConfigError::InvalidDriftFactor { factor });

@@ -4,8 +4,10 @@
 
 mod attempts;
 mod backlog;
+mod calls;
 mod exchange;
 mod inbox;
+mod lanes;
 mod pending;
 mod postponed;
 mod progress;
@@ -54,6 +56,7 @@ pub(crate) struct Connection<S> {
 /// What a handle and its worker share.
 pub(crate) struct State {
     name: Arc<str>,
+    is_cluster: bool,
     known: Mutex<Known>,
     subscriptions: Mutex<Subscriptions>,
     /// Wakes the worker when subscriptions have changed.
@@ -66,6 +69,8 @@ struct Known {
     eligibility: Eligibility,
     connection: ConnectionState,
     handshake_at: Option<Instant>,
+    /// How long the latest answer took.
+    response_time: Duration,
     /// Whether release notices worked on the last connection.
     publishes: bool,
     /// Why there is no connection, if the last attempt failed.
@@ -83,6 +88,7 @@ impl<S: Session + 'static> Connection<S> {
             eligibility: Eligibility::new(transport.clock),
             connection: ConnectionState::Connecting,
             handshake_at: None,
+            response_time: Duration::ZERO,
             publishes: !transport.is_cluster,
             outage: None,
             has_warned: false,
@@ -90,6 +96,7 @@ impl<S: Session + 'static> Connection<S> {
         };
         let state = State {
             name,
+            is_cluster: transport.is_cluster,
             known: Mutex::new(known),
             subscriptions: Mutex::default(),
             resubscribe: Notify::new(),
@@ -155,6 +162,7 @@ impl<S: Session + 'static> Connection<S> {
         NodeStatus {
             connection: known.connection,
             handshake_at: known.handshake_at,
+            response_time: known.response_time,
             undelivered: self.state.backlog.releases.taken(),
             postponed: self.state.backlog.postponed.taken(),
             publishes: known.publishes,
@@ -196,6 +204,10 @@ impl<S: Session + 'static> Connection<S> {
 }
 
 impl State {
+    fn response_time(&self) -> Duration {
+        self.known.lock().response_time
+    }
+
     /// Returns `limit`, or the node timeout if that is longer.
     fn at_least_node_timeout(&self, limit: Duration) -> Duration {
         limit.max(self.known.lock().eligibility.node_timeout())

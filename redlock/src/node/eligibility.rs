@@ -259,6 +259,7 @@ mod tests {
             ttl: second,
             max_ttl: 10 * second,
             node_timeout: second,
+            longest_node_timeout: second,
             drift_factor: 0.0,
             remember: 60 * second,
         };

@@ -1,6 +1,7 @@
 //! The node that is a Redis server.
 
 mod call;
+mod cluster;
 mod dial;
 mod dialect;
 mod errors;
@@ -162,11 +163,32 @@ impl RedisNode {
     }
 
     /// Returns a node that is a whole Redis Cluster. Its connection must send each command to the right server
-    /// (`redis::cluster_async::ClusterConnection`), and must not retry (`ClusterClientBuilder::retries(0)`). Requests
-    /// are sent one by one. Restarts are not noticed, so the restart guard must be off.
+    /// (`redis::cluster_async::ClusterConnection`), and must not retry (`ClusterClientBuilder::retries(0)`).
+    /// Restarts are not noticed, so the restart guard must be off.
     ///
     /// The cluster refuses names whose counter would be in another slot (a stray brace: `a}b`, `{}x`), and several
     /// names without a common hash tag.
+    ///
+    /// The example needs the features `cluster-async` and `tokio-comp` of the crate `redis`.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use redis::cluster::ClusterClient;
+    /// use redlock::{RedisNode, Redlock, RestartGuard};
+    ///
+    /// let client = ClusterClient::builder(["redis://10.0.0.1", "redis://10.0.0.2"])
+    ///     .retries(0)
+    ///     // Without it, a hung shard blocks the client when a slot moves.
+    ///     .response_timeout(Duration::from_secs(1))
+    ///     .build()?;
+    /// let node = RedisNode::from_cluster_factory("cluster", move || {
+    ///     let client = client.clone();
+    ///     async move { client.get_async_connection().await }
+    /// });
+    /// let redlock = Redlock::builder().node(node).restart_guard(RestartGuard::Off).build()?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
     pub fn from_cluster_factory<F, R, C>(name: impl Into<String>, connect: F) -> Self
     where
         F: Fn() -> R + Send + Sync + 'static,

@@ -10,16 +10,38 @@ use crate::node::Reply;
 pub(crate) type Answered = Result<Reply, NodeError>;
 
 /// Delivers the answer to one request. If dropped unused, it reports a failure, so no round waits for a lost request.
-pub struct Responder(Option<Box<dyn FnOnce(Answered) + Send>>);
+pub struct Responder {
+    deliver: Option<Box<dyn FnOnce(Answered) + Send>>,
+    /// With the number of the node. `None` if the request is always needed.
+    condition: Option<(Condition, usize)>,
+}
+
+/// Tells whether a queued request must still be sent to the node with the given number.
+pub(crate) type Condition = Arc<dyn Fn(usize) -> bool + Send + Sync>;
 
 impl Responder {
     pub(crate) fn new(deliver: impl FnOnce(Answered) + Send + 'static) -> Self {
-        Self(Some(Box::new(deliver)))
+        Self {
+            deliver: Some(Box::new(deliver)),
+            condition: None,
+        }
+    }
+
+    /// Lets node number `node` drop the request if `condition` is false when its turn comes.
+    pub(crate) fn only_if(mut self, condition: Option<Condition>, node: usize) -> Self {
+        self.condition = condition.map(|condition| (condition, node));
+        self
+    }
+
+    pub(crate) fn is_needed(&self) -> bool {
+        self.condition
+            .as_ref()
+            .is_none_or(|(holds, node)| holds(*node))
     }
 
     /// Delivers the answer.
     pub fn send(mut self, answer: Result<Reply, NodeError>) {
-        if let Some(deliver) = self.0.take() {
+        if let Some(deliver) = self.deliver.take() {
             deliver(answer);
         }
     }
@@ -27,7 +49,7 @@ impl Responder {
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if let Some(deliver) = self.0.take() {
+        if let Some(deliver) = self.deliver.take() {
             deliver(Err(NodeError::new(
                 Cause::Refused,
                 "the node stopped before it answered",

@@ -225,13 +225,16 @@ pub(crate) fn companion(kind: &str, key: &str) -> String {
     }
 }
 
-/// Whether Redis Cluster hashes only a part of `key`: what is between its first `{` and the next
+/// Returns the part of `key` that Redis Cluster hashes in place of the whole key: what is between its first `{` and the next
 /// `}`, unless that is empty (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>).
+pub(crate) fn hash_tag(key: &str) -> Option<&str> {
+    let (_, rest) = key.split_once('{')?;
+    let (tag, _) = rest.split_once('}')?;
+    (!tag.is_empty()).then_some(tag)
+}
+
 fn has_hash_tag(key: &str) -> bool {
-    let Some((_, rest)) = key.split_once('{') else {
-        return false;
-    };
-    rest.find('}').is_some_and(|end| end > 0)
+    hash_tag(key).is_some()
 }
 
 #[cfg(test)]

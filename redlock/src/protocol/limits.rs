@@ -82,7 +82,10 @@ pub(crate) enum Access {
 pub(crate) struct Limits {
     pub(crate) ttl: Duration,
     pub(crate) max_ttl: Duration,
+    /// The node timeout of a near node.
     pub(crate) node_timeout: Duration,
+    /// How far it grows for a distant or busy node. A timeout that was set does not grow.
+    pub(crate) longest_node_timeout: Duration,
     pub(crate) drift_factor: f64,
     /// How long a fencing counter lives after its last use.
     pub(crate) remember: Duration,
@@ -132,6 +135,12 @@ impl Limits {
         self.node_timeout.min(ttl)
     }
 
+    /// Returns the node timeout of a node whose latest answer took `response_time`. It allows for
+    /// three such times, because on a cluster a request may wait for one other call.
+    pub(crate) fn node_timeout_at(&self, response_time: Duration) -> Duration {
+        (3 * response_time).clamp(self.node_timeout, self.longest_node_timeout)
+    }
+
     /// How long a restarted node does not vote. `told` is the longest `max_ttl` of other clients.
     pub(crate) fn quarantine(&self, guard: RestartGuard, told: Duration) -> Option<Duration> {
         match guard {
@@ -166,6 +175,7 @@ mod tests {
             ttl,
             max_ttl: ttl,
             node_timeout,
+            longest_node_timeout: node_timeout,
             drift_factor,
             remember,
         }

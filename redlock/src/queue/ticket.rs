@@ -166,7 +166,7 @@ impl<'a> Ticket<'a> {
         if !may_be_wanted || chance == Chance::Only {
             return None;
         }
-        let node_timeout = self.queue.nodes.limits.node_timeout;
+        let node_timeout = self.queue.nodes.limits.longest_node_timeout;
         let left = node_timeout.checked_sub(now.since(since))?;
         Some(left.max(Duration::from_millis(1)))
     }

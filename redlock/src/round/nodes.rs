@@ -9,7 +9,7 @@ use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError, NodeFailure};
-use crate::node::{ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
+use crate::node::{Condition, ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
 use crate::protocol::limits::Limits;
 use crate::protocol::quorum::quorum;
 use crate::rng::Rng;
@@ -101,27 +101,69 @@ impl Nodes {
     pub(crate) fn ask_and_then(
         &self,
         on_decided: Option<OnDecided>,
-        mut ask: impl FnMut(usize) -> Option<Request>,
+        ask: impl FnMut(usize) -> Option<Request>,
     ) -> Arc<Round> {
         let round = Arc::new(Round::new(self.nodes.len(), on_decided));
+        self.send(&round, None, ask);
+        round
+    }
+
+    /// Starts the round of an acquire, which [`undo`](Self::undo) can take back.
+    pub(crate) fn acquire(&self, request: &Request) -> Arc<Round> {
+        let round = Arc::new(Round::new(self.nodes.len(), None));
+        let asking = Arc::clone(&round);
+        let is_wanted: Condition = Arc::new(move |_| !asking.is_withdrawn());
+        self.send(&round, Some(&is_wanted), |_| Some(request.clone()));
+        round
+    }
+
+    /// Takes back the acquire of `round`: sends `release` to each node that may hold a key.
+    ///
+    /// If the acquire still waits in this process, neither request is sent. Otherwise a node that
+    /// has fallen behind would work for attempts that are over, while the new ones time out too.
+    pub(crate) fn undo(&self, round: &Arc<Round>, release: &Request) {
+        round.withdraw();
+        let round = Arc::clone(round);
+        let may_hold: Condition = Arc::new(move |node| round.may_hold(node));
+        let releasing = Arc::new(Round::new(self.nodes.len(), None));
+        self.send(&releasing, Some(&may_hold), |node| {
+            may_hold(node).then(|| release.clone())
+        });
+    }
+
+    fn send(
+        &self,
+        round: &Arc<Round>,
+        condition: Option<&Condition>,
+        mut ask: impl FnMut(usize) -> Option<Request>,
+    ) {
         for (number, node) in self.nodes.iter().enumerate() {
-            let collector = Arc::clone(&round);
-            let responder = Responder::new(move |answer| collector.collect(number, answer));
+            let collector = Arc::clone(round);
+            let responder = Responder::new(move |answer| collector.collect(number, answer))
+                .only_if(condition.cloned(), number);
             match ask(number) {
                 Some(request) => node.send(request, responder),
                 None => responder.send(Err(NodeError::unsent(Cause::NotReady, "it was not asked"))),
             }
         }
-        round
     }
 
-    /// Waits for `until`, at most `limit`. Waits up to `extra` longer if a node without an answer had to connect
-    /// or load its script meanwhile. Nodes that are silent then count as failed.
+    /// Returns the node timeout of the slowest node.
+    pub(crate) fn timeout(&self) -> Duration {
+        let slowest = self.statuses().map(|status| status.response_time).max();
+        self.limits.node_timeout_at(slowest.unwrap_or_default())
+    }
+
+    /// Waits for `until`, at most `limit`. Nodes that are silent then count as failed.
+    ///
+    /// The wait is longer in two cases. If the node timeout of a silent node has grown beyond
+    /// `limit`, that timeout applies. If a silent node had to connect or load its script meanwhile,
+    /// up to `extra` is added.
     pub(crate) async fn wait(
         &self,
         round: &Round,
         until: Until,
-        limit: Duration,
+        mut limit: Duration,
         extra: Duration,
     ) -> Verdict {
         let began = tokio::time::Instant::now();
@@ -130,24 +172,35 @@ impl Nodes {
             status.connection != ConnectionState::Up
                 || status.handshake_at.is_some_and(|at| at > began)
         };
-        if !round.reaches(until, limit).await && !extra.is_zero() {
-            let answers = round.verdict(limit).answers;
-            let mut silent = self
-                .statuses()
-                .zip(answers)
-                .filter(|(_, answer)| answer.is_none());
-            if silent.any(|(status, _)| needed_handshake(status)) {
+        let mut left = limit;
+        while !round.reaches(until, left).await {
+            if !extra.is_zero() && self.silent(round).any(needed_handshake) {
                 let extra = extra.min(CONNECTING);
                 round.reaches(until, extra).await;
                 return round.verdict(limit.saturating_add(extra));
             }
+            // Read anew each time: in a burst, each answer takes longer than the one before.
+            let slowest = self.silent(round).map(|status| status.response_time).max();
+            let grown = self.limits.node_timeout_at(slowest.unwrap_or_default());
+            if grown <= limit.max(self.limits.node_timeout) {
+                break;
+            }
+            limit = grown;
+            left = limit.saturating_sub(began.elapsed());
         }
         round.verdict(limit)
     }
 
+    /// Returns the status of each node that has not answered in `round`.
+    fn silent(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
+        let silent = (0..self.len()).filter(|node| round.answer(*node).is_none());
+        silent.map(|node| self.status(node))
+    }
+
     /// Returns the error for a node that has not answered within `limit`. It names the setting, if that was the limit.
     pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
-        let setting = if limit == self.limits.node_timeout {
+        let timeouts = self.limits.node_timeout..=self.limits.longest_node_timeout;
+        let setting = if timeouts.contains(&limit) {
             "the node_timeout of "
         } else {
             ""
@@ -201,7 +254,7 @@ impl Nodes {
         let is_open = |status: NodeStatus| {
             status.connection == ConnectionState::Up && status.undelivered > status.postponed
         };
-        while start.elapsed() < self.limits.node_timeout && self.statuses().any(is_open) {
+        while start.elapsed() < self.timeout() && self.statuses().any(is_open) {
             std::thread::sleep(FLUSH_POLL);
         }
     }

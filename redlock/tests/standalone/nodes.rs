@@ -1,6 +1,8 @@
 //! Kinds of nodes, their connections and their failures.
 
 mod conformance;
+mod defaults;
+mod overload;
 mod quarantine;
 mod slow_nodes;
 mod wrong_address;

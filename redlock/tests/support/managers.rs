@@ -43,6 +43,18 @@ pub(crate) async fn take_many(redlock: &Redlock, leases: usize) -> Vec<Guard> {
         .collect()
 }
 
+/// Waits for the next renewal of `guard`. Panics if the lease ends instead.
+pub(crate) async fn renewed(guard: &Guard) {
+    loop {
+        let before = guard.validity();
+        assert!(!before.is_zero(), "{guard:?} is lost");
+        tokio::time::sleep(millis(20)).await;
+        if guard.validity() > before {
+            return;
+        }
+    }
+}
+
 /// How many of the leases have ended.
 pub(crate) fn count_lost(guards: &[Guard]) -> usize {
     guards.iter().filter(|guard| !guard.is_valid()).count()

@@ -1,5 +1,6 @@
 //! Code that the documents show, one file for each block.
 
+pub(crate) mod cluster;
 pub(crate) mod passwords;
 pub(crate) mod sentinel;
 pub(crate) mod tls;

@@ -1,58 +1,13 @@
-//! Clusters and Sentinels.
+//! A Sentinel for tests.
 
 use std::process::Stdio;
 
 use tempfile::TempDir;
-use testkit::{Port, RedisServer, Reply};
+use testkit::{Port, Reply};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
-use crate::support::{SECOND, command};
-
-/// Two masters that share the slots.
-pub(crate) async fn cluster() -> Vec<RedisServer> {
-    let mut servers = Vec::new();
-    for slots in [["0", "8191"], ["8192", "16383"]] {
-        let bus = Port::draw().unwrap().number().to_string();
-        let builder = RedisServer::builder().arg("--cluster-enabled").arg("yes");
-        let server = builder
-            .arg("--cluster-port")
-            .arg(bus)
-            .start()
-            .await
-            .unwrap();
-        command(&server, &["CLUSTER", "ADDSLOTSRANGE", slots[0], slots[1]]).await;
-        servers.push(server);
-    }
-    meet(&servers[0], &servers[1]).await;
-    for server in &servers {
-        testkit::eventually(20 * SECOND, || async {
-            let info = command(server, &["CLUSTER", "INFO"]).await;
-            info.text().unwrap().contains("cluster_state:ok")
-        })
-        .await;
-    }
-    servers
-}
-
-pub(crate) async fn meet(one: &RedisServer, other: &RedisServer) {
-    let bus = command(other, &["CONFIG", "GET", "cluster-port"]).await;
-    let Reply::List(bus) = bus else {
-        panic!("{bus:?}")
-    };
-    let port = other.port().to_string();
-    command(
-        one,
-        &[
-            "CLUSTER",
-            "MEET",
-            "127.0.0.1",
-            &port,
-            bus[1].text().unwrap(),
-        ],
-    )
-    .await;
-}
+use crate::support::SECOND;
 
 /// A running Sentinel.
 pub(crate) struct Sentinel {

@@ -108,7 +108,7 @@ impl Trial<'_> {
             }
         };
         // The nodes that are left in `silent` are the result.
-        let _ = timeout(nodes.limits.node_timeout, hearing).await;
+        let _ = timeout(nodes.timeout(), hearing).await;
         for node in silent {
             if matches!(self.outcomes[node], TrialResult::Locked) {
                 self.outcomes[node] = TrialResult::LockedWithoutNotice;

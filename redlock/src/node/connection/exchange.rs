@@ -1,15 +1,16 @@
 //! One open connection: sends requests at once, and handles answers as they arrive.
 
-use std::collections::VecDeque;
+mod cluster;
+
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesOrdered;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::attempts::CONNECT;
+use super::calls::{Calls, OpenCall};
 use super::inbox::Inbox;
+use super::lanes::{Lane, Lanes};
 use super::postponed::Postponed;
 use super::replay::Replay;
 use super::{Call, CallError, Notice, Pending, Session, State};
@@ -18,7 +19,8 @@ use crate::metrics;
 use crate::node::{Reply, Request, Role};
 
 /// How often `INFO` is sent. After this time without an answer, or the node timeout if that is
-/// longer, a connection with open calls is given up.
+/// longer, a connection with open calls is given up. A connection to a cluster is kept, because its
+/// other shards may work.
 const SILENCE: Duration = Duration::from_secs(5);
 /// The same at the end of a quarantine: the node votes after one more `INFO`.
 const END_OF_QUARANTINE: Duration = Duration::from_millis(250);
@@ -28,9 +30,11 @@ pub(super) struct Exchange<'a, S: Session> {
     session: S,
     state: &'a State,
     inbox: &'a mut Inbox,
-    /// The requests of each open call, and when it was sent. Oldest first, like the answers.
-    open: VecDeque<(Vec<Pending>, Instant)>,
-    answers: FuturesOrdered<Call<S::Answer>>,
+    open: Calls<S::Answer>,
+    /// On a cluster: the requests that wait for an open call with the same key.
+    lanes: Lanes,
+    /// On a cluster: the lane whose next answer ends the stall.
+    watched: Option<Lane>,
     /// When the last answer came, or the first call after a silence was sent.
     last_answer: Instant,
     /// The shortest time that the node has needed for an answer. It is not late before that.
@@ -41,15 +45,21 @@ pub(super) struct Exchange<'a, S: Session> {
     postponed: Postponed,
 }
 
-impl<'a, S: Session> Exchange<'a, S> {
+impl<'a, S: Session + 'static> Exchange<'a, S> {
     pub(super) fn new(session: S, state: &'a State, inbox: &'a mut Inbox) -> Self {
         let now = Instant::now();
+        let open = if state.is_cluster {
+            Calls::in_any_order(state.at_least_node_timeout(cluster::CALL_LIMIT))
+        } else {
+            Calls::in_order()
+        };
         Self {
             session,
             state,
             inbox,
-            open: VecDeque::new(),
-            answers: FuturesOrdered::new(),
+            open,
+            lanes: Lanes::default(),
+            watched: None,
             last_answer: now,
             round_trip: None,
             next_info: now + until_info(state),
@@ -77,7 +87,7 @@ impl<'a, S: Session> Exchange<'a, S> {
             let has_room = !self.replay.is_due() && self.open.len() < limits.calls;
             tokio::select! {
                 biased;
-                Some(answer) = self.answers.next() => self.answered(answer)?,
+                Some((call, answer)) = self.open.next() => self.answered(call, answer)?,
                 notice = self.session.notice() => self.notified(&notice?),
                 () = &mut check => check.as_mut().reset(self.check()?),
                 releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.first.extend(releases),
@@ -98,7 +108,8 @@ impl<'a, S: Session> Exchange<'a, S> {
     pub(super) fn into_requests(mut self) -> Vec<Pending> {
         let mut requests = self.postponed.into_requests();
         requests.extend(self.replay.finish());
-        requests.extend(self.open.into_iter().flat_map(|(requests, _)| requests));
+        requests.extend(self.open.into_requests());
+        requests.extend(self.lanes.into_requests());
         requests
     }
 
@@ -106,7 +117,10 @@ impl<'a, S: Session> Exchange<'a, S> {
     fn check(&mut self) -> Result<Instant, NodeError> {
         let now = Instant::now();
         let silence = self.state.at_least_node_timeout(SILENCE);
-        if !self.open.is_empty() && now >= self.last_answer + silence {
+        if self
+            .silent_since()
+            .is_some_and(|since| now >= since + silence)
+        {
             self.session.discard_undelivered();
             return Err(NodeError::new(
                 Cause::Timeout,
@@ -125,11 +139,21 @@ impl<'a, S: Session> Exchange<'a, S> {
             self.call(vec![info]);
             self.next_info = now + until_info(self.state);
         }
-        Ok(self.next_info.min(self.last_answer + silence))
+        Ok(self
+            .next_info
+            .min(self.silent_since().unwrap_or(now) + silence))
+    }
+
+    /// Returns since when a server owes an answer. Calls to a cluster have their own time limits.
+    fn silent_since(&self) -> Option<Instant> {
+        (!self.open.is_empty() && !self.state.is_cluster).then_some(self.last_answer)
     }
 
     /// Sends `next` and all other ready requests as one call, of about `most_keys` lock keys.
     fn send(&mut self, mut next: Option<Pending>, most_keys: usize) {
+        if self.state.is_cluster {
+            return self.send_in_lanes(next, most_keys);
+        }
         let mut requests = Vec::new();
         let mut keys = 0;
         while let Some(pending) = next {
@@ -139,7 +163,6 @@ impl<'a, S: Session> Exchange<'a, S> {
             }
             let is_alone = pending.is_alone;
             keys += pending.request.lock_keys().len();
-            self.postponed.cancel_for(&pending.request);
             match pending.request {
                 // A call of its own, because it is no operation of the script.
                 Request::Info { .. } => self.call(vec![pending]),
@@ -158,11 +181,11 @@ impl<'a, S: Session> Exchange<'a, S> {
         }
     }
 
-    /// Returns `pending` if it may be sent. Refuses it if the node is not eligible. Drops an expired release.
-    fn admit(&self, mut pending: Pending) -> Option<Pending> {
-        if pending.is_expired() {
-            return None;
-        }
+    /// Returns `pending` if it may be sent. Refuses it if the node is not eligible. Drops an
+    /// expired release, and a request that its caller has withdrawn.
+    fn admit(&mut self, pending: Pending) -> Option<Pending> {
+        let mut pending = pending.unless_withdrawn().filter(|it| !it.is_expired())?;
+        self.postponed.cancel_for(&pending.request);
         let refusal = self
             .state
             .known
@@ -182,26 +205,37 @@ impl<'a, S: Session> Exchange<'a, S> {
     }
 
     fn open(&mut self, requests: Vec<Pending>, call: Call<S::Answer>) {
-        let now = Instant::now();
-        if self.open.is_empty() {
-            self.await_answer(now);
+        if self.open.is_empty() && !self.state.is_cluster {
+            self.await_answer(Instant::now());
         }
-        self.open.push_back((requests, now));
-        self.answers.push_back(call);
+        self.open.add(requests, None, call);
     }
 
     /// Notes that the node owes an answer from `now` on.
     fn await_answer(&mut self, now: Instant) {
         self.last_answer = now;
-        let usual = self.round_trip.unwrap_or_default();
-        self.state.stall.begin(now + usual);
+        self.state.stall.begin(now + self.usual_round_trip());
     }
 
-    /// Notes an answer, which came after `round_trip` if it is one to requests.
-    fn note_answer(&mut self, now: Instant, round_trip: Option<Duration>) {
-        self.round_trip = self.round_trip.into_iter().chain(round_trip).min();
+    /// Returns the shortest response time. Before the first answer, it is the time of the introduction.
+    fn usual_round_trip(&self) -> Duration {
+        self.round_trip
+            .unwrap_or_else(|| self.state.response_time())
+    }
+
+    fn note_response_time(&mut self, time: Duration) {
+        self.round_trip = Some(self.round_trip.map_or(time, |least| least.min(time)));
+        self.state.known.lock().response_time = time;
+        metrics::time("redlock_command_seconds", Some(&self.state.name), time);
+    }
+
+    /// Notes that a server has answered `call`.
+    fn note_answer(&mut self, call: &OpenCall) {
+        let now = Instant::now();
+        if !call.requests.is_empty() {
+            self.note_response_time(now - call.sent_at);
+        }
         if self.open.is_empty() {
-            self.last_answer = now;
             self.state.stall.end();
         } else {
             self.await_answer(now);
@@ -229,49 +263,59 @@ impl<'a, S: Session> Exchange<'a, S> {
             .await
             .map_err(silent)??;
         self.state.stall.end();
+        self.watched = None;
         for pending in self.replay.finish().into_iter().rev() {
             self.inbox.first.push_front(pending);
         }
         Ok(())
     }
 
-    fn answered(&mut self, answer: Result<S::Answer, CallError>) -> Result<(), NodeError> {
-        let Some((mut requests, since)) = self.open.pop_front() else {
-            return Ok(());
-        };
-        let now = Instant::now();
-        self.note_answer(now, (!requests.is_empty()).then(|| now - since));
-        metrics::time(
-            "redlock_command_seconds",
-            Some(&self.state.name),
-            now - since,
-        );
+    fn answered(
+        &mut self,
+        mut call: OpenCall,
+        answer: Result<S::Answer, CallError>,
+    ) -> Result<(), NodeError> {
+        if let Some(lane) = call.lane.take() {
+            return self.answered_in_lane(lane, call, answer);
+        }
+        // A cluster's session answers `INFO` and subscriptions by itself.
+        if !self.state.is_cluster {
+            self.note_answer(&call);
+        }
+        self.hand_out(call, answer)
+    }
+
+    /// Gives each request of `call` its part of `answer`, or keeps the request to send it again.
+    fn hand_out(
+        &mut self,
+        mut call: OpenCall,
+        answer: Result<S::Answer, CallError>,
+    ) -> Result<(), NodeError> {
+        let count = call.requests.len();
         let replies = match answer {
-            Ok(answer) => S::replies(&requests, answer),
-            Err(CallError::Refused(error))
-                if *error.cause() == Cause::Auth && requests.len() > 1 =>
-            {
+            Ok(answer) => S::replies(&call.requests, answer),
+            Err(CallError::Refused(error)) if *error.cause() == Cause::Auth && count > 1 => {
                 // One forbidden key stops the whole call before it runs. The replay keeps the order.
-                for pending in &mut requests {
+                for pending in &mut call.requests {
                     pending.is_alone = true;
                 }
-                self.replay.add(requests);
+                self.replay.add(call.requests);
                 return Ok(());
             }
-            Err(CallError::Refused(error)) => vec![Err(error); requests.len()],
+            Err(CallError::Refused(error) | CallError::Silent(error)) => vec![Err(error); count],
             Err(CallError::UnknownScript) => {
                 // Open calls may still run, if another client loads the script. So the next call waits for them.
-                self.state.known.lock().handshake_at = Some(self.last_answer);
-                self.replay.add(requests);
+                self.state.known.lock().handshake_at = Some(Instant::now());
+                self.replay.add(call.requests);
                 return Ok(());
             }
             Err(CallError::Broken(error)) => {
-                self.open.push_front((requests, since));
+                self.open.put_back(call);
                 return Err(error);
             }
         };
         let mut outcome = Ok(());
-        for (pending, reply) in requests.into_iter().zip(replies) {
+        for (pending, reply) in call.requests.into_iter().zip(replies) {
             self.replay.replied();
             let handled = match reply {
                 Ok(reply) => self.settle(pending, reply),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::backlog::{Backlog, Slot};
-use crate::error::NodeError;
+use crate::error::{Cause, NodeError};
 use crate::node::{Answered, Request, Responder};
 use crate::protocol::resource::shorten;
 
@@ -74,6 +74,22 @@ impl Pending {
         if let Some(responder) = self.responder.take() {
             responder.send(answer);
         }
+    }
+
+    /// Returns the request, unless its caller has withdrawn it. In that case the answer tells the
+    /// caller whether the node may have got the request over an earlier connection.
+    pub(super) fn unless_withdrawn(mut self) -> Option<Self> {
+        if self.responder.as_ref().is_none_or(Responder::is_needed) {
+            return Some(self);
+        }
+        let error = NodeError::new(Cause::Timeout, "the request was withdrawn");
+        let error = if self.is_repeated() {
+            error
+        } else {
+            error.into_unsent()
+        };
+        self.answer(Err(error));
+        None
     }
 
     /// Answers the caller with `error`. Returns a release, which is to be sent again until its keys have expired.

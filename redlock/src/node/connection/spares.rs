@@ -1,16 +1,28 @@
-//! Spare connections, which renewals ask for during a [stall](super::stall).
+//! Spare connections, which are opened during a [stall](super::stall).
 //!
 //! A spare connection replaces a silent one only if it comes up while the silence lasts. A node that
 //! is slow or hung answers on the old connection first, and so keeps it.
+//!
+//! At most two attempts run at a time, because each takes one of the server's `maxclients`. The older
+//! attempt continues, in case connecting is slow. The newer one is replaced, in case it began during
+//! an outage that is over.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
+use super::progress::Step;
+use super::stall::{Wanted, next_spare};
 use super::transport::Connected;
-use super::{Progress, Session, State, Transport};
+use super::{Pending, Progress, Session, State, Transport};
+use crate::node::Request;
+
+const MOST_ATTEMPTS: usize = 2;
+/// The time limit of an attempt, unless the node timeout is longer.
+/// A cluster's client needs two seconds to give up a hung shard.
+const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.
 pub(super) struct Spares<S> {
@@ -18,7 +30,16 @@ pub(super) struct Spares<S> {
     state: Arc<State>,
     /// An attempt yields nothing if it fails.
     attempts: JoinSet<Option<Spare<S>>>,
+    /// The attempts that may still run, oldest first.
+    running: Vec<Attempt>,
+    /// When the latest attempt was asked for.
+    started_at: Option<Instant>,
     ready: Option<Connected<S>>,
+}
+
+struct Attempt {
+    task: AbortHandle,
+    progress: Progress,
 }
 
 struct Spare<S> {
@@ -32,17 +53,19 @@ impl<S: Session + 'static> Spares<S> {
             transport,
             state,
             attempts: JoinSet::new(),
+            running: Vec::new(),
+            started_at: None,
             ready: None,
         }
     }
 
-    /// Makes the attempts that renewals ask for, until a connection is ready. Cancel-safe.
+    /// Makes the attempts that the stall asks for, until a connection is ready. Cancel-safe.
     pub(super) async fn ready(&mut self) {
         while self.ready.is_none() {
             tokio::select! {
                 biased;
                 Some(ended) = self.attempts.join_next() => self.finish(ended.ok().flatten()),
-                limit = self.state.stall.spare_wanted() => self.start(limit),
+                wanted = self.state.stall.spare_wanted() => self.consider(wanted),
             }
         }
     }
@@ -57,17 +80,56 @@ impl<S: Session + 'static> Spares<S> {
         }
     }
 
-    fn start(&mut self, limit: Duration) {
+    /// Starts an attempt, unless it is too early for a further one.
+    fn consider(&mut self, wanted: Wanted) {
+        self.running.retain(|attempt| !attempt.task.is_finished());
+        let last = self.started_at.filter(|at| *at > wanted.since);
+        let is_early = last.is_some_and(|last| wanted.at < next_spare(wanted.since, last));
+        if is_early && !self.is_haste_useful() {
+            return;
+        }
+        // The attempts of an earlier stall cannot replace the connection.
+        let kept = if last.is_some() { MOST_ATTEMPTS - 1 } else { 0 };
+        for replaced in self.running.drain(kept.min(self.running.len())..) {
+            replaced.task.abort();
+        }
+        self.started_at = Some(wanted.at);
+        self.start(wanted.key);
+    }
+
+    /// Whether a renewal may have a spare before the pause is over. That finds the end of a network
+    /// outage sooner. But if an attempt has logged in, the network works and the server is busy. And
+    /// an attempt on a cluster connects to every shard.
+    fn is_haste_useful(&self) -> bool {
+        let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstAnswer;
+        !self.state.is_cluster && !self.running.iter().any(has_logged_in)
+    }
+
+    /// Starts an attempt. It succeeds only if it can read `silent_key`, because a connection to a
+    /// cluster also comes up while a shard hangs.
+    fn start(&mut self, silent_key: Option<String>) {
         let max_ttl = self.state.known.lock().eligibility.max_ttl();
-        let opening = Arc::clone(&self.transport).open(Progress::new(), max_ttl);
+        let progress = Progress::new();
+        let opening = Arc::clone(&self.transport).open(progress.clone(), max_ttl);
+        let read = |key| Pending::own(Request::Inspect { keys: [key].into() }, &self.state.backlog);
+        let probe = silent_key.map(read);
         let asked_at = Instant::now();
-        self.attempts.spawn(async move {
-            let connected = timeout(limit, opening).await.ok()?.ok()?;
+        let attempt = async move {
+            let mut connected = opening.await.ok()?;
+            if let Some(probe) = probe {
+                let reading = connected.session.call(&[probe]);
+                reading.await.ok()?;
+            }
             Some(Spare {
                 connected,
                 asked_at,
             })
-        });
+        };
+        let limit = self.state.at_least_node_timeout(ATTEMPT_LIMIT);
+        let task = self
+            .attempts
+            .spawn(async move { timeout(limit, attempt).await.ok()? });
+        self.running.push(Attempt { task, progress });
     }
 
     fn finish(&mut self, spare: Option<Spare<S>>) {

@@ -1,30 +1,51 @@
-//! Since when a node has kept its requests waiting. A renewal that meets such a stall asks for a
-//! spare connection, because the usual time limits may outlast its lease.
+//! Since when a node has kept its requests waiting, and when to ask for a spare connection.
+//!
+//! A firewall can drop a connection without a word, and only a new connection shows that the node
+//! is alive. So a silent connection asks for spares, with growing pauses. Each retry of a renewal
+//! asks too, because those pauses may outlast its lease.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use crate::protocol::renewal::retry_pause;
 
-/// How many retries of a renewal an attempt to connect may outlast. This bounds their number.
-const RETRIES: u32 = 8;
+/// The bounds of the pauses between spare connections.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// Whether a node is without a connection, or owes an answer.
 #[derive(Default)]
 pub(super) struct Stall {
     state: Mutex<Option<State>>,
-    wake: Notify,
+    begun: Notify,
+    asked: Notify,
 }
 
 struct State {
     since: Instant,
     /// When a spare connection was last asked for, or else `since`.
     asked_at: Instant,
-    /// The time limit of the attempt that was asked for, until it begins.
-    wanted: Option<Duration>,
+    /// On a cluster: a key of the silent shard.
+    key: Option<String>,
+}
+
+/// The request for a spare connection.
+pub(super) struct Wanted {
+    pub(super) at: Instant,
+    /// When the stall began.
+    pub(super) since: Instant,
+    /// On a cluster: a key that the spare connection must be able to read.
+    pub(super) key: Option<String>,
+}
+
+/// Returns when the next spare is due, in a stall that began at `since` and had its last spare at
+/// `last`. The pauses double: spares are due after 0.25, 0.5, 1, 2, 4 and 6 seconds.
+pub(super) fn next_spare(since: Instant, last: Instant) -> Instant {
+    last + (last - since).clamp(FIRST_PAUSE, LONGEST_PAUSE)
 }
 
 impl Stall {
@@ -33,8 +54,16 @@ impl Stall {
         *self.state.lock() = Some(State {
             since,
             asked_at: since,
-            wanted: None,
+            key: None,
         });
+        self.begun.notify_one();
+    }
+
+    /// Notes which key a cluster has not answered for.
+    pub(super) fn concerns(&self, key: Option<String>) {
+        if let Some(state) = self.state.lock().as_mut() {
+            state.key = key;
+        }
     }
 
     pub(super) fn end(&self) {
@@ -49,27 +78,47 @@ impl Stall {
 
     /// Notes a renewal of a lease of `ttl`. During a stall, each retry asks for a spare connection.
     pub(super) fn note_renewal(&self, ttl: Duration) {
-        let pause = retry_pause(ttl);
-        let mut guard = self.state.lock();
-        let Some(state) = guard.as_mut() else { return };
-        let now = Instant::now();
         // Half of the pause, so that a retry which comes a little early counts.
-        if now >= state.asked_at + pause / 2 {
-            state.asked_at = now;
-            state.wanted = Some(pause * RETRIES);
-            drop(guard);
-            self.wake.notify_one();
+        self.ask_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
+    }
+
+    /// Asks for spare connections whenever a stall lasts. Runs beside an open connection.
+    pub(super) async fn watch(&self) -> Infallible {
+        let due = |state: &State| next_spare(state.since, state.asked_at);
+        loop {
+            let due_at = self.state.lock().as_ref().map(due);
+            match due_at {
+                // Another stall may begin meanwhile, whose first spare is due sooner.
+                Some(at) => sleep_until(at.min(Instant::now() + FIRST_PAUSE)).await,
+                None => self.begun.notified().await,
+            }
+            self.ask_if_due(due);
         }
     }
 
-    /// Waits until a spare connection is wanted, and returns the time limit for it. Cancel-safe.
-    pub(super) async fn spare_wanted(&self) -> Duration {
+    /// Waits until a spare connection is asked for. Cancel-safe.
+    pub(super) async fn spare_wanted(&self) -> Wanted {
         loop {
-            self.wake.notified().await;
-            let wanted = self.state.lock().as_mut().and_then(|it| it.wanted.take());
-            if let Some(limit) = wanted {
-                return limit;
+            self.asked.notified().await;
+            let state = self.state.lock();
+            if let Some(state) = state.as_ref().filter(|it| it.asked_at > it.since) {
+                return Wanted {
+                    at: state.asked_at,
+                    since: state.since,
+                    key: state.key.clone(),
+                };
             }
+        }
+    }
+
+    fn ask_if_due(&self, due: impl Fn(&State) -> Instant) {
+        let mut guard = self.state.lock();
+        let Some(state) = guard.as_mut() else { return };
+        let now = Instant::now();
+        if now >= due(state) {
+            state.asked_at = now;
+            drop(guard);
+            self.asked.notify_one();
         }
     }
 }

@@ -195,6 +195,7 @@ async fn connections_for_an_acquire(delay_seconds: u64, errors: Vec<CallError>) 
         ttl,
         max_ttl: ttl,
         node_timeout: Duration::from_secs(20),
+        longest_node_timeout: Duration::from_secs(20),
         drift_factor: 0.0,
         remember: ttl,
     };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
 use super::progress::Step;
 use super::{Pending, Progress};
@@ -32,6 +33,8 @@ pub(super) struct Connected<S> {
     pub(super) session: S,
     /// `None` if the user may not run `INFO`.
     pub(super) info: Option<NodeInfo>,
+    /// How long the server took to answer the first commands.
+    pub(super) response_time: Duration,
 }
 
 impl<S: Session> Transport<S> {
@@ -43,12 +46,17 @@ impl<S: Session> Transport<S> {
     ) -> Result<Connected<S>, NodeError> {
         let mut session = (self.connect)(progress.clone()).await?;
         progress.begin(Step::FirstAnswer);
+        let asked_at = Instant::now();
         let info = session.introduce(max_ttl).await?;
-        Ok(Connected { session, info })
+        Ok(Connected {
+            session,
+            info,
+            response_time: asked_at.elapsed(),
+        })
     }
 }
 
-/// One connection. Answers come in the order of the calls.
+/// One connection. A server runs and answers the calls in their order. A cluster does not.
 pub(crate) trait Session: Send {
     /// The answer to a call, before it is read.
     type Answer: Send;
@@ -97,6 +105,8 @@ pub(crate) enum CallError {
     UnknownScript,
     /// The server refused the call.
     Refused(NodeError),
+    /// A shard of a cluster has not answered in time, and may still run the call.
+    Silent(NodeError),
     /// The connection is broken.
     Broken(NodeError),
 }

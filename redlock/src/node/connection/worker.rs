@@ -95,7 +95,11 @@ impl<S: Session + 'static> Worker<S> {
         let limit = self.state.at_least_node_timeout(CONNECT);
         let max_ttl = self.state.known.lock().eligibility.max_ttl();
         let connecting = self.attempts.connect(&mut self.spares, limit, max_ttl);
-        let Connected { session, info } = match outage {
+        let Connected {
+            session,
+            info,
+            response_time,
+        } = match outage {
             Some(outage) => self.inbox.refuse_during(outage, connecting).await?,
             None => {
                 self.state.known.lock().connection = ConnectionState::Connecting;
@@ -103,6 +107,7 @@ impl<S: Session + 'static> Worker<S> {
             }
         };
         self.state.stall.end();
+        self.state.known.lock().response_time = response_time;
         self.state.subscriptions.lock().reset();
         self.state.introduced(&session, info.as_ref());
         Ok(session)
@@ -115,6 +120,7 @@ impl<S: Session + 'static> Worker<S> {
             biased;
             ended = exchange.run() => ended,
             () = self.spares.ready() => Err(exchange.give_up()),
+            never = self.state.stall.watch() => match never {},
         };
         let open = exchange.into_requests();
         self.state.stall.begin(Instant::now());

@@ -19,6 +19,15 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
     }
 }
 
+/// Classifies the error of a call to a cluster. A timeout or a missing script concerns one shard only.
+pub(super) fn cluster_error(error: &RedisError) -> CallError {
+    match call_error(error, true) {
+        CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
+        CallError::UnknownScript => CallError::Refused(node_error(error, None, true)),
+        other => other,
+    }
+}
+
 /// Whether the connection was closed in the middle of an answer. The next connection may work.
 fn is_cut_off(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")

@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use redis::{Cmd, Script};
+use redis::{Arg, Cmd, Script};
 
 use crate::protocol::resource::MAX_TTL_KEY;
 
@@ -35,6 +35,18 @@ pub(super) fn load() -> Cmd {
 pub(super) fn load_by_eval() -> Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(SOURCE.as_str()).arg(1).arg(MAX_TTL_KEY);
+    command
+}
+
+/// Turns a call by `EVALSHA` into the same call by `EVAL`, which also loads the script.
+pub(super) fn with_source(evalsha: &Cmd) -> Cmd {
+    let mut command = redis::cmd("EVAL");
+    command.arg(SOURCE.as_str());
+    for argument in evalsha.args_iter().skip(2) {
+        if let Arg::Simple(bytes) = argument {
+            command.arg(bytes);
+        }
+    }
     command
 }
 

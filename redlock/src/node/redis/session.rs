@@ -13,7 +13,7 @@ use tokio::task::coop::unconstrained;
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, errors, permissions, reply, script};
+use super::{call, cluster, errors, permissions, reply, script};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::{Answered, NodeInfo, Request};
@@ -33,6 +33,7 @@ pub(super) struct RedisSession {
     subscriber: Option<MultiplexedConnection>,
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
+    is_routed: bool,
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
@@ -71,7 +72,8 @@ impl RedisSession {
             errors::explain_connecting(failure, &error, progress.current(), info.addr())
         })?;
         Ok(Self {
-            send: sender_over(connection.clone(), false),
+            send: sender_over(connection.clone()),
+            is_routed: false,
             subscriber: (dialect == Dialect::Resp3).then_some(connection),
             dialect,
             publishes: false,
@@ -86,13 +88,17 @@ impl RedisSession {
         })
     }
 
-    /// Uses a connection that routes each command to the server of its key. Requests are sent one at a time, because
-    /// such a connection does not keep their order.
+    /// Uses a connection that routes each command to the server of its key.
     pub(super) fn routed<C: ConnectionLike + Clone + Send + Sync + 'static>(connection: C) -> Self {
-        let limits = CallLimits { calls: 1, keys: 1 };
+        // Only the backlog limits the open calls. A hung shard would use up any smaller number.
+        let limits = CallLimits {
+            calls: usize::MAX,
+            keys: KEYS,
+        };
         let events = unbounded_channel().1;
         Self {
-            send: sender_over(connection, true),
+            send: Box::new(move |command| Box::pin(cluster::send(connection.clone(), command))),
+            is_routed: true,
             subscriber: None,
             dialect: Dialect::Resp2,
             publishes: false,
@@ -111,13 +117,15 @@ impl RedisSession {
     ) -> impl Future<Output = Result<Value, NodeError>> + Send + use<> {
         (self.send)(command).map_err(|error| match error {
             CallError::UnknownScript => NodeError::new(Cause::Protocol, "the script is unknown"),
-            CallError::Refused(error) | CallError::Broken(error) => error,
+            CallError::Refused(error) | CallError::Silent(error) | CallError::Broken(error) => {
+                error
+            }
         })
     }
 
     /// Whether the connection leads to a whole cluster.
     pub(super) fn is_routed(&self) -> bool {
-        self.limits.calls == 1
+        self.is_routed
     }
 }
 
@@ -131,10 +139,7 @@ fn config() -> AsyncConnectionConfig {
 }
 
 /// Sends commands over clones of `connection`.
-fn sender_over<C>(connection: C, routes: bool) -> Box<dyn Fn(Cmd) -> Call<Value> + Send>
-where
-    C: ConnectionLike + Clone + Send + Sync + 'static,
-{
+fn sender_over(connection: MultiplexedConnection) -> Box<dyn Fn(Cmd) -> Call<Value> + Send> {
     Box::new(move |command| {
         let mut connection = connection.clone();
         // Tokio's cooperative budget must not suspend this call: a later one would overtake it.
@@ -143,7 +148,7 @@ where
                 .req_packed_command(&command)
                 .await
                 .and_then(Value::extract_error);
-            answer.map_err(|error| errors::call_error(&error, routes))
+            answer.map_err(|error| errors::call_error(&error, false))
         }))
     })
 }
@@ -173,7 +178,9 @@ impl Session for RedisSession {
             CallError::UnknownScript => {
                 NodeError::new(Cause::Protocol, "the lock script is refused")
             }
-            CallError::Refused(error) | CallError::Broken(error) => error,
+            CallError::Refused(error) | CallError::Silent(error) | CallError::Broken(error) => {
+                error
+            }
         };
         // `INFO` first, because it tells why a Sentinel has no scripts.
         let info = reply::info(&info.map_err(failed)?)?;

@@ -4,7 +4,7 @@ use testkit::RedisServer;
 
 use crate::support::cli::{assert_status, manager, stderr, stdout};
 use crate::support::command;
-use crate::support::topologies::{Sentinel, cluster};
+use crate::support::topologies::Sentinel;
 use crate::support::users::{
     Expected, against, both_do, each_rule_of_the_guide, restricted_users, rules_of_the_guide, user,
 };
@@ -97,14 +97,15 @@ async fn the_address_of_a_sentinel() {
 
 #[tokio::test]
 async fn one_shard_of_a_cluster_gets_the_same_answer_each_time() {
-    let shards = cluster().await;
+    let cluster = testkit::RedisCluster::start().await.unwrap();
+    let shards = cluster.shards();
     // The slot of `job` is 2906, and that of `{a}` is 15495.
-    let (url, cause) = (shards[1].url(), "only a part of a cluster");
+    let (url, cause) = (shards[2].url(), "only a part of a cluster");
     both_do("a shard", &url, &[], Expected::Refused(cause)).await;
     let own_slot = ["--key-prefix", "{a}"];
     both_do("its own slot", &url, &own_slot, Expected::Works).await;
 
-    let blind = user(&shards[1], &["~*", "&*", "+@all", "-info"]).await;
+    let blind = user(&shards[2], &["~*", "&*", "+@all", "-info"]).await;
     for url in [url, blind] {
         let first = stdout(&against(&url, &["preflight"]).await);
         assert!(first.contains(cause), "{first}");

@@ -7,7 +7,7 @@ use testkit::{RedisServer, eventually};
 use tokio::io::{AsyncReadExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::support::{SECOND, commands_run, lock_keys, millis, over, unguarded};
+use crate::support::{SECOND, command, commands_run, lock_keys, millis, over, renewed, unguarded};
 
 /// Carries the next connection of `listener` to `server`, until `end` is ready. Returns it open.
 async fn carry(listener: &TcpListener, server: SocketAddr, end: impl Future) -> TcpStream {
@@ -70,4 +70,24 @@ async fn a_node_that_hangs_for_a_moment_keeps_its_connection() {
     eventually(5 * SECOND, async || !is_overdue().await).await;
     assert!(commands_run(&servers[0], "hello").await > 1, "it has tried");
     assert_eq!(oldest_client().await, before);
+}
+
+#[tokio::test]
+async fn a_server_that_pauses_writes_gets_two_spares_at_a_time_and_few_in_all() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = over(&servers).build().unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    command(&servers[0], &["CLIENT", "PAUSE", "60000", "WRITE"]).await;
+    guard.renew_fast();
+    let mut most = 0;
+    while guard.validity() > millis(5_500) {
+        let clients = command(&servers[0], &["CLIENT", "LIST"]).await;
+        most = most.max(clients.text().unwrap().matches("resp=3").count());
+        tokio::time::sleep(millis(50)).await;
+    }
+    command(&servers[0], &["CLIENT", "UNPAUSE"]).await;
+    renewed(&guard).await;
+    assert_eq!(most, 3, "the connection and its spares");
+    let connections = commands_run(&servers[0], "hello").await;
+    assert!(connections <= 9, "{connections}");
 }

@@ -2,11 +2,11 @@
 
 use redis::cluster::ClusterClientBuilder;
 use redlock::{Cause, LockError, RedisNode, Redlock};
-use testkit::{Port, RedisServer, Reply, Restart};
+use testkit::{RedisCluster, RedisServer, Restart};
 
 use crate::support::recipes::sentinel::sentinel_node;
-use crate::support::topologies::{Sentinel, cluster, meet};
-use crate::support::{SECOND, command, over, status, unguarded};
+use crate::support::topologies::Sentinel;
+use crate::support::{SECOND, over, status, unguarded};
 
 /// Locks, contends, extends and releases.
 async fn smoke(redlock: &Redlock, resource: &str) {
@@ -60,7 +60,8 @@ async fn a_restart_is_noticed_with_a_client_factory_too() {
 
 #[tokio::test]
 async fn a_node_that_is_a_cluster() {
-    let servers = cluster().await;
+    let cluster = RedisCluster::start().await.unwrap();
+    let servers = cluster.shards();
     let urls: Vec<_> = servers.iter().map(RedisServer::url).collect();
     let node = RedisNode::from_cluster_factory("cluster", move || {
         let client = ClusterClientBuilder::new(urls.clone()).retries(0).build();
@@ -70,10 +71,10 @@ async fn a_node_that_is_a_cluster() {
     for order in 0..20 {
         smoke(&redlock, &format!("order:{order}")).await;
     }
-    for server in &servers {
+    for server in servers {
         assert!(
             !server.keys("redlock:fence:*").await.is_empty(),
-            "both have their part"
+            "each has its part"
         );
     }
     let both = redlock.lock(["user:{7}:a", "user:{7}:b"]).await.unwrap();
@@ -99,16 +100,17 @@ async fn a_node_that_is_a_cluster() {
     assert!(redlock.close(5 * SECOND).await);
 }
 
-/// All keys belong to the other master.
+/// Most keys belong to other masters.
 #[tokio::test]
 async fn a_master_of_a_cluster_is_asked_for_keys_of_the_other() {
-    let servers = cluster().await;
+    let cluster = RedisCluster::start().await.unwrap();
+    let servers = cluster.shards();
     let redlock = over(&servers[..1]).build().unwrap();
     for order in 0..10 {
         let _ = redlock.try_lock(format!("order:{order}")).await;
     }
     assert!(redlock.close(5 * SECOND).await);
-    for server in &servers {
+    for server in servers {
         assert!(
             !server
                 .keys("*")
@@ -121,28 +123,8 @@ async fn a_master_of_a_cluster_is_asked_for_keys_of_the_other() {
 
 #[tokio::test]
 async fn a_replica_of_a_cluster_does_not_vote() {
-    let servers = cluster().await;
-    let bus = Port::draw().unwrap().number().to_string();
-    let builder = RedisServer::builder().arg("--cluster-enabled").arg("yes");
-    let replica = builder
-        .arg("--cluster-port")
-        .arg(bus)
-        .start()
-        .await
-        .unwrap();
-    meet(&replica, &servers[0]).await;
-    let master = command(&servers[0], &["CLUSTER", "MYID"])
-        .await
-        .text()
-        .unwrap()
-        .to_owned();
-    testkit::eventually(20 * SECOND, || async {
-        matches!(
-            replica.command(&["CLUSTER", "REPLICATE", &master]).await,
-            Ok(Reply::Text(_))
-        )
-    })
-    .await;
+    let mut cluster = RedisCluster::start().await.unwrap();
+    let replica = cluster.add_replica(0).await.unwrap();
     let redlock = over(std::slice::from_ref(&replica)).build().unwrap();
     let error = redlock.try_lock("order:42").await.unwrap_err();
     let LockError::Unavailable { nodes, .. } = &error else {

@@ -28,11 +28,12 @@ fn network(one_way: Duration) -> SimNetwork {
     SimNetwork::new().latency(one_way..=one_way)
 }
 
-/// A manager with the default node timeout of 50 ms.
+/// A manager with a fixed node timeout of 50 ms.
 fn at_distance(node: &SimNode, one_way: Duration) -> (Redlock, SimLink) {
     let node = node.over(network(one_way), 1);
     let link = node.link();
-    (Redlock::builder().node(node).build().unwrap(), link)
+    let builder = Redlock::builder().node(node).node_timeout(millis(50));
+    (builder.build().unwrap(), link)
 }
 
 #[tokio::test(start_paused = true)]

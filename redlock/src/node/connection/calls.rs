@@ -1,0 +1,123 @@
+//! The calls of one connection that have no answer yet.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesOrdered, FuturesUnordered};
+use tokio::time::{Instant, timeout};
+
+use super::lanes::Lane;
+use super::{Call, CallError, Pending};
+use crate::error::{Cause, NodeError};
+
+/// A call that was sent.
+pub(super) struct OpenCall {
+    pub(super) requests: Vec<Pending>,
+    pub(super) sent_at: Instant,
+    /// The lane of a call to a cluster.
+    pub(super) lane: Option<Lane>,
+    number: u64,
+}
+
+/// The answer to a call, with the number of the call.
+type Numbered<A> = (u64, Result<A, CallError>);
+
+/// The open calls. A server answers in the order of the calls, and a cluster in any order.
+pub(super) struct Calls<A> {
+    /// By number, so the oldest call is first.
+    open: BTreeMap<u64, OpenCall>,
+    last_number: u64,
+    answers: Answers<A>,
+}
+
+enum Answers<A> {
+    InOrder(FuturesOrdered<Call<A>>),
+    AnyOrder {
+        answers: FuturesUnordered<BoxFuture<'static, Numbered<A>>>,
+        limit: Duration,
+    },
+}
+
+impl<A: 'static> Calls<A> {
+    pub(super) fn in_order() -> Self {
+        Self::new(Answers::InOrder(FuturesOrdered::new()))
+    }
+
+    /// Returns calls that do not wait for each other. Each one fails by itself after `limit`.
+    pub(super) fn in_any_order(limit: Duration) -> Self {
+        let answers = FuturesUnordered::new();
+        Self::new(Answers::AnyOrder { answers, limit })
+    }
+
+    fn new(answers: Answers<A>) -> Self {
+        Self {
+            open: BTreeMap::new(),
+            last_number: 0,
+            answers,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.open.len()
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn oldest_first(&self) -> impl Iterator<Item = &OpenCall> {
+        self.open.values()
+    }
+
+    pub(super) fn add(&mut self, requests: Vec<Pending>, lane: Option<Lane>, call: Call<A>) {
+        self.last_number += 1;
+        let number = self.last_number;
+        let open = OpenCall {
+            requests,
+            sent_at: Instant::now(),
+            lane,
+            number,
+        };
+        self.open.insert(number, open);
+        match &mut self.answers {
+            Answers::InOrder(answers) => answers.push_back(call),
+            Answers::AnyOrder { answers, limit } => {
+                let answering = within(*limit, call);
+                answers.push(Box::pin(async move { (number, answering.await) }));
+            }
+        }
+    }
+
+    /// Waits for the next answer, and returns it with its call. `None` if no call is open. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Option<(OpenCall, Result<A, CallError>)> {
+        match &mut self.answers {
+            Answers::InOrder(answers) => {
+                let answer = answers.next().await?;
+                Some((self.open.first_entry()?.remove(), answer))
+            }
+            Answers::AnyOrder { answers, .. } => {
+                let (number, answer) = answers.next().await?;
+                Some((self.open.remove(&number)?, answer))
+            }
+        }
+    }
+
+    /// Keeps a call whose connection has broken, for [`into_requests`](Self::into_requests).
+    pub(super) fn put_back(&mut self, call: OpenCall) {
+        self.open.insert(call.number, call);
+    }
+
+    /// Returns the requests of all open calls, oldest first.
+    pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
+        self.open.into_values().flat_map(|call| call.requests)
+    }
+}
+
+async fn within<A>(limit: Duration, call: Call<A>) -> Result<A, CallError> {
+    timeout(limit, call).await.unwrap_or_else(|_| {
+        let detail = format!("no answer from the shard for {limit:?}");
+        Err(CallError::Silent(NodeError::new(Cause::Timeout, detail)))
+    })
+}

@@ -1,0 +1,95 @@
+//! The part of an exchange that is different for a cluster: calls travel in
+//! [lanes](super::super::lanes), and one shard can be silent while the others answer.
+
+use std::time::Duration;
+
+use super::Exchange;
+use crate::error::NodeError;
+use crate::node::Request;
+use crate::node::connection::calls::OpenCall;
+use crate::node::connection::lanes::Lane;
+use crate::node::connection::{CallError, Pending, Session};
+
+/// After this time, or the node timeout if that is longer, a call to a cluster fails. Otherwise the
+/// calls to a hung shard would fill the backlog, which all shards share.
+pub(super) const CALL_LIMIT: Duration = Duration::from_secs(3);
+
+impl<S: Session + 'static> Exchange<'_, S> {
+    /// Adds `first` and up to `most` other ready requests to their lanes, and sends a call in each idle lane.
+    pub(super) fn send_in_lanes(&mut self, first: Option<Pending>, most: usize) {
+        let others = std::iter::from_fn(|| self.inbox.ready()).take(most);
+        let ready: Vec<_> = first.into_iter().chain(others).collect();
+        let mut idle = Vec::new();
+        for pending in ready {
+            match pending.request {
+                Request::Info { .. } => self.call(vec![pending]),
+                _ => idle.extend(self.lanes.join(pending)),
+            }
+        }
+        for lane in idle {
+            self.advance(lane);
+        }
+    }
+
+    /// Handles the answer to the open call of `lane`, and sends the lane's next call.
+    pub(super) fn answered_in_lane(
+        &mut self,
+        lane: Lane,
+        mut call: OpenCall,
+        answer: Result<S::Answer, CallError>,
+    ) -> Result<(), NodeError> {
+        if matches!(answer, Err(CallError::Silent(_))) {
+            // The stall goes on, although this call is over.
+            self.watched = Some(lane.clone());
+            self.state.stall.concerns(first_key(&call));
+            // NOTE: the waiting requests must fail too. The call may still run, and if it is the
+            // release before a repeated acquire, it would delete the key of that acquire.
+            let waiting = self.lanes.close(&lane).into_iter();
+            call.requests
+                .extend(waiting.filter_map(|it| self.admit(it)));
+            return self.hand_out(call, answer);
+        }
+        self.note_response_time(call.sent_at.elapsed());
+        self.watched.take_if(|watched| *watched == lane);
+        if matches!(answer, Err(CallError::Refused(_))) && call.requests.len() > 1 {
+            // One key that is forbidden, in another slot or being moved stops the whole call before it runs.
+            self.lanes.repeat_singly(&lane, call.requests);
+        } else {
+            self.hand_out(call, answer)?;
+        }
+        self.advance(lane);
+        Ok(())
+    }
+
+    /// Sends the next call of `lane`, if a request in it is still needed.
+    fn advance(&mut self, lane: Lane) {
+        while let Some(next) = self.lanes.next_call(&lane, self.session.limits().keys) {
+            let requests: Vec<_> = next.into_iter().filter_map(|it| self.admit(it)).collect();
+            if !requests.is_empty() {
+                let call = self.session.call(&requests);
+                self.open.add(requests, Some(lane), call);
+                break;
+            }
+        }
+        if self.watched.is_none() {
+            self.watch_oldest_call();
+        }
+    }
+
+    /// Lets the oldest open call decide whether the cluster stalls. Answers in other lanes prove
+    /// nothing, because they may come from other shards.
+    fn watch_oldest_call(&mut self) {
+        let Some(oldest) = self.open.oldest_first().find(|call| call.lane.is_some()) else {
+            return self.state.stall.end();
+        };
+        self.watched.clone_from(&oldest.lane);
+        self.state
+            .stall
+            .begin(oldest.sent_at + self.usual_round_trip());
+        self.state.stall.concerns(first_key(oldest));
+    }
+}
+
+fn first_key(call: &OpenCall) -> Option<String> {
+    call.requests.first()?.request.lock_keys().first().cloned()
+}

@@ -1,0 +1,70 @@
+//! Keeps the requests for one key in order on a cluster, whose client may reorder open calls.
+//!
+//! A lane holds the requests whose keys have the same hash tag, and has one open call at most. So a
+//! release is sent after the answer to its acquire, while other names do not wait for either. All
+//! keys of a lane are in one slot, so the requests that have waited can share the next call.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+
+use super::Pending;
+use crate::protocol::fencing::hash_tag;
+
+/// The hash tag of a key, or the whole key if it has no tag.
+pub(super) type Lane = Arc<str>;
+
+/// The lanes that have an open call, each with the requests that wait behind that call.
+#[derive(Default)]
+pub(super) struct Lanes {
+    busy: HashMap<Lane, VecDeque<Pending>>,
+}
+
+impl Lanes {
+    /// Adds `pending` to the end of its lane. Returns the lane if it has no open call.
+    pub(super) fn join(&mut self, pending: Pending) -> Option<Lane> {
+        let key = pending.request.lock_keys().first();
+        let tag = key.map_or("", |key| hash_tag(key).unwrap_or(key));
+        if let Some(waiting) = self.busy.get_mut(tag) {
+            waiting.push_back(pending);
+            return None;
+        }
+        let lane = Lane::from(tag);
+        self.busy.insert(Arc::clone(&lane), [pending].into());
+        Some(lane)
+    }
+
+    /// Takes the requests for the next call of `lane`, with about `most_keys` lock keys. If no
+    /// request waits, the lane is forgotten.
+    pub(super) fn next_call(&mut self, lane: &Lane, most_keys: usize) -> Option<Vec<Pending>> {
+        let waiting = self.busy.get_mut(lane)?;
+        if waiting.is_empty() {
+            self.busy.remove(lane);
+            return None;
+        }
+        let mut keys = 0;
+        let sharing = waiting.iter().take_while(|pending| {
+            keys += pending.request.lock_keys().len();
+            keys <= most_keys && !pending.is_alone
+        });
+        let count = sharing.count().max(1);
+        Some(waiting.drain(..count).collect())
+    }
+
+    /// Puts `requests` back at the front of `lane`. Each of them gets a call of its own.
+    pub(super) fn repeat_singly(&mut self, lane: &Lane, requests: Vec<Pending>) {
+        let waiting = self.busy.entry(Arc::clone(lane)).or_default();
+        for mut pending in requests.into_iter().rev() {
+            pending.is_alone = true;
+            waiting.push_front(pending);
+        }
+    }
+
+    /// Forgets `lane`, and returns its waiting requests.
+    pub(super) fn close(&mut self, lane: &Lane) -> VecDeque<Pending> {
+        self.busy.remove(lane).unwrap_or_default()
+    }
+
+    pub(super) fn into_requests(self) -> impl Iterator<Item = Pending> {
+        self.busy.into_values().flatten()
+    }
+}

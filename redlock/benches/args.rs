@@ -7,7 +7,7 @@ use clap::{Parser, ValueEnum};
 
 /// The number of nodes.
 pub(crate) const NODES: usize = 5;
-/// The ttl of all locks except those of W5. It is longer than any turn, so that a key that is left behind does not
+/// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key that is left behind does not
 /// expire before it is counted.
 pub(crate) const TTL: Duration = Duration::from_secs(60);
 
@@ -23,10 +23,10 @@ pub(crate) struct Args {
     /// Length of one turn, in seconds
     #[arg(long, default_value = "1", value_parser = seconds)]
     pub(crate) seconds: Duration,
-    /// Leases that w5 holds
+    /// Leases that many-leases holds
     #[arg(long, default_value_t = 100_000)]
     pub(crate) leases: u32,
-    /// How long w5 holds them, in seconds [default: 180 if w5 is named or with --full, else 35]
+    /// How long many-leases holds them, in seconds [default: 180 if many-leases is named or with --full, else 35]
     #[arg(long, value_parser = seconds)]
     hold: Option<Duration>,
     /// Everything at full length
@@ -49,19 +49,21 @@ pub(crate) struct Args {
 /// The workloads, by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Workload {
-    W1,
-    W2,
-    W3,
-    W3p,
-    W4,
-    W5,
-    W6,
-    W7,
-    W8,
-    W9,
-    W10,
-    W11,
-    W12,
+    FreeLock,
+    Throughput,
+    ContendedTasks,
+    ContendedProcesses,
+    HungNodes,
+    ManyLeases,
+    DistantNodes,
+    Handover,
+    Readers,
+    Slots,
+    ScopedLock,
+    UnevenNodes,
+    BesideReaders,
+    Cluster,
+    Recovery,
 }
 
 impl Args {
@@ -72,9 +74,9 @@ impl Args {
             .collect()
     }
 
-    /// How long W5 holds its leases. Even the short time is longer than their ttl, so every lease is renewed.
+    /// How long `many-leases` holds its leases. Even the short time is longer than their ttl, so every lease is renewed.
     pub(crate) fn hold(&self) -> Duration {
-        let asked_for = self.full || self.workloads.contains(&Workload::W5);
+        let asked_for = self.full || self.workloads.contains(&Workload::ManyLeases);
         self.hold
             .unwrap_or(Duration::from_secs(if asked_for { 180 } else { 35 }))
     }
@@ -82,40 +84,29 @@ impl Args {
 
 impl Workload {
     /// The name on the command line.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::W1 => "w1",
-            Self::W2 => "w2",
-            Self::W3 => "w3",
-            Self::W3p => "w3p",
-            Self::W4 => "w4",
-            Self::W5 => "w5",
-            Self::W6 => "w6",
-            Self::W7 => "w7",
-            Self::W8 => "w8",
-            Self::W9 => "w9",
-            Self::W10 => "w10",
-            Self::W11 => "w11",
-            Self::W12 => "w12",
-        }
+    pub(crate) fn name(self) -> String {
+        let value = self.to_possible_value().expect("no workload is skipped");
+        value.get_name().to_owned()
     }
 
     /// What the workload measures.
     pub(crate) fn subject(self) -> &'static str {
         match self {
-            Self::W1 => "sequential acquire and release on distinct keys",
-            Self::W2 => "64 tasks on their own keys",
-            Self::W3 => "16 tasks on one key",
-            Self::W3p => "4 processes of 4 tasks on one key",
-            Self::W4 => "one, then two of five nodes stopped",
-            Self::W5 => "many leases",
-            Self::W6 => "nodes behind a network with latency",
-            Self::W7 => "what the nodes serve while 4 processes want one key",
-            Self::W8 => "1,000 readers of one key",
-            Self::W9 => "64 tasks on 8 slots",
-            Self::W10 => "lock, work, end of scope",
-            Self::W11 => "nodes that answer after 1 to 10 ms",
-            Self::W12 => "free locks beside 1,000 lasting readers of another key",
+            Self::FreeLock => "sequential acquire and release on distinct keys",
+            Self::Throughput => "64 tasks on their own keys",
+            Self::ContendedTasks => "16 tasks on one key",
+            Self::ContendedProcesses => "4 processes of 4 tasks on one key",
+            Self::HungNodes => "one, then two of five nodes stopped",
+            Self::ManyLeases => "many leases",
+            Self::DistantNodes => "nodes behind a network with latency",
+            Self::Handover => "4 processes of one task on one key",
+            Self::Readers => "1,000 readers of one key",
+            Self::Slots => "64 tasks on 8 slots",
+            Self::ScopedLock => "lock, work, end of scope",
+            Self::UnevenNodes => "nodes that answer after 1 to 10 ms",
+            Self::BesideReaders => "free locks beside 1,000 lasting readers of another key",
+            Self::Cluster => "64 tasks on their own keys, on a Redis Cluster of three shards",
+            Self::Recovery => "3,000 waiters after their server hung for 2 s",
         }
     }
 }

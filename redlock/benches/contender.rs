@@ -84,17 +84,22 @@ impl Kind {
             // It has nodes of its own.
             Self::Etcd => Contender::Etcd(Etcd::start().await?),
         };
-        // Scripts are loaded and memory is taken before anything is measured. Far nodes get fewer cycles.
-        let started = Instant::now();
-        for _ in (0..100).take_while(|_| started.elapsed() < WARM_UP) {
-            let held = contender.acquire("bench:warm-up").await?;
-            contender.release(held).await?;
-        }
+        contender.warm_up().await?;
         Ok(contender)
     }
 }
 
 impl Contender {
+    /// Loads scripts and takes memory before anything is measured. Far nodes get fewer cycles.
+    pub(crate) async fn warm_up(&self) -> anyhow::Result<()> {
+        let started = Instant::now();
+        for _ in (0..100).take_while(|_| started.elapsed() < WARM_UP) {
+            let held = self.acquire("bench:warm-up").await?;
+            self.release(held).await?;
+        }
+        Ok(())
+    }
+
     /// Acquires the lock. Waits for it if another task holds it.
     pub(crate) async fn acquire(&self, key: &str) -> anyhow::Result<Held> {
         Ok(match self {

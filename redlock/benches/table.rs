@@ -105,7 +105,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut table = Table::new();
         table.load_style(presets::ASCII_MARKDOWN);
-        table.set_header(["measure", "contender", "value", "ratio", "to"]);
+        table.set_header(["measure", "contender", "value", "times", "compared with"]);
         for row in &self.rows {
             table.add_row(row.cells());
         }

@@ -1,22 +1,24 @@
 //! The workloads, one file each.
 
+mod beside_readers;
+mod cluster;
+mod contended_processes;
+mod contended_tasks;
 pub(crate) mod contest;
 mod cycles;
+mod distant_nodes;
+mod free_lock;
+mod handover;
+mod hung_nodes;
 pub(crate) mod leases;
+mod many_leases;
 mod processes;
-mod w1;
-mod w10;
-mod w11;
-mod w12;
-mod w2;
-mod w3;
-mod w3p;
-mod w4;
-mod w5;
-mod w6;
-mod w7;
-mod w8;
-mod w9;
+mod readers;
+mod recovery;
+mod scoped_lock;
+mod slots;
+mod throughput;
+mod uneven_nodes;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -38,28 +40,26 @@ pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Rep
     } else {
         "2 workers"
     };
-    let title = format!(
-        "{}: {} ({runtime})",
-        workload.name().to_uppercase(),
-        workload.subject()
-    );
+    let title = format!("{}: {} ({runtime})", workload.name(), workload.subject());
     let mut report = Report::new(title);
     match workload {
-        Workload::W1 => w1::run(bench, &mut report).await?,
-        Workload::W2 => w2::run(bench, &mut report).await?,
-        Workload::W3 => w3::run(bench, &mut report).await?,
-        Workload::W3p => w3p::run(bench, &mut report).await?,
-        Workload::W4 => w4::run(bench, &mut report).await?,
-        Workload::W5 => w5::run(bench, &mut report).await?,
-        Workload::W6 => w6::run(bench, &mut report).await?,
-        Workload::W7 => w7::run(bench, &mut report).await?,
-        Workload::W8 => w8::run(bench, &mut report).await?,
-        Workload::W9 => w9::run(bench, &mut report).await?,
-        Workload::W10 => w10::run(bench, &mut report).await?,
-        Workload::W11 => w11::run(bench, &mut report).await?,
-        Workload::W12 => w12::run(bench, &mut report).await?,
+        Workload::FreeLock => free_lock::run(bench, &mut report).await?,
+        Workload::Throughput => throughput::run(bench, &mut report).await?,
+        Workload::ContendedTasks => contended_tasks::run(bench, &mut report).await?,
+        Workload::ContendedProcesses => contended_processes::run(bench, &mut report).await?,
+        Workload::HungNodes => hung_nodes::run(bench, &mut report).await?,
+        Workload::ManyLeases => many_leases::run(bench, &mut report).await?,
+        Workload::DistantNodes => distant_nodes::run(bench, &mut report).await?,
+        Workload::Handover => handover::run(bench, &mut report).await?,
+        Workload::Readers => readers::run(bench, &mut report).await?,
+        Workload::Slots => slots::run(bench, &mut report).await?,
+        Workload::ScopedLock => scoped_lock::run(bench, &mut report).await?,
+        Workload::UnevenNodes => uneven_nodes::run(bench, &mut report).await?,
+        Workload::Cluster => cluster::run(bench, &mut report).await?,
+        Workload::Recovery => recovery::run(bench, &mut report).await?,
+        Workload::BesideReaders => beside_readers::run(bench, &mut report).await?,
     }
-    if workload != Workload::W5 {
+    if workload != Workload::ManyLeases {
         let (rounds, seconds) = (bench.args.rounds, bench.args.seconds.as_secs_f64());
         report.notes.push(format!(
             "medians over {rounds} interleaved rounds, {seconds} s a turn"

@@ -21,9 +21,20 @@ impl Processes {
         contest: Contest,
         count: usize,
     ) -> anyhow::Result<Self> {
+        Self::start_at(bench.servers.urls(), bench, kind, contest, count).await
+    }
+
+    /// The same for the nodes at `urls`.
+    pub(super) async fn start_at(
+        urls: Vec<String>,
+        bench: &Bench,
+        kind: Kind,
+        contest: Contest,
+        count: usize,
+    ) -> anyhow::Result<Self> {
         let time = contest.time;
         let orders = Orders {
-            urls: bench.servers.urls(),
+            urls,
             job: Job::Contest { kind, contest },
         };
         let mut children = Vec::with_capacity(count);

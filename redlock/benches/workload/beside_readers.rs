@@ -1,4 +1,4 @@
-//! W12: free locks beside 1,000 readers of another key, which hold it and are renewed.
+//! Free locks beside 1,000 readers of another key, which hold it and are renewed.
 
 use std::time::Duration;
 

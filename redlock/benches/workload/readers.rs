@@ -1,4 +1,4 @@
-//! W8: 1,000 tasks read under one shared lock, in one process and in four.
+//! 1,000 tasks read under one shared lock, in one process and in four.
 
 use std::time::Duration;
 

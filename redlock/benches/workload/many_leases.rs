@@ -1,4 +1,4 @@
-//! W5: many leases in one process. The process is new, so that its memory can be measured.
+//! Many leases in one process. The process is new, so that its memory can be measured.
 
 use std::time::Duration;
 

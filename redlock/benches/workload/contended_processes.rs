@@ -1,4 +1,4 @@
-//! W3p: four processes with four tasks each compete for one key.
+//! Four processes with four tasks each compete for one key.
 
 use std::time::Duration;
 

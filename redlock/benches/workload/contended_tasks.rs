@@ -1,4 +1,4 @@
-//! W3: sixteen tasks of one process compete for one key.
+//! Sixteen tasks of one process compete for one key.
 
 use std::time::Duration;
 

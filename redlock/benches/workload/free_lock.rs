@@ -1,4 +1,4 @@
-//! W1: how long one task waits for free locks.
+//! How long one task waits for free locks.
 
 use super::Bench;
 use super::cycles::cycles;

@@ -1,4 +1,4 @@
-//! W10: a function that takes a lock, works, and returns.
+//! A function that takes a lock, works, and returns.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! W2: the throughput of many tasks with their own keys.
+//! The throughput of many tasks with their own keys.
 
 use std::time::Instant;
 
@@ -10,8 +10,8 @@ use crate::usage::processor_time;
 
 const KINDS: [Kind; 4] = [Kind::Redlock, Kind::Floor, Kind::Scripts, Kind::Rslock];
 const TASKS: usize = 64;
-const RATE: &str = "cycles";
-const PROCESSOR: &str = "client CPU a cycle";
+pub(super) const RATE: &str = "cycles";
+pub(super) const PROCESSOR: &str = "client CPU a cycle";
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     let contenders = bench.connect(&KINDS).await?;
@@ -54,7 +54,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
     Ok(())
 }
 
-async fn turn(contender: &Contender, bench: &Bench) -> anyhow::Result<Turn> {
+pub(super) async fn turn(contender: &Contender, bench: &Bench) -> anyhow::Result<Turn> {
     let (started, processor) = (Instant::now(), processor_time());
     let until = started + bench.args.seconds;
     let tasks: Vec<_> = (0..TASKS)

@@ -1,4 +1,4 @@
-//! W11: nodes whose answers vary. A lock needs only the fastest three of five.
+//! Nodes whose answers vary. A lock needs only the fastest three of five.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! W6: what a lock costs over a network, in round trips.
+//! What a lock costs over a network, in round trips.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! W9: how busy 64 tasks keep 8 slots.
+//! How busy 64 tasks keep 8 slots.
 
 use std::time::{Duration, Instant};
 

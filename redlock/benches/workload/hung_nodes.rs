@@ -1,4 +1,4 @@
-//! W4: the cost of one stopped node, then of two.
+//! The cost of one stopped node, then of two.
 
 use super::Bench;
 use super::cycles::cycles;

@@ -13,11 +13,12 @@ mod tickets;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
 pub(crate) use self::backoff::Refusal;
-use self::fairness::{Fairness, MEMORY};
+use self::fairness::Fairness;
 pub(crate) use self::first_readers::FirstReaders;
 use self::pauses::Pauses;
 use self::retry::{Prospect, Retry};
@@ -53,11 +54,12 @@ struct Queue {
 #[derive(Default)]
 struct Waiting {
     waiters: VecDeque<Arc<Waiter>>,
-    /// The claim that was released last, and since when the answers to this release are awaited.
+    /// The claim that this process released last. The notices of that release are ignored.
     released: Option<Arc<Claim>>,
+    /// When that release was sent, until a quorum has responded.
     releasing_since: Option<Moment>,
-    /// Whether that claim was held for so long that this process has forgotten who else wants the lock.
-    was_held_long: bool,
+    /// How long this process held that claim.
+    held_for: Duration,
     /// Subscriptions to releases by other processes, while a task waits for one. Locks work without them, but waiters
     /// then poll.
     subscriptions: Vec<Box<dyn Send + Sync>>,
@@ -103,11 +105,12 @@ impl WaitQueue {
                 None
             };
             if next.is_none() {
-                // Also without waiters: a task may join before the nodes report how many other processes wait.
+                // Noted even if no task waits. A task that arrives before the response to the release
+                // must wait for it, to learn whether other processes go first.
                 let waiting = queue.waiting.get_or_insert_default();
                 waiting.released = Some(Arc::clone(lease.claim()));
                 waiting.releasing_since = Some(now);
-                waiting.was_held_long = now.since(lease.claimed_at()) >= MEMORY;
+                waiting.held_for = now.since(lease.claimed_at());
                 waiting.retry = Retry::default();
             }
             next
@@ -130,10 +133,12 @@ impl WaitQueue {
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             if waiting.releasing_since.take().is_none() {
-                // An older claim of readers has ended, which `hand_over` does not note.
+                // Readers of this process can have several claims, and `hand_over` notes only the
+                // newest. An older claim has ended here, and it may have been the last.
                 waiting.retry.prospect = Prospect::Free;
             }
-            self.fairness.released(keys, listeners, now);
+            self.fairness
+                .released(keys, listeners, waiting.held_for, now);
             waiting.first(now).cloned()
         });
         wake(first);
@@ -155,29 +160,35 @@ impl WaitQueue {
                 .released
                 .as_ref()
                 .is_some_and(|own| Some(own.value().as_bytes()) == value);
-            let is_free = same == self.nodes.quorum() && !is_own;
-            if is_free {
-                // All releases by readers have the same value, so the next one is counted anew.
-                waiting
-                    .notices
-                    .values_mut()
-                    .for_each(|notice| *notice = Some(Vec::new()));
+            if same != self.nodes.quorum() || is_own {
+                return None;
             }
-            let is_next = is_free && self.fairness.notified(keys, value.is_some(), now);
+            // All releases by readers have the same value, so the next release must be counted from zero.
+            for notice in waiting.notices.values_mut() {
+                *notice = Some(Vec::new());
+            }
+            let is_release = value.is_some();
+            if is_release {
+                self.fairness.count_release(keys, now);
+            }
             let first = waiting.first(now).cloned()?;
-            if is_next {
-                waiting.retry.next_in_turn(value.is_some(), now);
-            } else if is_free && value.is_some() && first.has_alternatives {
+            let Some(turn) = self.fairness.turn_of_other(keys) else {
+                waiting.retry.next_in_turn(is_release, now);
+                return Some(first);
+            };
+            if is_release && first.has_alternatives {
                 waiting.retry.other_in_turn(now);
+            } else if is_release {
+                waiting.retry.not_before(now.after(turn));
             }
-            is_next.then_some(first)
+            None
         });
         wake(first);
     }
 
-    /// Changes the queue for `keys`. Removes what is not needed afterwards.
+    /// Runs `change` on the queue for `keys`, and removes the queue if it is unused afterwards.
     ///
-    /// No waiter may be woken meanwhile, and no node may be asked, because both may run other code.
+    /// NOTE: `change` must not wake a waiter or call a node. Both can run code that locks the queues again.
     fn with<R>(&self, keys: &Keys, change: impl FnOnce(&mut Queue) -> R) -> R {
         let mut queues = self.queues.lock();
         let queue = queues.entry(Arc::clone(keys)).or_default();
@@ -198,7 +209,7 @@ impl WaitQueue {
 }
 
 impl Queue {
-    /// Gives the first waiting task the lease that follows `lease`, if there may be one without asking the nodes.
+    /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the nodes.
     fn grant_next(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
         let first = self.waiting.as_ref()?.first(now)?;
         let waiter = Some(first)
@@ -210,7 +221,7 @@ impl Queue {
         Some(waiter)
     }
 
-    /// Gives the first waiting task a lease beside that of this process, if both are readers.
+    /// Lets the first waiting task share the holder's claim, if both are readers.
     fn share(&mut self, now: Moment) -> Option<Arc<Waiter>> {
         let holder = self
             .holder
@@ -223,7 +234,8 @@ impl Queue {
 }
 
 impl Waiting {
-    /// Returns the first waiter that is ready for its turn. Otherwise the first of all, which may be polled once woken.
+    /// Returns the first waiter that is ready for its turn. If none is, returns the oldest waiter,
+    /// because waking it may get its future polled again.
     fn first(&self, now: Moment) -> Option<&Arc<Waiter>> {
         self.waiters
             .iter()

@@ -16,7 +16,7 @@ use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
 use crate::protocol::limits::{Access, LockOptions, TtlProblem};
 use crate::protocol::quorum::{Outcome, on_quorum};
-use crate::protocol::resource::{Claim, FULL, SHARED, owner_of};
+use crate::protocol::resource::{Claim, FULL, SHARED, is_from_this_crate, owner_of};
 use crate::queue::{Keys, Refusal};
 use crate::round::nodes::CONNECTING;
 use crate::round::{Round, Until, Verdict};
@@ -103,6 +103,8 @@ impl Failure {
         let refusal = Refusal {
             free_in: error.retry_after().filter(|_| error.is_contended()),
             was_split: verdict.tokens().next().is_some(),
+            expects_notice: on_quorum(holders(), verdict.answers.len())
+                .is_some_and(is_from_this_crate),
             holder: holders().next().map(<[u8]>::to_vec),
         };
         Self {

@@ -266,6 +266,23 @@ fn is_printable(text: &str) -> bool {
 
 /// Returns the owner in a lock's `value`, or the whole value if another kind of client has set it.
 pub(crate) fn owner_of(value: &[u8]) -> String {
+    let Some(owner) = owner_part(value) else {
+        return shorten(&value.escape_ascii().to_string());
+    };
+    let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
+    match str::from_utf8(owner) {
+        Ok(owner) if is_printable(owner) => owner.to_owned(),
+        _ => owner.escape_ascii().to_string(),
+    }
+}
+
+/// Whether a lock's `value` has the form of [`owner_value`].
+pub(crate) fn is_from_this_crate(value: &[u8]) -> bool {
+    owner_part(value).is_some()
+}
+
+/// Returns a `value` of this crate without its random end.
+fn owner_part(value: &[u8]) -> Option<&[u8]> {
     let own = value
         .len()
         .checked_sub(RANDOM + 1)
@@ -275,14 +292,8 @@ pub(crate) fn owner_of(value: &[u8]) -> String {
             .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(byte))
     };
     match own {
-        Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => {
-            let owner = owner.strip_prefix(ESCAPE.as_bytes()).unwrap_or(owner);
-            match str::from_utf8(owner) {
-                Ok(owner) if is_printable(owner) => owner.to_owned(),
-                _ => owner.escape_ascii().to_string(),
-            }
-        }
-        _ => shorten(&value.escape_ascii().to_string()),
+        Some((owner, [b':', random @ ..])) if !owner.is_empty() && is_random(random) => Some(owner),
+        _ => None,
     }
 }
 

@@ -6,10 +6,10 @@ use super::pauses::poll_interval;
 use crate::clock::Moment;
 use crate::rng::Rng;
 
-/// Longest pause between attempts: a release is noticed within it.
+/// Longest pause between attempts without release notices.
 const LONGEST: Duration = Duration::from_millis(100);
-/// The same while a quorum of nodes sends release notices. Other Redlock clients do not publish
-/// their releases.
+/// Longest pause while a quorum of nodes sends release notices. The task still polls, because
+/// other Redlock clients do not publish their releases.
 const LONGEST_SUBSCRIBED: Duration = Duration::from_secs(1);
 /// Shortest pause: about the round trip that another client needs to finish its attempt.
 const SHORTEST: Duration = Duration::from_millis(2);
@@ -21,7 +21,7 @@ pub(super) enum Notices {
     Subscribed,
     /// The nodes send notices, but the task has no subscription yet.
     Expected,
-    /// The nodes send none.
+    /// The nodes send no notices.
     Missing,
 }
 
@@ -32,6 +32,9 @@ pub(crate) struct Refusal {
     pub(crate) free_in: Option<Duration>,
     /// Whether some nodes granted the lock, but no quorum.
     pub(crate) was_split: bool,
+    /// Whether the holder's release will wake the task. Other Redlock clients send no notice, and
+    /// neither does a client that has won only a minority of the nodes.
+    pub(crate) expects_notice: bool,
     /// The value that holds the lock, on the first node that reports one.
     pub(crate) holder: Option<Vec<u8>>,
 }
@@ -39,6 +42,7 @@ pub(crate) struct Refusal {
 /// Exponential backoff with jitter, so that clients which collided once do not collide again
 /// (<https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/>, "equal jitter").
 pub(super) struct Backoff {
+    /// The upper bound of the latest pause.
     most: Duration,
     /// The value that held the lock at the last attempt, and when it was first seen.
     holder: Option<(Vec<u8>, Moment)>,
@@ -65,6 +69,10 @@ impl Backoff {
         if refusal.was_split {
             // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
             *self = Self::default();
+        }
+        if refusal.expects_notice && matches!(notices, Notices::Subscribed) {
+            // Quick polls would only load the nodes.
+            self.most = self.most.max(LONGEST);
         }
         self.note_holder(refusal.holder, now);
         self.next(refusal.free_in, notices, now, rng)

@@ -1,15 +1,28 @@
-//! Fair turns between processes. A process that releases a lock learns how many other processes wait, and skips that
-//! many releases before it asks again. All processes do so: at each release it is the turn of one of them.
+//! Fair turns between processes.
+//!
+//! The response to a release says how many other processes wait for the lock. The releasing process
+//! lets that many releases pass before it asks again. For example, A releases while B and C wait.
+//! A ignores the release by B, and asks after the release by C. B and C count in the same way, so
+//! after each release exactly one process asks, and no round is lost.
+//!
+//! The count is only a hint, because a process may stop waiting. So a process that gives way also
+//! polls, after [`YIELD`] or after the time that it expects a turn to take.
 
 use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::key_cache::KeyCache;
+use crate::rng::Rng;
 
-/// Longest time that a process lets others go first. Then it asks again, even without release notices.
+/// How long after its release a process lets others go first, if turns are short.
 pub(super) const YIELD: Duration = Duration::from_millis(100);
+/// The longest time that a process allows for another one's turn. If that process has stopped
+/// waiting, the lock stays unused for this time.
+const LONGEST_TURN: Duration = Duration::from_millis(200);
+/// A process that asks again later than this after its release may have missed a release notice.
+const PROMPTLY: Duration = Duration::from_millis(5);
 /// How long a lock counts as contended after another process held it or waited for it.
-pub(super) const MEMORY: Duration = Duration::from_secs(1);
+pub(super) const CONTENTION_WINDOW: Duration = Duration::from_secs(1);
 
 /// What this process knows about other processes that want the same locks.
 #[derive(Default)]
@@ -18,85 +31,89 @@ pub(super) struct Fairness {
 }
 
 /// The other processes that want one lock.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Others {
-    /// When they were seen last. `None` if they have not been seen.
-    met: Option<Moment>,
-    /// How many of their releases to skip before this process asks again.
+    /// When one of them last held the lock or waited for it.
+    seen_at: Option<Moment>,
+    /// How many of their releases must pass before this process asks again.
     turns: usize,
-    /// When this process asks again at the latest.
-    until: Moment,
+    /// How long one of their turns may take: half as long again as the last turn of this process.
+    turn_length: Duration,
+    /// When this process released the lock. `None` once it has given way.
+    released_at: Option<Moment>,
 }
 
 impl Fairness {
     /// Notes that another process holds the lock on `keys`.
     pub(super) fn met(&self, keys: &[String], now: Moment) {
-        let seen = Others {
-            met: Some(now),
-            turns: 0,
-            until: now,
-        };
         self.others.update(keys, |old| {
             Some(Others {
-                met: Some(now),
-                ..old.unwrap_or(seen)
+                seen_at: Some(now),
+                ..old.unwrap_or_default()
             })
         });
     }
 
-    /// Notes a release by this process, for which `listeners` other processes waited.
-    pub(super) fn released(&self, keys: &[String], listeners: usize, now: Moment) {
+    /// Notes that this process has released a lock after `held_for`, while `listeners` other processes waited.
+    pub(super) fn released(
+        &self,
+        keys: &[String],
+        listeners: usize,
+        held_for: Duration,
+        now: Moment,
+    ) {
         self.others.update(keys, |old| match listeners {
             0 => old.map(|old| Others { turns: 0, ..old }),
             turns => Some(Others {
-                met: Some(now),
+                seen_at: Some(now),
                 turns,
-                until: now.after(YIELD),
+                turn_length: (held_for * 3 / 2).min(LONGEST_TURN),
+                released_at: Some(now),
             }),
         });
     }
 
-    /// Notes a release by another process, or one that may have been missed. True if it is this process's turn.
-    pub(super) fn notified(&self, keys: &[String], is_release: bool, now: Moment) -> bool {
-        let mut is_next = true;
+    /// Counts a release by another process.
+    pub(super) fn count_release(&self, keys: &[String], now: Moment) {
         self.others.update(keys, |old| {
-            let mut others = old.unwrap_or(Others {
-                met: None,
-                turns: 0,
-                until: now,
-            });
-            if is_release {
-                others = Others {
-                    met: Some(now),
-                    turns: others.turns.saturating_sub(1),
-                    ..others
-                };
-            }
-            is_next = others.turns == 0;
-            Some(others)
-        });
-        is_next
-    }
-
-    /// Returns how long to let other processes go first, if at all. The second call for the same turn returns `None`.
-    pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<Duration> {
-        let others = self
-            .others
-            .get(keys)
-            .filter(|others| others.turns > 0 && others.until > now)?;
-        self.others.update(keys, |_| {
+            let old = old.unwrap_or_default();
             Some(Others {
-                until: now,
-                ..others
+                seen_at: Some(now),
+                turns: old.turns.saturating_sub(1),
+                ..old
             })
         });
-        Some(others.until.since(now))
+    }
+
+    /// Returns how long the next turn may take, if it belongs to another process.
+    pub(super) fn turn_of_other(&self, keys: &[String]) -> Option<Duration> {
+        let others = self.others.get(keys)?;
+        (others.turns > 0).then_some(others.turn_length)
+    }
+
+    /// Returns how long to let other processes go first, at most once after each release.
+    pub(super) fn take_yield(&self, keys: &[String], now: Moment, rng: &Rng) -> Option<Duration> {
+        let others = self.others.get(keys).filter(|others| others.turns > 0)?;
+        let absence = now.since(others.released_at?);
+        let left = YIELD.checked_sub(absence).filter(|left| !left.is_zero())?;
+        self.others.update(keys, |old| {
+            Some(Others {
+                released_at: None,
+                ..old?
+            })
+        });
+        let pause = rng.between(left / 2, left);
+        Some(if absence < PROMPTLY {
+            pause.max(others.turn_length)
+        } else {
+            pause
+        })
     }
 
     /// Whether another process has recently wanted the lock on `keys`.
     pub(super) fn is_contended(&self, keys: &[String], now: Moment) -> bool {
-        let met = self.others.get(keys).and_then(|others| others.met);
-        met.is_some_and(|met| now.since(met) < MEMORY)
+        let seen_at = self.others.get(keys).and_then(|others| others.seen_at);
+        seen_at.is_some_and(|at| now.since(at) < CONTENTION_WINDOW)
     }
 
     pub(super) fn won(&self, keys: &[String]) {

@@ -1,8 +1,10 @@
 //! Fair turns between processes on nodes that send no release notices.
 //!
-//! A process cannot know then whether others wait. So it leaves a lock free for a moment after it
-//! has had it for some time, and waiting processes poll often enough to meet that moment. Both times
-//! grow with the time that the lock is held, which bounds the polls and the share of the pauses.
+//! Without notices, a process cannot know whether others wait. So after it has had a lock for 100 ms,
+//! it leaves the lock free for two poll intervals, and every waiting process polls during that pause.
+//!
+//! The interval grows with the time that the lock is held. After 100 ms, waiters poll every 8 ms and
+//! the pause is 16 ms. After 1.6 s or more, they poll every 100 ms and the pause is 200 ms.
 
 use std::time::Duration;
 
@@ -26,7 +28,7 @@ pub(super) struct Pauses {
     streaks: KeyCache<Streak>,
 }
 
-/// A time in which this process had a lock, with gaps that a waiting process may have missed.
+/// Consecutive leases of this process, with gaps so short that a polling process may have missed them.
 #[derive(Clone, Copy)]
 struct Streak {
     start: Moment,

@@ -1,7 +1,8 @@
 //! When this process asks for a resource again.
 //!
-//! The schedule belongs to the queue and not to a task. While other names change hands, the first
-//! task changes all the time, and each new one would begin with the shortest pause.
+//! The schedule belongs to the queue and not to a task. With `lock_any`, the first task of a queue
+//! often leaves because it has got another name. If each task had its own schedule, every new first
+//! task would start again with the shortest pause.
 
 use super::backoff::Backoff;
 use super::fairness::YIELD;
@@ -35,14 +36,16 @@ impl Retry {
         }
     }
 
-    /// Notes a failed attempt. A release that was announced during the attempt stays known.
+    /// Schedules the retry of a failed attempt. If a release notice came during the attempt, the
+    /// retry is due at once instead.
     pub(super) fn failed(&mut self, next_at: Moment) {
         if matches!(self.prospect, Prospect::Asked(_)) {
             self.prospect = Prospect::Taken(next_at);
         }
     }
 
-    /// Notes a release by another process, or one that may have been missed. This process is next.
+    /// Makes an attempt due now, because this process is next. Either another process has released
+    /// the name, or the subscription has just begun and may have missed a release.
     pub(super) fn next_in_turn(&mut self, is_release: bool, now: Moment) {
         if is_release {
             self.prospect = Prospect::Free;
@@ -51,8 +54,15 @@ impl Retry {
         }
     }
 
-    /// Notes a release after which another process is next. That process may have taken another of
-    /// its names meanwhile, so this one asks soon.
+    /// Postpones the next poll to `moment`, because another process has just begun its turn.
+    pub(super) fn not_before(&mut self, moment: Moment) {
+        if let Prospect::Taken(due_at) = &mut self.prospect {
+            *due_at = moment.max(*due_at);
+        }
+    }
+
+    /// Schedules a poll for a task of `lock_any`, after a release at which another process is next.
+    /// That process may have got a different name meanwhile, and then leaves this name free.
     pub(super) fn other_in_turn(&mut self, now: Moment) {
         self.prospect = Prospect::Taken(now.after(YIELD));
     }

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::backoff::{Notices, Refusal};
+use super::fairness::{CONTENTION_WINDOW, YIELD};
 use super::retry::{Prospect, Retry};
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
@@ -36,7 +37,7 @@ pub(super) enum Clearance {
 /// Whether a task will check the queue again.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Chance {
-    /// Its wait is over, and it has not asked the nodes yet.
+    /// The task's wait is over, but it has not asked the nodes yet. It gets one attempt.
     Only,
     OneOfMany,
 }
@@ -53,7 +54,7 @@ pub(super) struct Waiter {
     pub(super) back_by: Mutex<Moment>,
     /// Whether the task waits in several queues, for any one of their names.
     pub(super) has_alternatives: bool,
-    /// Whether it asks the nodes for one of these names, and leaves the others to the tasks behind it.
+    /// Whether later tasks may pass this task. While it asks the nodes for `gpu:0`, they may take `gpu:1`.
     pub(super) is_passable: AtomicBool,
 }
 
@@ -119,8 +120,8 @@ impl<'a> Ticket<'a> {
         self.queue.fairness.is_contended(self.keys, now)
     }
 
-    /// Returns whether the other tasks of this process and the pause after the last attempt let
-    /// this task ask the nodes.
+    /// Returns whether this task may ask the nodes. It must be first in the queue, and the pause
+    /// after the last attempt must be over.
     pub(super) fn clearance(&self, chance: Chance, now: Moment) -> Clearance {
         self.queue.with(self.keys, |queue| {
             if let Some(pause) = self.wait_for_others(queue, chance, now) {
@@ -145,12 +146,13 @@ impl<'a> Ticket<'a> {
         let is_behind = waiting
             .first(now)
             .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter));
-        // Readers do not exclude each other. One that cannot wait for the first one asks by itself.
+        // Readers do not exclude each other. So a reader whose wait is over may pass other readers.
         let may_pass = chance == Chance::Only && waiting.is_among_readers(&self.waiter, now);
         if is_behind && !may_pass {
             return Some(RECHECK);
         }
-        // A writer asks while this process has readers, so that those of other processes wait for it too.
+        // Only an exclusive holder stops the task. If readers of this process hold the lock, a writer
+        // still asks: its failed attempt sets the mark that keeps new readers of all processes out.
         let writer = queue
             .holder
             .as_ref()
@@ -158,11 +160,13 @@ impl<'a> Ticket<'a> {
         if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
             return Some(left.min(RECHECK));
         }
-        // Wait for the nodes to report other waiters. After a short lease without contention this is not worth a round
-        // trip, unless the task can take another name meanwhile.
+        // The response to this process's last release says whether other processes go first. Waiting
+        // for it costs a round trip, so the task skips that if the lock was uncontended a moment ago.
+        // A task of `lock_any` always waits, because it can try another name meanwhile.
         let since = waiting.releasing_since?;
-        let may_be_wanted =
-            self.waiter.has_alternatives || waiting.was_held_long || self.is_contended(now);
+        let may_be_wanted = self.waiter.has_alternatives
+            || waiting.held_for >= CONTENTION_WINDOW
+            || self.is_contended(now);
         if !may_be_wanted || chance == Chance::Only {
             return None;
         }
@@ -173,11 +177,17 @@ impl<'a> Ticket<'a> {
 
     /// Returns how long other processes go first, if they do. No attempt is due until then.
     pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
-        let pause = match self.queue.fairness.take_yield(self.keys, now) {
-            Some(most) => {
-                // This process counts their releases.
+        let rng = &self.queue.nodes.rng;
+        let pause = match self.queue.fairness.take_yield(self.keys, now, rng) {
+            Some(pause) => {
+                // This process needs the notices to count the turns of the others.
                 self.subscribe();
-                self.queue.nodes.rng.between(most / 2, most)
+                // With `lock_any`, the other processes often take a different name instead.
+                if self.waiter.has_alternatives {
+                    pause.min(YIELD)
+                } else {
+                    pause
+                }
             }
             None => self.queue.pauses.remaining(self.keys, now)?,
         };
@@ -192,11 +202,15 @@ impl<'a> Ticket<'a> {
     }
 
     /// Notes a failed attempt, and schedules the next one.
-    pub(super) fn failed(&self, error: &LockError, refusal: Refusal) {
+    pub(super) fn failed(&self, error: &LockError, mut refusal: Refusal) {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
             self.queue.fairness.met(self.keys, now);
         }
+        // While other processes go first, a notice may not wake this task. A reader may have met the
+        // mark of a writer, whose removal sends no notice.
+        refusal.expects_notice &=
+            self.queue.fairness.turn_of_other(self.keys).is_none() && !self.waiter.is_reader();
         let notices = self.notices();
         self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();

@@ -16,11 +16,12 @@ use crate::error::LockError;
 use crate::lease::Lease;
 use crate::protocol::limits::LockOptions;
 
-/// During this many attempts of a task, the tasks behind it may get the other names. So free names
-/// are taken in parallel. After that the task keeps its place, so that it is not passed for ever.
+/// During the first attempts of a `lock_any` task, later tasks may take its other names, so that
+/// free names are taken in parallel. After this many attempts the task keeps its place in all
+/// queues, or it could starve.
 const PASSABLE_ATTEMPTS: u32 = 3;
-/// How long an attempt may take besides its two rounds: the wait for its permit.
-const ATTEMPT: Duration = Duration::from_secs(1);
+/// The longest wait of an attempt for its permit.
+const PERMIT_WAIT: Duration = Duration::from_secs(1);
 
 /// What a waiting task does next.
 pub(crate) enum Turn {
@@ -128,7 +129,7 @@ impl<'a> Tickets<'a> {
             ticket.subscribe();
         }
         ticket.failed(error, refusal);
-        // A task before this one may have become idle during the attempt.
+        // This task may have passed an earlier task, which now waits for the end of this attempt.
         ticket.wake_first();
     }
 
@@ -191,7 +192,7 @@ impl<'a> Tickets<'a> {
     /// Lets the task count as polled for as long as an attempt can take.
     fn allow_for_attempt(&self, now: Moment) {
         let rounds = self.queue.nodes.limits.node_timeout.saturating_mul(2);
-        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(ATTEMPT));
+        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(PERMIT_WAIT));
     }
 
     fn begin_attempt(&mut self, candidate: &Candidate, now: Moment) -> Turn {

@@ -1,11 +1,13 @@
 //! A process that asks for its lock again at once does not keep it from others.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use redlock::Redlock;
+use redlock::node::{NodeStatus, Peers, Request, Responder, Subscriber};
+use redlock::{Node, Redlock, SimNetwork, SimNode};
 use tokio::time::sleep;
 
-use crate::support::simulated::{process, three_nodes};
+use crate::support::simulated::{LATENCY, process, three_nodes};
 use crate::support::{SECOND, millis};
 
 async fn keep_busy(redlock: Redlock, work: Duration) {
@@ -49,4 +51,72 @@ async fn a_lease_says_whether_another_process_wanted_its_lock() {
 
     sleep(2 * SECOND).await;
     assert!(!first.lock("job").await.unwrap().was_contended());
+}
+
+/// A node that writes the number of its process to a common list at each acquire.
+#[derive(Debug)]
+struct Recording {
+    node: SimNode,
+    process: u64,
+    acquires: Arc<Mutex<Vec<u64>>>,
+}
+
+impl Node for Recording {
+    fn name(&self) -> &str {
+        self.node.name()
+    }
+
+    fn join(&self, peers: &Peers) {
+        self.node.join(peers);
+    }
+
+    fn send(&self, request: Request, responder: Responder) {
+        if matches!(request, Request::Acquire { .. }) {
+            self.acquires.lock().unwrap().push(self.process);
+        }
+        self.node.send(request, responder);
+    }
+
+    fn subscribe(&self, keys: &Arc<[String]>, subscriber: Subscriber) -> Box<dyn Send + Sync> {
+        self.node.subscribe(keys, subscriber)
+    }
+
+    fn status(&self) -> NodeStatus {
+        self.node.status()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn four_processes_take_turns_in_a_circle_with_one_acquire_each() {
+    for work in [10, 40, 100].map(millis) {
+        let server = SimNode::new("a");
+        let acquires = Arc::new(Mutex::new(Vec::new()));
+        let mut busy = tokio::task::JoinSet::new();
+        for process in 0..4 {
+            let node = Recording {
+                node: server.over(SimNetwork::new().latency(LATENCY..=LATENCY), process),
+                process,
+                acquires: Arc::clone(&acquires),
+            };
+            let builder = Redlock::builder().node(node).simulation(process);
+            busy.spawn(keep_busy(builder.build().unwrap(), work));
+        }
+        sleep(work).await;
+        // Each waiter asks before and after it has subscribed.
+        assert_eq!(acquires.lock().unwrap().len(), 1 + 3 * 2, "{work:?}");
+        sleep(20 * work).await;
+        acquires.lock().unwrap().clear();
+        sleep(40 * work).await;
+        let acquires = acquires.lock().unwrap().clone();
+        assert!(
+            (28..=40).contains(&acquires.len()),
+            "{work:?}: {acquires:?}"
+        );
+        for circle in acquires.windows(4) {
+            assert!(
+                (0..4).all(|it| circle.contains(&it)),
+                "{work:?}: {acquires:?}"
+            );
+        }
+    }
 }

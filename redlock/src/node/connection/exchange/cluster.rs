@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::Exchange;
 use crate::error::NodeError;
 use crate::node::Request;
@@ -83,9 +85,11 @@ impl<S: Session + 'static> Exchange<'_, S> {
             return self.state.stall.end();
         };
         self.watched.clone_from(&oldest.lane);
+        // NOTE: the stall must count from now, not from when the call was sent. In a long burst every call is old, and
+        // a spare would replace a connection that works. A release on the spare could then overtake its acquire.
         self.state
             .stall
-            .begin(oldest.sent_at + self.usual_round_trip());
+            .begin(Instant::now() + self.usual_round_trip());
         self.state.stall.concerns(first_key(oldest));
     }
 }

@@ -64,6 +64,10 @@ async fn assert_broken_backups_change_nothing(operator: &Operator) {
         // The first loads without an error. The second has the last line of a whole dump.
         broken.push(whole[..skus].to_vec());
         broken.push([&whole[..skus], &whole[skus + 3..]].concat());
+        // As with `--databases`, and with `--no-data`.
+        broken.push([b"USE `stock`;\n", &whole[..]].concat());
+        let empty = b"CREATE TABLE product_stocks (id INT);\n-- Dump completed\n";
+        broken.push(empty.to_vec());
     }
     let state = "stock check && stock export";
     let before = operator.run(state).await;

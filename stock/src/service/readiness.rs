@@ -104,9 +104,10 @@ async fn check_parts(instance: &Instance) -> Condition {
         let schema = instance.store().check_schema().await;
         // A missing grant may be the cause of an error of the schema check, so both always run.
         let grants = instance.store().missing_grants(FOR_ORDERS).await;
-        missing_grants = grants.clone().unwrap_or_default();
+        // The server may refuse further prepared statements, and still run those of orders.
+        missing_grants = grants.unwrap_or_default();
         is_schema_newer = schema?;
-        Ok(grants.map(drop)?)
+        Ok(())
     };
     let database = answers("database", instance.store().url(), schema);
     let (database, commits, background, levels, locks) = tokio::join!(

@@ -88,7 +88,8 @@ impl Hosts {
         for host in stale.filter(|host| !known.contains(host)) {
             tracing::warn!(
                 host = address(&self.pools.hosts[host]),
-                "a second host takes writes, and is not used; if it is a former primary, make it a read-only replica"
+                "a second host takes writes, and is not used; if it is a former primary, make it a read-only replica. \
+                 If it is the new primary, make both hosts read-only for two seconds, and then only this one writable"
             );
         }
         let choice = self.chooser.choice();

@@ -10,7 +10,6 @@
 
 // Each table has a module with its statements, its rows and its methods. `changeset`, `creation`, `products` and
 // `pruning` write several tables. `db` knows none.
-pub(crate) mod changes;
 mod changeset;
 #[cfg(feature = "service")]
 pub(crate) mod check;
@@ -22,6 +21,7 @@ mod customers;
 mod db;
 pub mod error;
 mod facts;
+pub(crate) mod feed;
 #[cfg(feature = "service")]
 pub(crate) mod grants;
 #[cfg(feature = "service")]
@@ -52,12 +52,12 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use tokio::sync::{Mutex, watch};
 
-use self::changes::Seen;
 use self::db::mysql;
 use self::db::pool::Pool;
 use self::db::row::Row;
 use self::db::setbacks::Setbacks;
 use self::db::statement::Statement;
+use self::feed::Seen;
 use self::shared_query::SharedQuery;
 use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;

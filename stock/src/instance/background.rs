@@ -14,7 +14,7 @@ use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
 use crate::retention;
 use crate::store::Store;
-use crate::store::changes::Head;
+use crate::store::feed::Head;
 
 /// The pause between two moves of the feed's head.
 const HEAD_PAUSE: Duration = Duration::from_secs(1);

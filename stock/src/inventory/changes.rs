@@ -5,7 +5,7 @@ use super::error::Error;
 use super::reads::Awaited;
 use crate::domain::log::NotedEntry;
 use crate::domain::sku::WithSku;
-use crate::store::changes::{ChangeCursor, Head};
+use crate::store::feed::{ChangeCursor, Head};
 
 /// A page of the feed.
 pub(crate) struct ChangePage {

@@ -15,7 +15,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::RequestId;
 use crate::domain::sku::WithSku;
-use crate::store::changes::Changes;
+use crate::store::feed::Changes;
 use crate::store::{MAX_PAGE, Page, PageSize, StoreError};
 
 /// The orders that a read waits for, if Redis has accepted them for resident records and the database lacks them.

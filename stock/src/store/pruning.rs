@@ -2,10 +2,10 @@
 
 use std::time::SystemTime;
 
-use super::changes::pruned::Account;
-use super::changes::{ChangeCursor, Head};
 use super::db::session::Session;
 use super::db::statement::{Sql, Statement, micros};
+use super::feed::pruned::Account;
+use super::feed::{ChangeCursor, Head};
 use super::records::writes::note_pruned;
 use super::{MAX_PAGE, PageSize, Store, StoreError, log};
 use crate::domain::operation::StockKey;

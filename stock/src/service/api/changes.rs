@@ -23,7 +23,7 @@ use super::input::{InQuery, id};
 use crate::domain::operation::Id;
 use crate::service::app::App;
 use crate::service::problem::Problem;
-use crate::store::changes::ChangeCursor;
+use crate::store::feed::ChangeCursor;
 
 /// How long a request waits for changes at most.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::service::api::answer::{ChangeList, LogItem};
 use crate::service::app::Shared;
 use crate::service::problem::{Code, Problem};
-use crate::store::changes::{ChangeCursor, Head};
+use crate::store::feed::{ChangeCursor, Head};
 
 /// The pause between two reads of the head while consumers wait for changes.
 const PAUSE: Duration = Duration::from_millis(100);

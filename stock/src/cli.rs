@@ -51,7 +51,7 @@ const STATUSES: &str = "\
 Exit status:
   0  success
   1  failure, or a failed check (demo: the protected sale oversold; health: not ready; check and reconcile:
-     a record differs; import: a row is invalid or refused)
+     a record differs; import: a row is invalid or rejected)
   2  invalid settings";
 
 /// An inventory service that never oversells, however many buyers want one article at once.

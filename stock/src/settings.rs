@@ -108,7 +108,7 @@ pub struct Settings {
     #[arg(long, env = "STOCK_CACHE_WARM", value_delimiter = ',', value_parser = record)]
     pub cache_warm: Vec<StockKey>,
     /// Age at which log entries and closed holds are deleted, at least 1h, for example 90d [default: never]. A request that is
-    /// repeated after that is carried out again
+    /// retried after that is applied again
     #[arg(long, env = "STOCK_RETENTION", value_parser = age)]
     pub retention: Option<Duration>,
     /// Address and port to listen on. Port 0 is any free port. Addresses other than loopback need a token
@@ -133,10 +133,10 @@ pub struct Settings {
     /// Maximum size of a request body in bytes, 1024 to 67108864
     #[arg(long, env = "STOCK_BODY_LIMIT", default_value = "1048576", value_parser = number(1_024..=1_usize << 26))]
     pub body_limit: usize,
-    /// Time limit for reading a request, and for answering it, 1 to 600 seconds
+    /// Time limit for reading a request, and for responding to it, 1 to 600 seconds
     #[arg(long, env = "STOCK_REQUEST_TIMEOUT", default_value = "30", value_parser = seconds(1..=600))]
     pub request_timeout: Duration,
-    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are refused with 503
+    /// Maximum number of reads in flight, and of changes, 1 to 1000000. Others are rejected with 503
     #[arg(long, env = "STOCK_QUEUE", default_value = "4096", value_parser = number(1..=1_000_000_usize))]
     pub queue: usize,
     /// Maximum number of client connections, 1 to 1000000. Each further request in flight on an HTTP/2 connection counts
@@ -146,7 +146,7 @@ pub struct Settings {
     /// How long a connection may be idle, 1 to 3600 seconds. Must be longer than the idle timeout of the load balancer
     #[arg(long, env = "STOCK_IDLE_TIMEOUT", default_value = "75", value_parser = seconds(1..=3_600))]
     pub idle_timeout: Duration,
-    /// How long requests are still served after SIGTERM, while /readyz already answers 503, 0 to 600 seconds
+    /// How long requests are still served after SIGTERM, while /readyz already responds with 503, 0 to 600 seconds
     #[arg(long, env = "STOCK_DRAIN", default_value = "5", value_parser = seconds(0..=600))]
     pub drain: Duration,
     /// How long a shutdown waits for requests in flight, 1 to 600 seconds

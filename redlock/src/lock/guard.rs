@@ -77,8 +77,9 @@ impl Guard {
     /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node timeout. Nodes that have not
     /// confirmed by then are told as soon as they answer.
     ///
-    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than `max_ttl`, nodes that lack
-    /// the key get it first. That takes at most one more node timeout.
+    /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than `max_ttl`, the release first
+    /// tries to give the key to the nodes that lack it. It tries for one more node timeout, which is too short if a node hangs
+    /// or is far away.
     ///
     /// # Errors
     ///

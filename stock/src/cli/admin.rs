@@ -64,7 +64,7 @@ pub(crate) enum Locks {
 pub(crate) enum Logs {
     /// Deletes old log entries and closed holds.
     ///
-    /// Their request ids are deleted, too. A request that is repeated after that is carried out again.
+    /// Their request ids are deleted, too. A request that is retried after that is applied again.
     #[command(mut_args = help::show_only_settings(&["database-url", "database-password"]))]
     Prune(Prune),
 }

@@ -16,19 +16,19 @@ use super::output::{complain, say};
 use crate::pinned_tls;
 use crate::settings::{ServiceSettings, Settings, TlsFiles};
 
-/// The longest answer that is read.
+/// The longest response that is read.
 const MOST_BYTES: usize = 64 * 1024;
 
 /// Checks whether the service on this machine is ready.
 ///
-/// Requests /readyz at the address in STOCK_BIND, and prints the answer. The exit status is 0 if the service is ready, and 1
-/// if it is not ready or does not answer.
+/// Requests /readyz at the address in STOCK_BIND, and prints the response. The exit status is 0 if the service is ready, and 1
+/// if it is not ready or does not respond.
 #[derive(Debug, Args)]
 pub(crate) struct Health {
-    /// Only check that the service answers, not its database and lock nodes.
+    /// Only check that the service responds, not its database and lock nodes.
     #[arg(long)]
     live: bool,
-    /// Time limit for the answer in seconds, 1 to 60.
+    /// Time limit for the response in seconds, 1 to 60.
     #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=60))]
     timeout: u64,
     #[command(flatten)]
@@ -36,7 +36,7 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    /// Sends the request, prints the answer, and returns the exit status.
+    /// Sends the request, prints the response, and returns the exit status.
     pub(crate) async fn run(&self, settings: &Settings) -> anyhow::Result<ExitCode> {
         let address = reachable(settings.bind);
         let tls = settings.tls()?;

@@ -24,7 +24,7 @@ use crate::settings::{RepositoryKind, Secret, Settings};
 ///
 /// Reads the files of `stock export`, Shopify, WooCommerce, Magento and other systems, and any
 /// other with a header. Give it the settings of the running instances, so that their caches learn
-/// of the changes. The exit status is 1 if a row is invalid or refused.
+/// of the changes. The exit status is 1 if a row is invalid or rejected.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
     /// The file, or - for standard input.

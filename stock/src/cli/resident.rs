@@ -26,8 +26,8 @@ const LAST_STEPS: Duration = Duration::from_secs(30);
 
 /// Lists resident records where Redis and the database disagree (STOCK_REPOSITORY=resident).
 ///
-/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database refused
-/// later. Can run while instances sell. The exit status is 1 if a record disagrees or an order was refused.
+/// First writes waiting orders to the database. Also lists orders that were accepted, but that the database rejected
+/// later. Can run while instances sell. The exit status is 1 if a record disagrees or an order was rejected.
 ///
 /// To compare records with their log and their holds, run `stock check`.
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub(crate) struct Reconcile {
 /// Resident records.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Residents {
-    /// Lists resident records, and orders that were accepted but that the database refused later.
+    /// Lists resident records, and orders that were accepted but that the database rejected later.
     ///
     /// The exit status is 1 if there is such an order.
     #[command(mut_args = help::show_only_settings(FLAG_PREFIXES))]
@@ -111,7 +111,7 @@ pub(crate) async fn reconcile(settings: &Settings) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// How many records agree, how many do not, and how many orders the database has refused.
+/// How many records agree, how many do not, and how many orders the database has rejected.
 #[derive(Default)]
 struct Comparison {
     agree: u64,
@@ -153,7 +153,7 @@ async fn list(instance: &Instance) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Prints the orders that the database has refused, and returns their number.
+/// Prints the orders that the database has rejected, and returns their number.
 async fn print_refused(resident: &Resident) -> anyhow::Result<usize> {
     let refused = resident.refused().await?;
     for order in &refused {

@@ -19,7 +19,7 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 /// Runs the HTTP service.
 ///
 /// Migrates the database, and prints `listening on http://…` when it accepts requests. SIGTERM and Ctrl-C shut it down gracefully:
-/// requests in flight are finished, and locks released. After SIGTERM, /readyz first answers 503 for STOCK_DRAIN, while
+/// requests in flight are finished, and locks released. After SIGTERM, /readyz first responds with 503 for STOCK_DRAIN, while
 /// requests are still served. A second signal ends the service at once.
 ///
 /// Set passwords and tokens as variables: other users of this machine can see flags.

@@ -19,7 +19,7 @@ macro_rules! codes {
             /// Every code.
             pub const ALL: &[Self] = &[$(Self::$code),*];
 
-            /// The name of the code in answers.
+            /// The name of the code in responses.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -27,7 +27,7 @@ macro_rules! codes {
                 }
             }
 
-            /// The HTTP status of answers with this code.
+            /// The HTTP status of responses with this code.
             #[must_use]
             pub const fn status(self) -> u16 {
                 match self {
@@ -49,7 +49,7 @@ macro_rules! codes {
 codes! {
     InvalidJson 400 "invalid_json" "the body cannot be read",
     Unauthorized 401 "unauthorized" "the token is missing or wrong",
-    OriginNotAllowed 403 "origin_not_allowed" "cross-origin request refused",
+    OriginNotAllowed 403 "origin_not_allowed" "cross-origin request rejected",
     NotFound 404 "not_found" "there is no such record or SKU, or nothing at that path",
     MethodNotAllowed 405 "method_not_allowed" "the path does not support the method; see the header `allow`",
     RequestTimeout 408 "request_timeout" "the body did not arrive in time",
@@ -76,20 +76,20 @@ codes! {
     StoreTooOld 500 "store_too_old" "the database server is too old",
     StoreSchema 500 "store_schema" "the database was not migrated, or migrated by another version",
     StoreDamaged 500 "store_damaged" "a row has values that `stock` never writes",
-    StoreError 500 "store_error" "the database refused the statement",
+    StoreError 500 "store_error" "the database rejected the statement",
     Overloaded 503 "overloaded" "too many requests at once",
     LockContended 503 "lock_contended" "another instance holds the lock",
-    LocksUnavailable 503 "locks_unavailable" "no quorum of lock nodes answers",
+    LocksUnavailable 503 "locks_unavailable" "no quorum of lock nodes responds",
     LeaseLost 503 "lease_lost" "the lease ended before the commit; nothing has changed",
     StaleFence 503 "stale_fence" "the record has a larger fencing token; nothing has changed",
-    StoreUnavailable 503 "store_unavailable" "the database does not answer; nothing has changed",
+    StoreUnavailable 503 "store_unavailable" "the database does not respond; nothing has changed",
     StoreConflict 503 "store_conflict" "a conflict with another transaction; nothing has changed",
     StoreFull 503 "store_full" "the database is full",
     StoreReadOnly 503 "store_read_only" "the database is read-only",
     Resident 503 "resident" "the record is resident: only instances with `STOCK_REPOSITORY=resident` can change it",
-    ResidentUnavailable 503 "resident_unavailable" "the Redis of resident records does not answer",
+    ResidentUnavailable 503 "resident_unavailable" "the Redis of resident records does not respond",
     Timeout 503 "timeout" "the request took too long",
-    OutcomeUnknown 503 "outcome_unknown" "the change may have been made; repeat the request with its `request_id`",
+    OutcomeUnknown 503 "outcome_unknown" "the change may have been made; retry the request with its `request_id`",
     NotReady 503 "not_ready" "the instance cannot serve requests now, says `/readyz`; other routes give it only during the start",
 }
 

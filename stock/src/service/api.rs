@@ -29,7 +29,7 @@ use super::app::App;
 use super::{pages, problem};
 use crate::instance::Mode;
 
-/// The routes of the API and of the pages, and the answers to other requests.
+/// The routes of the API and of the pages, and the responses to other requests.
 pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
     let general = description::general(needs_token);
     let (router, mut description) = described(general, mode).split_for_parts();

@@ -1,4 +1,4 @@
-//! Error answers: `application/problem+json` with a stable code. The only place that turns errors into statuses.
+//! Error responses: `application/problem+json` with a stable code. The only place that turns errors into statuses.
 
 mod code;
 mod detail;
@@ -28,7 +28,7 @@ use crate::repository::error::RepositoryError;
 /// The media type of problems.
 pub(super) const MEDIA_TYPE: &str = "application/problem+json";
 
-/// An error answer.
+/// An error response.
 #[derive(Debug)]
 pub(super) struct Problem {
     body: Box<ProblemBody>,
@@ -51,7 +51,7 @@ pub(super) struct ProblemBody {
     code: Code,
     /// The error, for people.
     detail: String,
-    /// The id of the request whose outcome is unknown. Repeat the request with it: it is carried out only once.
+    /// The id of the request whose outcome is unknown. Retry the request with it: it is applied only once.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     request_id: Option<String>,
@@ -206,7 +206,7 @@ impl IntoResponse for Problem {
         if status == StatusCode::UNAUTHORIZED {
             headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
-        // For the layers that log and count the answer.
+        // For the layers that log and count the response.
         response.extensions_mut().insert(body.code);
         response
     }
@@ -282,7 +282,7 @@ impl From<RepositoryError> for Problem {
     }
 }
 
-/// Turns error answers of libraries into problems.
+/// Turns error responses of libraries into problems.
 pub(super) fn to_problem(response: Response) -> Response {
     let status = response.status();
     let is_error = status.is_client_error() || status.is_server_error();
@@ -298,7 +298,7 @@ pub(super) fn to_problem(response: Response) -> Response {
     Problem::new(code, "the service cannot do that").into_response()
 }
 
-/// The answer to a method that the path does not support. Paths that OpenAPI does not list are pages.
+/// The response to a method that the path does not support. Paths that OpenAPI does not list are pages.
 pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
     let methods = path
         .into_iter()
@@ -317,7 +317,7 @@ pub(super) fn method_not_allowed(path: Option<&PathItem>) -> Problem {
     )
 }
 
-/// The answer for an unknown path.
+/// The response for an unknown path.
 pub(super) async fn nothing_here() -> Problem {
     Problem::new(Code::NOT_FOUND, "no such path; /docs lists all paths")
 }

@@ -1,4 +1,4 @@
-//! A record as JSON. Answers, problems and the control room show it.
+//! A record as JSON. Responses, problems and the control room show it.
 
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -15,7 +15,7 @@ pub(super) struct Record {
     /// The product that the variant belongs to.
     product_id: u64,
     variant_id: u64,
-    /// The SKU of the variant, in lists and in answers to requests that named it.
+    /// The SKU of the variant, in lists and in responses to requests that named it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     sku: Option<String>,

@@ -75,7 +75,7 @@ impl Command {
 /// command gets SIGTERM twice.
 ///
 /// Exit status: the command's; 128 + n if signal n ended it; 75 if another client holds the lock; 69 if no quorum of
-/// nodes answers; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
+/// nodes responds; 76 if the lock was lost; 64 for invalid options and variables; 126 or 127 if the command cannot be
 /// started or found.
 #[derive(Debug, Args)]
 #[command(
@@ -205,7 +205,7 @@ pub(crate) struct Watch {
 /// stays. The holder is not notified. It may continue to work until its next renewal fails.
 ///
 /// Exit status: 0 if the lock that was seen is gone from a quorum of nodes, or the resource was free; 75 if another
-/// client took it meanwhile, the holder keeps restoring it, or the key never expires; 69 if no quorum of nodes answers.
+/// client took it meanwhile, the holder keeps restoring it, or the key never expires; 69 if no quorum of nodes responds.
 #[derive(Debug, Args)]
 pub(crate) struct Release {
     /// The resource.
@@ -248,7 +248,7 @@ pub(crate) struct NodeOptions {
     /// Prefix that turns resource names into keys. Redlock clients in other languages use none or `redlock:`.
     #[arg(long, default_value = "", value_name = "TEXT")]
     pub(crate) key_prefix: String,
-    /// How long a node may take to answer. Connecting may take up to two seconds longer.
+    /// How long a node may take to respond. Connecting may take up to two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
     pub(crate) node_timeout: Duration,
     /// Longest lease time used by any client. Must be the same everywhere, so prefer the variable
@@ -277,7 +277,7 @@ pub(crate) struct NodeOptions {
         allow_hyphen_values = true
     )]
     pub(crate) key: Option<PathBuf>,
-    /// Print JSON, one object per line: answers on standard output, events and errors on standard error.
+    /// Print JSON, one object per line: responses on standard output, events and errors on standard error.
     #[arg(long)]
     pub(crate) json: bool,
 }

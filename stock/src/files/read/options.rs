@@ -34,7 +34,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "keep")]
     pub(crate) absent: Absent,
-    /// What a quantity below the units of open orders does: refuse the row, or zero the available units.
+    /// What a quantity below the units of open orders does: reject the row, or zero the available units.
     #[arg(long, value_name = "RULE", hide_possible_values = true)]
     #[arg(default_value = "refuse")]
     pub(crate) below_committed: BelowCommitted,

@@ -1,4 +1,4 @@
-//! The JSON answers. Their names and numbers are part of the public API.
+//! The JSON responses. Their names and numbers are part of the public API.
 
 use std::time::SystemTime;
 
@@ -23,7 +23,7 @@ pub(super) struct Records {
 }
 
 impl Records {
-    /// The answer to a request. A repeated request has `holds`: the present holds of its orders.
+    /// The response to a request. A retry has `holds`: the present holds of its orders.
     pub(super) fn new(
         records: Vec<StockRecord>,
         sku_of: impl Fn(&StockRecord) -> Option<Sku>,
@@ -68,10 +68,10 @@ impl Changed {
     }
 }
 
-/// Only in answers to requests that were carried out before. Their records are those of the first answer.
+/// Only in responses to requests that were applied before. Their records are those of the first response.
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub(super) struct Replay {
-    /// Always `true`: the request was carried out before, and this is its first answer again.
+    /// Always `true`: the request was applied before, and this is its first response again.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, example = true)]
     replayed: Option<bool>,

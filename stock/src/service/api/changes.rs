@@ -40,7 +40,7 @@ pub(super) fn router() -> OpenApiRouter<App> {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChangesQuery {
-    /// The `next_cursor` of the previous answer. 0 is the cursor before the first change: it gets 410 once the log has
+    /// The `next_cursor` of the previous response. 0 is the cursor before the first change: it gets 410 once the log has
     /// been pruned.
     #[param(pattern = "^[0-9]+(,[0-9]+-[0-9]+)*$", example = "0")]
     after: Option<String>,
@@ -52,9 +52,9 @@ pub(super) struct ChangesQuery {
 
 /// Get every change once, each record in the order of its versions
 ///
-/// Without `after` the answer has only the newest cursor. Get it, read all records, and continue from there at any
-/// instance. The answer is 410 if a change after the cursor was pruned. If `Accept` prefers `text/event-stream` to JSON,
-/// the answer is an endless stream. The data of each event is such an answer, and its id is the cursor. Browsers send
+/// Without `after` the response has only the newest cursor. Get it, read all records, and continue from there at any
+/// instance. The response is 410 if a change after the cursor was pruned. If `Accept` prefers `text/event-stream` to JSON,
+/// the response is an endless stream. The data of each event is such a response, and its id is the cursor. Browsers send
 /// it as `Last-Event-ID` when they reconnect.
 #[utoipa::path(
     get, path = "/v1/changes", tag = "changes", params(ChangesQuery),
@@ -79,7 +79,7 @@ async fn read_changes(
     let later = stream::unfold(
         (app, feed, first.next.clone()),
         async |(app, feed, cursor)| {
-            // An error ends the stream. The client reconnects and gets the error as an answer.
+            // An error ends the stream. The client reconnects and gets the error as a response.
             let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
             let cursor = delivery.next.clone();
             (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))

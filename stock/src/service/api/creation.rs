@@ -35,7 +35,7 @@ impl CheckedInUrl for NewRecord {
 
 /// Create a record
 ///
-/// Can be repeated safely. If the record exists with another product, or was created with another stock, nothing changes
+/// Can be retried safely. If the record exists with another product, or was created with another stock, nothing changes
 /// (`already_exists`). If the log no longer has the creation, only the product is compared.
 #[utoipa::path(
     put, path = "/v1/stocks/{variant_id}/{warehouse_id}", tag = "stocks", params(RecordPath), request_body = NewRecord,
@@ -124,7 +124,7 @@ pub(super) struct CreatedRecords {
 
 /// Create records, all or nothing
 ///
-/// Can be repeated safely, like the creation of a single record. It also gives a SKU to a variant that has none. A SKU or
+/// Can be retried safely, like the creation of a single record. It also gives a SKU to a variant that has none. A SKU or
 /// a variant that is bound otherwise is `already_exists`.
 #[utoipa::path(
     post, path = "/v1/stocks", tag = "stocks", request_body = NewRecords,

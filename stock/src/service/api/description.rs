@@ -12,11 +12,11 @@ use crate::service::problem::ProblemBody;
 /// The introduction of the description.
 const ABOUT: &str = "Keeps the stock of each article in each warehouse. A unit is available, locked for an order, or reserved \
     for a paid order.\n\nEach change needs a `request_id`, in the body or as the header `Idempotency-Key`. Sending the same request \
-    again has no further effect, and returns the first answer. Errors are `application/problem+json` with a stable `code`.";
+    again has no further effect, and returns the first response. Errors are `application/problem+json` with a stable `code`.";
 
 /// What the description says about tokens.
 const TOKEN: &str = "`STOCK_API_TOKEN`, or a token of `STOCK_TOKENS`. The scope `read` may read and list records. `order` may \
-    also carry out and read orders. `monitor` may send every `GET`, and `admin` every request.";
+    also change and read orders. `monitor` may send every `GET`, and `admin` every request.";
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -59,7 +59,7 @@ pub(super) fn to_json(description: &OpenApi) -> Value {
     description
 }
 
-/// Gives each field the example for its name, unless it has its own. Many answers share their field names.
+/// Gives each field the example for its name, unless it has its own. Many responses share their field names.
 fn add_examples(schema: &mut Value, examples: &Value) {
     for (name, field) in schema
         .get_mut("properties")

@@ -31,7 +31,7 @@ pub(super) struct Alive {
     status: &'static str,
 }
 
-/// The instance can serve requests. The path needs no token, so the answer has only parts and states, without
+/// The instance can serve requests. The path needs no token, so the response has only parts and states, without
 /// addresses.
 #[derive(Debug, Serialize, ToSchema)]
 pub(super) struct Ready {

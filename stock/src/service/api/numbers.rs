@@ -15,7 +15,7 @@ use crate::service::problem::{Code, Problem};
 /// How many characters of an invalid number its error quotes.
 const QUOTED: usize = 30;
 
-/// Any JSON number, or a string of digits. Later checks refuse invalid ones with the code of their field.
+/// Any JSON number, or a string of digits. Later checks reject invalid ones with the code of their field.
 ///
 /// OpenAPI describes it as a quantity, or as an [`IdInput`].
 #[derive(Debug)]

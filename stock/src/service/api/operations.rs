@@ -1,4 +1,4 @@
-//! Changes: single operations, several operations all or nothing, and the answers to earlier requests.
+//! Changes: single operations, several operations all or nothing, and the responses to earlier requests.
 
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
@@ -28,7 +28,7 @@ use crate::settings::Scope;
 /// The header with the request id, under which the log has the request.
 const REQUEST: HeaderName = HeaderName::from_static("stock-request-id");
 
-/// Says that the request had been carried out before.
+/// Says that the request had been applied before.
 const REPLAYED: HeaderName = HeaderName::from_static("stock-replayed");
 
 pub(super) fn router() -> OpenApiRouter<App> {
@@ -58,7 +58,7 @@ macro_rules! operation {
             /// Only for `reset`: change the record only if it still has this stock. For articles that sell while they are
             /// counted.
             expected_stock: Option<Number>,
-            /// Only for `lock`: refuse it if fewer units would stay available.
+            /// Only for `lock`: reject it if fewer units would stay available.
             keep: Option<Number>,
             /// Why the change is made. The log keeps it.
             #[schema(min_length = 1, max_length = 32)]
@@ -89,7 +89,7 @@ operation! {
     /// An operation on one record.
     #[schema(example = json!({"quantity": 2, "order_id": "42", "expires_in": 900, "request_id": "order-42-lock"}))]
     NewOperation {
-        /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
+        /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
         #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$", example = "order-42-lock")]
         request_id: Option<String>,
     }
@@ -152,7 +152,7 @@ pub(super) struct OperationPath {
 #[schema(example = json!({"request_id": "order-43-lock", "operations": [
     {"variant_id": 1, "warehouse_id": 0, "operation": "lock", "quantity": 1, "order_id": "43"}]}))]
 pub(super) struct Batch {
-    /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
+    /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
     #[schema(
         min_length = 1,
         max_length = 64,
@@ -160,7 +160,7 @@ pub(super) struct Batch {
         example = "order-43-lock"
     )]
     request_id: Option<String>,
-    /// Carried out in this order.
+    /// Applied in this order.
     #[schema(value_type = Vec<Part>, min_items = 1, max_items = 1000)]
     operations: Bounded<Part>,
 }
@@ -191,15 +191,15 @@ impl CheckedInUrl for Batch {
 /// `lock`: the order was placed. `unlock`: it was cancelled. `reserve`: it was paid. `release`: it was refunded. `deduct`: it
 /// was shipped. `add`: goods were received. `remove`: available units are gone. `reset`: the stock was counted.
 ///
-/// The change is on disk before the answer is sent. The exception is `STOCK_REPOSITORY=resident`,
-/// which answers a `lock` as soon as Redis has accepted it.
+/// The change is on disk before the response is sent. The exception is `STOCK_REPOSITORY=resident`,
+/// which responds to a `lock` as soon as Redis has accepted it.
 #[utoipa::path(
     post, path = "/v1/stocks/{variant_id}/{warehouse_id}/{operation}", tag = "operations",
     params(RecordPath, OperationPath, IdempotencyKey),
     request_body = NewOperation,
     responses((status = 200, description = "The record after the change", body = Changed, headers(
         ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
     )))
 )]
 async fn change_record(
@@ -224,12 +224,12 @@ async fn change_record(
 
 /// Change several records, all or nothing
 ///
-/// The operations are carried out in their order, in one transaction.
+/// The operations are applied in their order, in one transaction.
 #[utoipa::path(
     post, path = "/v1/operations", tag = "operations", params(IdempotencyKey), request_body = Batch,
     responses((status = 200, description = "The record after each operation", body = Records, headers(
         ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
     )))
 )]
 async fn change_records(
@@ -260,9 +260,9 @@ async fn change_records(
     Ok((headers, Json(answer)))
 }
 
-/// Get the answer to an earlier request
+/// Get the response to an earlier request
 ///
-/// 404 means that the request was not carried out yet. It may still be in flight. To be sure, send the same request
+/// 404 means that the request was not applied yet. It may still be in flight. To be sure, send the same request
 /// again.
 #[utoipa::path(
     get, path = "/v1/requests/{request_id}", tag = "operations",
@@ -285,7 +285,7 @@ fn orders_of(request: &Request) -> Vec<Option<OrderId>> {
     changes.map(|change| change.hold_of().cloned()).collect()
 }
 
-/// Returns the headers and the body of an answer. `orders` has the order of each of its records.
+/// Returns the headers and the body of a response. `orders` has the order of each of its records.
 pub(super) async fn respond(
     app: &App,
     answer: Answer,

@@ -98,7 +98,7 @@ async fn read_order(
     post, path = "/v1/orders/{order_id}/lock", tag = "orders", params(OrderPath, IdempotencyKey), request_body = OrderLock,
     responses((status = 200, description = "The record after each line. With `replace`, the records that have left the cart follow", body = OrderRecords, headers(
         ("stock-request-id" = String, description = "The id of this request in the change log"),
-        ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+        ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
     )))
 )]
 async fn lock_order(
@@ -122,7 +122,7 @@ macro_rules! verb {
             request_body(content = $body, example = json!($($example)+)),
             responses((status = 200, description = "The record after each log entry. Without lines, they are sorted by variant and warehouse", body = Records, headers(
                 ("stock-request-id" = String, description = "The id of this request in the change log"),
-                ("stock-replayed" = bool, description = "Whether the request was carried out before, and this is its first answer again"),
+                ("stock-replayed" = bool, description = "Whether the request was applied before, and this is its first response again"),
             )))
         )]
         async fn $handler(

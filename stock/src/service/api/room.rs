@@ -40,7 +40,7 @@ async fn read_room(State(app): State<App>) -> Json<Snapshot> {
 
 /// Get what the control room shows, once a second
 ///
-/// Server-sent events with the name `room`. The data of each is an answer of `/v1/room`.
+/// Server-sent events with the name `room`. The data of each is a response of `/v1/room`.
 #[utoipa::path(get, path = "/v1/room/stream", tag = "room",
     responses((status = 200, description = "An endless stream of events", body = String, content_type = "text/event-stream")))]
 async fn watch(
@@ -72,7 +72,7 @@ async fn watch(
 
 /// Make a lock node fail, or start it again
 ///
-/// In the demo only. `freeze`: the node stops answering. `unfreeze`: it answers again. `kill`: it ends. `restart`: it
+/// In the demo only. `freeze`: the node stops responding. `unfreeze`: it responds again. `kill`: it ends. `restart`: it
 /// starts again without its data.
 #[utoipa::path(post, path = "/v1/room/nodes/{number}/{action}", operation_id = "hurt", tag = "room",
     params(("number" = usize, Path, minimum = 1, example = 1),

@@ -39,7 +39,7 @@ pub(super) struct Renamed {
 /// Rename a SKU
 ///
 /// The former SKU keeps naming the variant. A SKU that another variant has or had is `already_exists`. Other instances
-/// show the new SKU within five minutes. Can be repeated safely: if `from` is a former SKU and `to` names the same
+/// show the new SKU within five minutes. Can be retried safely: if `from` is a former SKU and `to` names the same
 /// variant, nothing changes.
 #[utoipa::path(
     post, path = "/v1/skus/rename", tag = "stocks", request_body = Rename,

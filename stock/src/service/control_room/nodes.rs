@@ -24,13 +24,13 @@ pub(in crate::service) struct Node {
     number: usize,
     /// Its address, without user and password.
     pub(in crate::service) name: String,
-    /// up: the node votes. not_voting: it answers, but does not vote, for the reason in `detail`. hung: it does not
-    /// answer. down: there is no connection.
+    /// up: the node votes. not_voting: it responds, but does not vote, for the reason in `detail`. hung: it does not
+    /// respond. down: there is no connection.
     #[schema(example = "not_voting")]
     pub(in crate::service) state: &'static str,
     /// How long it has been in this state.
     seconds: f64,
-    /// The time until its answer. Null if it did not answer.
+    /// The time until its response. Null if it did not respond.
     round_ms: Option<f64>,
     /// The reason why it does not vote.
     #[schema(example = "replica")]
@@ -51,7 +51,7 @@ struct CheckedNode {
     since: Instant,
 }
 
-/// Why a node has not answered.
+/// Why a node has not responded.
 struct Silence {
     state: &'static str,
     detail: String,
@@ -91,7 +91,7 @@ impl NodeChecks {
     }
 }
 
-/// Returns the time until the answer. A node that `runs` hangs, even if its connection was given up.
+/// Returns the time until the response. A node that `runs` hangs, even if its connection was given up.
 async fn round_trip(client: &Redlock, runs: bool) -> Result<Duration, Silence> {
     let asked = Instant::now();
     let hung = || Silence {

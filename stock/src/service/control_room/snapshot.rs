@@ -36,7 +36,7 @@ pub(in crate::service) struct Snapshot {
     /// The records whose requests this instance forwards.
     pub(super) writers: Vec<Writer>,
     pub(super) operations: Operations,
-    /// The last two minutes, by second: requests carried out, refused, and failed; median and p99 in milliseconds.
+    /// The last two minutes, by second: requests applied, rejected, and failed; median and p99 in milliseconds.
     #[schema(value_type = Vec<Vec<f64>>)]
     pub(super) history: Vec<[f64; 5]>,
     /// The state of the demo. Null in a service.
@@ -75,9 +75,9 @@ pub(in crate::service) struct Writer {
 /// Rates and latencies of the last five seconds.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Operations {
-    /// Requests that were carried out.
+    /// Requests that were applied.
     pub(super) per_second: f64,
-    /// Requests that were refused with a status below 500, for example because units were missing.
+    /// Requests that were rejected with a status below 500, for example because units were missing.
     pub(super) refused_per_second: f64,
     /// Requests that failed.
     pub(super) failed_per_second: f64,
@@ -89,7 +89,7 @@ pub(in crate::service) struct Operations {
     pub(super) p99_ms: f64,
 }
 
-/// Reads that a level of the cache has answered.
+/// Reads that a level of the cache has served.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(in crate::service) struct Cache {
     /// local, redis or database.

@@ -1,4 +1,4 @@
-//! The codes of error answers: those of the library, and those that only the service has.
+//! The codes of error responses: those of the library, and those that only the service has.
 
 use serde::{Serialize, Serializer};
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
@@ -6,7 +6,7 @@ use utoipa::{PartialSchema, ToSchema};
 
 use crate::domain::code::Code as LibraryCode;
 
-/// The `code` of an error answer.
+/// The `code` of an error response.
 ///
 /// The library's enum is public and exhaustive. So a new code is a constant here, and is listed in [`all`](Self::all).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(in crate::service) struct Code {
     pub(in crate::service) meaning: &'static str,
 }
 
-/// Makes a constant for each of the library's codes that the service itself answers with.
+/// Makes a constant for each of the library's codes that the service itself responds with.
 macro_rules! of_library {
     ($($name:ident = $code:ident,)*) => {
         $(pub(in crate::service) const $name: Self = Self::of(LibraryCode::$code);)*

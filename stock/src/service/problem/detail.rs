@@ -1,4 +1,4 @@
-//! Keeps the detail of an error answer short.
+//! Keeps the detail of an error response short.
 
 use std::borrow::Cow;
 

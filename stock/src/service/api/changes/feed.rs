@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub(super) struct Feed(Mutex<Option<Arc<Reading>>>);
 
-/// An answer to a consumer.
+/// A response to a consumer.
 #[derive(Debug)]
 pub(super) struct Delivery {
     pub(super) list: ChangeList,
@@ -67,7 +67,7 @@ impl Feed {
     ) -> Result<Arc<Delivery>, Problem> {
         let arrived = Instant::now();
         loop {
-            // A consumer that can wait takes a recent head, so that its answers do not cost the database a commit each. But
+            // A consumer that can wait takes a recent head, so that its responses do not cost the database a commit each. But
             // its cursor may come from an instance with a newer head.
             let is_usable = |reading: &Reading| {
                 if wait.is_zero() {

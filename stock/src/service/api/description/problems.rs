@@ -1,4 +1,4 @@
-//! The error answers in the OpenAPI description.
+//! The error responses in the OpenAPI description.
 
 use utoipa::openapi::{
     ContentBuilder, HeaderBuilder, ObjectBuilder, OpenApi, Ref, RefOr, Response as Documented,

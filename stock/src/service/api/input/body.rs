@@ -120,7 +120,7 @@ async fn read(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
     Ok(bytes)
 }
 
-/// Drops a byte order mark. Refuses other encodings that the first bytes reveal.
+/// Drops a byte order mark. Rejects other encodings that the first bytes reveal.
 fn utf8(bytes: &[u8]) -> Result<&[u8], Problem> {
     match bytes {
         [0x1F, 0x8B, ..] => Err(compressed("gzip")),
@@ -169,7 +169,7 @@ fn may_have_unnamed_list(text: &[u8]) -> bool {
     before_lists.any(|before| !before.trim_ascii_end().ends_with(b":"))
 }
 
-/// Refuses a list in place of the body or of one of its lines. serde would fill the fields in their order.
+/// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their order.
 fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
     let refused = |part: &str| {
         let detail = format!("{part} is a list; expected a JSON object with named fields");

@@ -15,7 +15,7 @@ pub(in crate::service::api) trait Listed {
     const PLURAL: &str;
 }
 
-/// A list that is refused while it is parsed if it has too many items.
+/// A list that is rejected while it is parsed if it has too many items.
 #[derive(Debug)]
 pub(in crate::service::api) struct Bounded<T>(Vec<T>);
 

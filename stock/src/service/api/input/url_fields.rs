@@ -1,4 +1,4 @@
-//! Refuses a value in the URL that was meant for the body, where alone it has an effect.
+//! Rejects a value in the URL that was meant for the body, where alone it has an effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +44,7 @@ impl UrlFields {
         self.0.is_empty()
     }
 
-    /// Refuses values that the body lacks or contradicts.
+    /// Rejects values that the body lacks or contradicts.
     pub(super) fn check(&self, body: &Value) -> Result<(), Problem> {
         let misplaced: Vec<_> = self
             .0

@@ -23,7 +23,7 @@ macro_rules! body {
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
         pub(super) struct $name {
-            /// Needed here or as the header `Idempotency-Key`. A request with the same id is carried out only once.
+            /// Needed here or as the header `Idempotency-Key`. A request with the same id is applied only once.
             #[schema(min_length = 1, max_length = 64, pattern = "^[!-~]+$")]
             request_id: Option<String>,
             $($own)*
@@ -175,7 +175,7 @@ pub(super) struct OrderLineInput {
     warehouse_ids: Option<Bounded<Warehouse>>,
     /// Number of units.
     quantity: Number,
-    /// The line is refused, or its warehouse is passed over, if fewer units would stay available.
+    /// The line is rejected, or its warehouse is passed over, if fewer units would stay available.
     keep: Option<Number>,
     /// Only counts in a lock: the most units of the product that the customer may have, over all orders.
     limit: Option<Number>,

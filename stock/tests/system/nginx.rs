@@ -88,7 +88,7 @@ impl Sale {
         for number in (0..).take_while(|_| !self.is_over.load(SeqCst)) {
             let order = format!("{buyer}-{number}");
             assert_eq!(shop.set_cart(&order, 1, &cart).unwrap(), Held::Yes);
-            assert_eq!(shop.pay(&order, &cart).unwrap(), Payment::Keep);
+            assert_eq!(shop.pay(&order, "pay-1", &cart).unwrap(), Payment::Keep);
             self.paid.fetch_add(1, SeqCst);
         }
     }

@@ -32,7 +32,7 @@ async fn works(servers: &[RedisServer], add_nodes: impl Fn(Builder) -> Builder) 
         counter.store(read + 1, Ordering::SeqCst);
         guard.release().await.unwrap();
     };
-    join_all(managers.iter().cycle().take(8).map(&increment)).await;
+    join_all(managers.iter().cycle().take(8).map(increment)).await;
     assert_eq!(counter.into_inner(), 8);
 
     renewed(&held).await;

@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use crate::clock::Moment;
 use crate::key_cache::KeyCache;
-use crate::rng::Rng;
 
 /// How long after its release a process lets others go first, if turns are short.
 pub(super) const YIELD: Duration = Duration::from_millis(100);
@@ -41,6 +40,14 @@ struct Others {
     turn_length: Duration,
     /// When this process released the lock. `None` once it has given way.
     released_at: Option<Moment>,
+}
+
+/// How long a process lets others go first.
+pub(super) struct Yield {
+    /// What is left of [`YIELD`].
+    pub(super) left: Duration,
+    /// How long the next turn may take. `None` if that turn may have ended unnoticed.
+    pub(super) turn_length: Option<Duration>,
 }
 
 impl Fairness {
@@ -92,7 +99,7 @@ impl Fairness {
     }
 
     /// Returns how long to let other processes go first, at most once after each release.
-    pub(super) fn take_yield(&self, keys: &[String], now: Moment, rng: &Rng) -> Option<Duration> {
+    pub(super) fn take_yield(&self, keys: &[String], now: Moment) -> Option<Yield> {
         let others = self.others.get(keys).filter(|others| others.turns > 0)?;
         let absence = now.since(others.released_at?);
         let left = YIELD.checked_sub(absence).filter(|left| !left.is_zero())?;
@@ -102,11 +109,9 @@ impl Fairness {
                 ..old?
             })
         });
-        let pause = rng.between(left / 2, left);
-        Some(if absence < PROMPTLY {
-            pause.max(others.turn_length)
-        } else {
-            pause
+        Some(Yield {
+            left,
+            turn_length: (absence < PROMPTLY).then_some(others.turn_length),
         })
     }
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::backoff::{Notices, Refusal};
-use super::fairness::{CONTENTION_WINDOW, YIELD};
+use super::fairness::{CONTENTION_WINDOW, Yield};
 use super::retry::{Prospect, Retry};
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
@@ -177,17 +177,14 @@ impl<'a> Ticket<'a> {
 
     /// Returns how long other processes go first, if they do. No attempt is due until then.
     pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
-        let rng = &self.queue.nodes.rng;
-        let pause = match self.queue.fairness.take_yield(self.keys, now, rng) {
-            Some(pause) => {
+        let pause = match self.queue.fairness.take_yield(self.keys, now) {
+            Some(Yield { left, turn_length }) => {
                 // This process needs the notices to count the turns of the others.
                 self.subscribe();
+                let pause = self.queue.nodes.rng.between(left / 2, left);
                 // With `lock_any`, the other processes often take a different name instead.
-                if self.waiter.has_alternatives {
-                    pause.min(YIELD)
-                } else {
-                    pause
-                }
+                let turn_length = turn_length.filter(|_| !self.waiter.has_alternatives);
+                pause.max(turn_length.unwrap_or_default())
             }
             None => self.queue.pauses.remaining(self.keys, now)?,
         };
@@ -208,9 +205,11 @@ impl<'a> Ticket<'a> {
             self.queue.fairness.met(self.keys, now);
         }
         // While other processes go first, a notice may not wake this task. A reader may have met the
-        // mark of a writer, whose removal sends no notice.
-        refusal.expects_notice &=
-            self.queue.fairness.turn_of_other(self.keys).is_none() && !self.waiter.is_reader();
+        // mark of a writer, whose removal sends no notice. With `lock_any`, the woken task may take
+        // a different name.
+        refusal.expects_notice &= self.queue.fairness.turn_of_other(self.keys).is_none()
+            && !self.waiter.is_reader()
+            && !self.waiter.has_alternatives;
         let notices = self.notices();
         self.queue.with(self.keys, |queue| {
             let waiting = queue.waiting.get_or_insert_default();

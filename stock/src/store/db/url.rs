@@ -66,6 +66,11 @@ pub struct MySqlUrl {
     shown: String,
 }
 
+// Released programs may pass a URL through `catch_unwind`. The compiler cannot derive that, because the driver's options
+// cache a TLS connector. That cache is set only once, so a panic cannot leave it half written.
+impl std::panic::UnwindSafe for MySqlUrl {}
+impl std::panic::RefUnwindSafe for MySqlUrl {}
+
 impl DatabaseUrl {
     /// The same database with this password. SQLite files have none.
     #[must_use]

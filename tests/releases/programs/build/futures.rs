@@ -41,8 +41,13 @@ fn signature_with_future(line: &str) -> Option<&str> {
 }
 
 fn call(signature: &str, listing: &str) -> anyhow::Result<String> {
-    // The compiler infers the lifetime of a type.
-    let signature = signature.replace("<'_>::", "::");
+    // The compiler infers the arguments of a type, such as those in `Call<'_, LockOrder>::with_expired`.
+    let mut signature = signature.to_owned();
+    if let Some((start, end)) = signature.find('<').zip(signature.find("::"))
+        && start < end
+    {
+        signature.replace_range(start..end, "");
+    }
     let name = signature.split(['<', '(']).next().unwrap_or_default();
     let (_, rest) = signature.split_once('(').context("it has no parameters")?;
     let arguments = parameters(rest).into_iter().map(argument);

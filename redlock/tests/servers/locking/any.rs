@@ -84,10 +84,18 @@ async fn four_processes_use_all_names_one_holder_each_and_every_task_gets_its_tu
 async fn a_dropped_request_leaves_no_key() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let redlock = connected(&servers).await;
+    // The first poll queues the attempt. The worker sends it only if it is quicker than the drop.
     for _ in 0..20 {
-        // The first poll sends the attempt.
         drop(redlock.lock_any(NAMES).now_or_never());
     }
+    assert_free(&redlock, &servers).await;
+
+    let redlock = connected(&servers).await;
+    let mut request = redlock.lock_any(NAMES);
+    let early_guard = (&mut request).now_or_never();
+    let was_sent = async || !lock_keys(&servers[..1]).await.is_empty();
+    eventually(5 * SECOND, was_sent).await;
+    drop((request, early_guard));
     assert_free(&redlock, &servers).await;
     assert!(!servers[0].keys("redlock:fence:*").await.is_empty());
 }

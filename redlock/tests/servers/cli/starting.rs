@@ -109,3 +109,17 @@ async fn a_command_that_has_started_keeps_its_lock_whatever_its_status() {
     assert_status(&output(jobs.detached(line)).await, 127);
     assert_status(&output(jobs.detached(line)).await, 0);
 }
+
+#[tokio::test]
+async fn a_host_without_the_interpreter_behind_env_leaves_the_job_to_another() {
+    let server = RedisServer::start().await.unwrap();
+    let jobs = Jobs::new(&server.url());
+    for (interpreter, status) in [("no-such-python", 127), ("sh", 3)] {
+        jobs.write(
+            "nightly",
+            &format!("#!/usr/bin/env {interpreter}\nexit 3\n"),
+        );
+        let line = "./locked --at-least 1h --if-held skip -- ./nightly";
+        assert_status(&output(jobs.detached(line)).await, status);
+    }
+}

@@ -46,13 +46,28 @@ pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
     let mut error = Errno::ENOENT;
     for file in candidates(&program) {
         match obstacle(&file).or_else(|| interpreter_obstacle(&file)) {
-            None => return Ok(()),
+            None => return check_behind_env(&file),
             // Like `execvp`, report a forbidden file rather than a missing one.
             Some(Errno::ENOENT) => {}
             Some(other) => error = other,
         }
     }
     Err(refusal(&program, &error.into()))
+}
+
+/// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`. The system would start
+/// `env`, but the job would not run.
+fn check_behind_env(script: &Path) -> Result<(), Failure> {
+    let line = first_line(script).unwrap_or_default();
+    let name = line.strip_prefix(b"#!/usr/bin/env ").unwrap_or_default();
+    // Options and variables can change where `env` looks.
+    let is_plain = name.first().is_some_and(u8::is_ascii_alphabetic)
+        && !name.iter().any(|byte| b" \t=".contains(byte));
+    let name = OsStr::from_bytes(name);
+    if is_plain && locate(name).is_none() {
+        return Err(refusal(name, &Errno::ENOENT.into()));
+    }
+    Ok(())
 }
 
 /// Returns why the system will not execute `file`. `None` if it might.

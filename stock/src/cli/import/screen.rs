@@ -161,7 +161,7 @@ impl<'a> Screen<'a> {
                 format!("{count} records with available units are not in the file, such as {first}")
             }
         };
-        if self.absent == Absent::Keep {
+        if self.absent == Absent::Keep && self.file.columns().has_quantity() {
             say(format_args!("{records}. --absent zero removes these units"));
         } else if let Some(line) = self.line_that_stops_removals(survey) {
             complain(format_args!(

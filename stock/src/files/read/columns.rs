@@ -131,6 +131,11 @@ impl Columns {
         Ok(columns)
     }
 
+    /// False for a file that has only products.
+    pub(crate) fn has_quantity(&self) -> bool {
+        self.position(Role::Quantity).is_some()
+    }
+
     pub(crate) fn position(&self, role: Role) -> Option<usize> {
         self.positions[role as usize]
     }

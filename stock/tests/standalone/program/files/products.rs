@@ -97,3 +97,11 @@ async fn an_old_sheet_can_regroup_without_bringing_shipped_units_back() {
     let said = shop.import(file, &[]).await;
     said.complains("warning: line 2", "units were shipped");
 }
+
+#[tokio::test]
+async fn a_file_without_quantities_gets_no_advice_to_remove_other_articles() {
+    let shop = Shop::sqlite();
+    shop.apply("sku,qty\nA,5\nB,5\n").await;
+    let said = shop.apply_with("sku,product_id\nA,7\n", &REGROUP).await;
+    assert!(!said.is_clean().out.contains("--absent"), "{said:?}");
+}

@@ -22,7 +22,7 @@
 //! ```
 //!
 //! A stock record has the units of a variant in a warehouse: available, locked for an order, or reserved for a paid
-//! one. Operations move units between these [`levels`](domain::levels). Each request is all or nothing, and each change has a log entry
+//! one. Operations move units between these [`domain::levels`]. Each request is all or nothing, and each change has a log entry
 //! in the same transaction.
 //!
 //! [`Inventory`] is the only entry that most programs need:

@@ -185,8 +185,8 @@ async fn prometheus_has_a_monitor_token_in_the_manifest_and_the_compose_file() {
     assert_only_monitors(&told("prometheus-token")[0], tokens.unwrap()).await;
 
     let compose = include_str!("../../../docker-compose.yml");
-    let (_, default) = compose.split_once("$${STOCK_TOKENS:-").unwrap();
-    let (tokens, _) = default.split_once('}').unwrap();
+    let (_, default) = compose.split_once("export STOCK_TOKENS=").unwrap();
+    let (tokens, _) = default.split_once('\n').unwrap();
     assert_only_monitors(include_str!("../../../config/token"), tokens).await;
 }
 

@@ -112,7 +112,6 @@ fn arguments(command: &str, database: &SqlServer, folder: &Path) -> Vec<String> 
         ("--minutes", _) if !command.contains("--bug") => "0.1".to_owned(),
         ("--database", _) => database.url("test"),
         ("--json" | "--chart", file) => folder.join(file.replace('/', "-")).display().to_string(),
-        ("--orders", _) => history(folder),
         (_, word) => word.to_owned(),
     });
     let mut words: Vec<_> = words.collect();
@@ -126,13 +125,6 @@ fn arguments(command: &str, database: &SqlServer, folder: &Path) -> Vec<String> 
             .map(str::to_owned),
     );
     words
-}
-
-/// Writes a history of three orders into `folder`, and returns its path.
-fn history(folder: &Path) -> String {
-    let path = folder.join("orders.txt");
-    std::fs::write(&path, "1 2\n2 3\n1\n").unwrap();
-    path.display().to_string()
 }
 
 /// Runs cargo. It installs programs into `folder`, and opens no browser.

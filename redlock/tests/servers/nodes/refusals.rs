@@ -54,9 +54,9 @@ async fn a_server_with_too_many_clients_is_no_wrong_password() {
         .start()
         .await
         .unwrap();
-    command(&server, &["CONFIG", "SET", "maxclients", "1"]).await;
+    // The server accepts this connection before the command's, and keeps it under the lower limit.
     let _only = tokio::net::TcpStream::connect(server.addr()).await.unwrap();
-    tokio::time::sleep(millis(100)).await;
+    command(&server, &["CONFIG", "SET", "maxclients", "1"]).await;
     let builder = unguarded().nodes([format!("redis://:right@{}", server.addr())]);
     let redlock = builder.build().unwrap();
     let failures = async || match redlock.try_lock("job").await {

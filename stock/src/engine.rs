@@ -12,7 +12,7 @@
 //! ```text
 //! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
 //! └─ commit_loop.rs           a row was stuck, or a lease was lost (3 times at most)     until the job's deadline
-//!    └─ transaction/retry.rs  the database rolled the transaction back                   2 attempts, then in halves
+//!    └─ transaction/retry.rs  the database rolled the transaction back                   2 attempts, then in halves; 5 for one job
 //! ```
 
 mod commit_loop;
@@ -46,9 +46,9 @@ const WAIT: Duration = Duration::from_secs(15);
 /// How jobs become transactions.
 #[derive(Debug)]
 pub(crate) enum Transactions {
-    /// Each job has its own, and waits for its rows.
+    /// Each job has its own transaction, and waits for its rows.
     OnePerJob,
-    /// Waiting jobs share one. With a lock manager, they use leases.
+    /// Waiting jobs share a transaction. With a lock manager, a job for a single record also takes its lease.
     Shared { locks: Option<(Redlock, Queuing)> },
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum Transactions {
 #[derive(Debug, Clone)]
 pub(crate) struct Engine {
     runner: Arc<Runner>,
-    /// The way to the commit loop, if transactions are shared.
+    /// The handle of the commit loop, if transactions are shared.
     queue: Option<Queue>,
     wait: Duration,
 }

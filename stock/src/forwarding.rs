@@ -39,7 +39,7 @@ use crate::domain::operation::StockKey;
 use crate::instance::{Instance, LockSource, Mode};
 use crate::settings::RepositoryKind;
 
-/// Both sides of forwarding in one instance.
+/// The sender and the receiver of one instance, with the election that they share.
 #[derive(Debug)]
 pub(crate) struct Forwarding {
     pub(crate) receiver: Receiver,
@@ -50,8 +50,9 @@ pub(crate) struct Forwarding {
 }
 
 impl Forwarding {
-    /// Registers the instance in the background, and attaches the sender to it. `None` if the instance shares no lock
-    /// nodes with other instances, or has no key.
+    /// Attaches a sender to the instance's router, and starts registration and elections in the background. Returns
+    /// `None` if the repository is not `redlock`, if the instance shares no lock nodes with other instances, or if no
+    /// key pair can be generated.
     pub(crate) fn start(instance: &Instance, advertised: Advertised) -> Option<Self> {
         let config = instance.config();
         let shares_lock_nodes = match config.locks {

@@ -131,7 +131,7 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     }
 }
 
-/// Turns a verdict into the result that programs get.
+/// Converts a verdict into the result type of the public API.
 pub(crate) async fn public_view(
     verdict: impl Future<Output = Verdict>,
 ) -> Result<Answer, RepositoryError> {

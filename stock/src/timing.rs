@@ -27,8 +27,8 @@ const MEDIUM_ROW_WAIT: Duration = Duration::from_millis(row_wait_millis!(medium)
 /// `innodb_lock_wait_timeout` for shared transactions. MySQL accepts no shorter time.
 pub(crate) const SHARED_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// `innodb_lock_wait_timeout` where each request has a transaction, and so many queue for a row. Also
-/// `lock_wait_timeout`, the wait for a backup or for the change of a table.
+/// `innodb_lock_wait_timeout` if each request has its own transaction, so that many transactions queue for a row. All
+/// sessions also use it as `lock_wait_timeout`, which limits the wait for a backup or an `ALTER TABLE`.
 pub(crate) const QUEUED_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the store waits for a response of the database. Then it closes the connection.
@@ -63,7 +63,7 @@ const _: () = {
     assert!(is_shorter(QUEUED_LOCK_TIMEOUT, DATABASE_TIMEOUT));
     // The store must give up a silent connection before the server frees the rows of its transaction.
     assert!(is_shorter(DATABASE_TIMEOUT, LEASE));
-    // A writer that is only overloaded, or meets a stuck row, must respond before its senders pass it over.
+    // A writer that is only overloaded, or meets a stuck row, must respond before its senders time out.
     assert!(is_shorter(FORWARDED_LEASE_WAIT, FORWARDED_QUEUE_WAIT));
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));

@@ -85,7 +85,7 @@ impl Backoff {
         }
     }
 
-    /// Returns the next pause. It ends soon after `free_in`, when the holder's lease is over.
+    /// Returns the next pause. The pause ends at the latest just after `free_in`, when the holder's lease expires.
     fn next(
         &mut self,
         free_in: Option<Duration>,

@@ -15,8 +15,8 @@ use crate::key_cache::KeyCache;
 
 /// How long after its release a process lets others go first, if turns are short.
 pub(super) const YIELD: Duration = Duration::from_millis(100);
-/// The longest time that a process allows for another one's turn. If that process has stopped
-/// waiting, the lock stays unused for this time.
+/// The longest time that a process allows for another process's turn. If the other process has stopped waiting, the
+/// lock stays unused for this time.
 const LONGEST_TURN: Duration = Duration::from_millis(200);
 /// A process that asks again later than this after its release may have missed a release notice.
 const PROMPTLY: Duration = Duration::from_millis(5);
@@ -32,11 +32,11 @@ pub(super) struct Fairness {
 /// The other processes that want one lock.
 #[derive(Clone, Copy, Debug, Default)]
 struct Others {
-    /// When one of them last held the lock or waited for it.
+    /// When another process last held the lock or waited for it.
     seen_at: Option<Moment>,
-    /// How many of their releases must pass before this process asks again.
+    /// How many releases by other processes must pass before this process asks again.
     turns: usize,
-    /// How long one of their turns may take: half as long again as the last turn of this process.
+    /// How long another process's turn may take: 1.5 times this process's last turn, up to `LONGEST_TURN`.
     turn_length: Duration,
     /// When this process released the lock. `None` once it has given way.
     released_at: Option<Moment>,

@@ -25,8 +25,8 @@ pub(crate) struct FirstReader<'a> {
 }
 
 impl FirstReaders {
-    /// Makes the caller the first reader of `keys`. If there is one already, waits for the end of
-    /// its attempt and returns `None`. Waits at most `limit`, because its future may not be polled.
+    /// Makes the caller the first reader of `keys`. If another reader is first, waits for the end of that reader's
+    /// attempt and returns `None`. Waits at most `limit`, because that reader's future may not be polled.
     pub(crate) async fn enter<'a>(
         &'a self,
         keys: &'a Keys,
@@ -47,7 +47,7 @@ impl FirstReaders {
 impl Drop for FirstReader<'_> {
     fn drop(&mut self) {
         let channel = self.all.attempts.lock().remove(self.keys);
-        // Not under the lock, because it wakes other tasks.
+        // Dropping the channel wakes other tasks, so it happens outside the mutex.
         drop(channel);
     }
 }

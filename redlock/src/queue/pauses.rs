@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::clock::Moment;
 use crate::key_cache::KeyCache;
 
-/// How long a process may have a lock, again and again, before it must pause.
+/// How long a process may hold a lock through consecutive leases before it must pause.
 const STREAK: Duration = Duration::from_millis(100);
 const SHORTEST_POLL: Duration = Duration::from_millis(8);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
@@ -22,7 +22,7 @@ pub(super) fn poll_interval(held: Duration) -> Duration {
     (held / 16).clamp(SHORTEST_POLL, LONGEST_POLL)
 }
 
-/// When this process had its locks last.
+/// This process's latest streak for each lock.
 #[derive(Default)]
 pub(super) struct Pauses {
     streaks: KeyCache<Streak>,

@@ -25,7 +25,7 @@ const LATE: Duration = Duration::from_millis(250);
 /// Whether a task may ask the nodes for a resource.
 pub(super) enum Clearance {
     Ask {
-        /// Since when the attempt is due. `None` if the resource seems free.
+        /// When the attempt became due. `None` if the resource seems free.
         due_at: Option<Moment>,
         /// Whether more tasks of this process wait.
         has_followers: bool,
@@ -110,7 +110,7 @@ impl<'a> Ticket<'a> {
         }
     }
 
-    /// Shares the lease of a reader of this process with the first task, if that is possible.
+    /// Lets the first waiting task share this process's lease, if the task and the holder are both readers.
     pub(super) fn share(&self, now: Moment) {
         wake(self.queue.with(self.keys, |queue| queue.share(now)));
     }
@@ -175,7 +175,8 @@ impl<'a> Ticket<'a> {
         Some(left.max(Duration::from_millis(1)))
     }
 
-    /// Returns how long other processes go first, if they do. No attempt is due until then.
+    /// Returns how long this task must pause so that other processes go first, and postpones its next attempt by that
+    /// time. Returns `None` if the task may ask now.
     pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
         let pause = match self.queue.fairness.take_yield(self.keys, now) {
             Some(Yield { left, turn_length }) => {
@@ -259,7 +260,8 @@ impl<'a> Ticket<'a> {
             is_new
         });
         if is_new {
-            // Not under the lock, because nodes may send a notice at once.
+            // Subscribes outside the queues' mutex, because a node may send a notice at once, and the callback locks
+            // the mutex.
             let subscriptions = self.queue.nodes.subscribe(self.keys, |node| {
                 let (queue, keys) = (Arc::downgrade(self.queue), Arc::clone(self.keys));
                 Arc::new(move |value: Option<&[u8]>| {

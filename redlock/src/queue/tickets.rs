@@ -41,14 +41,14 @@ pub(crate) struct Tickets<'a> {
     queue: &'a WaitQueue,
     waiter: Arc<Waiter>,
     tickets: Vec<Ticket<'a>>,
-    /// When the wait ends, if it does.
+    /// The deadline of the wait. `None` for an unlimited wait.
     until: Option<Moment>,
     attempts: u32,
-    /// The number of the resource that the task asks the nodes for.
+    /// The index of the resource whose attempt is in flight.
     asking: Option<usize>,
 }
 
-/// A resource that the task may ask for. The most promising one sorts first.
+/// A resource that the task may ask for. Resources that seem free sort first, and the rest by their due time.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
     due_at: Option<Moment>,
@@ -108,7 +108,7 @@ impl<'a> Tickets<'a> {
         }
     }
 
-    /// The time left of the wait, if it has an end.
+    /// Returns the time until the deadline. `None` for an unlimited wait.
     pub(crate) fn left(&self) -> Option<Duration> {
         self.until.map(|until| until.since(self.now()))
     }
@@ -148,7 +148,7 @@ impl<'a> Tickets<'a> {
         self.tickets.iter().filter_map(Ticket::leave).collect()
     }
 
-    /// Returns the lease that the task has got from another one, with the number of its resource.
+    /// Takes the lease that another task has handed over to this task. Also returns the number of its resource.
     fn handed_over(&self, now: Moment) -> Option<(usize, Turn)> {
         if self.waiter.is_reader() {
             self.tickets.iter().for_each(|ticket| ticket.share(now));

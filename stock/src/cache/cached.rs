@@ -107,7 +107,7 @@ impl Cached {
         self.shared.local.clearings()
     }
 
-    /// Loads records into both levels.
+    /// Loads records into both cache levels: this process and Redis.
     ///
     /// # Errors
     ///
@@ -155,7 +155,7 @@ impl Cached {
         found
     }
 
-    /// Keeps a record on both levels.
+    /// Caches a record in this process, and queues it for Redis.
     fn keep(&self, record: StockRecord, stamp: ReadStamp) {
         self.shared.local.put(record, stamp);
         self.shared.send(record.key, Some(record));
@@ -168,7 +168,7 @@ impl Cached {
                 level: Level::Local,
             });
         }
-        // In a box, so that a hit does not copy the state of a query.
+        // The future is boxed, so that a cache hit does not copy the state of a query.
         Box::pin(self.read_beyond_process(key)).await
     }
 

@@ -35,7 +35,7 @@ use crate::store::LockWait;
 use crate::store::conflict::Cause;
 use crate::timing::FORWARDED_LEASE_WAIT;
 
-/// How many changes go into one transaction. More make it longer, but not faster.
+/// The most changes in one transaction. A larger transaction takes longer, without raising the throughput.
 const CHANGES_PER_TRANSACTION: usize = 2_000;
 
 /// How many jobs may wait.
@@ -110,7 +110,7 @@ impl CommitLoop {
         while !self.is_closing || !self.waiting.is_empty() || !self.transaction.is_empty() {
             tokio::select! {
                 biased;
-                // The callers of a transaction that has panicked notice that its jobs were dropped.
+                // If the transaction has panicked, its jobs are dropped, and their callers get `OutcomeUnknown`.
                 Some(finished) = self.transaction.join_next() => if let Ok((selection, outcomes)) = finished {
                     self.finish(selection, outcomes);
                 },
@@ -259,7 +259,7 @@ impl CommitLoop {
         }
     }
 
-    /// Decides whether a job may begin, and adds its lease to those of the transaction.
+    /// Decides whether a job may begin. If the job runs under a lease, adds that lease to `leases`.
     fn admit(&mut self, queued: &Queued, leases: &mut Leases, now: Instant) -> Admission {
         let Some(key) = queued.job.lease else {
             return Admission::WithoutLease;
@@ -315,7 +315,8 @@ impl CommitLoop {
         }
     }
 
-    /// Requests another lease, whose token is larger. Returns false if the job has lost too many.
+    /// Requests a new lease with a token above `fence_floor`. Returns false if the job has lost too many leases, or if
+    /// `fence_floor` is larger than the lock manager accepts.
     fn replace_lease(&mut self, queued: &mut Queued, fence_floor: u64) -> bool {
         queued.lost_leases += 1;
         if queued.lost_leases >= MAX_LOST_LEASES || fence_floor > redlock::MAX_FENCE_FLOOR {
@@ -335,7 +336,7 @@ impl CommitLoop {
                 self.waive_lease(key, |queued| queued.job.arrived <= asked_at);
             }
             Some(LeaseResponse::NoRecord) => {
-                // The record of a payment is only a guess. Its transaction finds the right one.
+                // The record of a payment is only a guess. The transaction finds the right record in the order's holds.
                 self.waive_lease(key, |queued| queued.job.request.step().is_some());
                 self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
             }
@@ -348,7 +349,7 @@ impl CommitLoop {
         }
     }
 
-    /// Lets jobs that wait for this lease go on under row locks.
+    /// Lets the jobs that wait for the lease of `key` and match `applies` run without a lease, under row locks alone.
     fn waive_lease(&mut self, key: StockKey, applies: impl Fn(&Queued) -> bool) {
         for queued in &mut self.waiting {
             if queued.job.lease == Some(key) && applies(queued) {
@@ -357,7 +358,7 @@ impl CommitLoop {
         }
     }
 
-    /// Fails jobs that wait for this lease.
+    /// Fails the jobs that wait for the lease of `key` and match `applies`.
     fn fail_jobs(
         &mut self,
         key: StockKey,

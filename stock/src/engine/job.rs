@@ -21,7 +21,7 @@ pub struct Job {
     pub(crate) waits: Waits,
 }
 
-/// The conditions under which a forwarded job may commit. If one fails, the job goes back to its sender.
+/// The conditions under which a forwarded job may commit. If a condition fails, the job goes back to its sender.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Forwarded {
     /// The value that the forwarding fence must have at the commit.
@@ -53,7 +53,8 @@ impl Job {
         }
     }
 
-    /// How many changes the job adds to a transaction. Those of a whole order are not known yet.
+    /// Estimates how many changes the job adds to a transaction. For a whole order, the exact number depends on holds
+    /// that are not read yet.
     pub(crate) fn size(&self) -> usize {
         let lines = self.request.changes.len() + self.request.lines().len();
         lines.max(self.keys.len())

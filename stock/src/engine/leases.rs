@@ -109,7 +109,7 @@ impl LeaseKeeper {
         }
     }
 
-    /// Ends all requests, and releases all leases.
+    /// Cancels the lease requests in flight, and releases all leases.
     pub(super) async fn release_all(&mut self) {
         self.requests.shutdown().await;
         let leases = self.table.take_all().into_iter();

@@ -28,7 +28,7 @@ impl StuckRows {
         self.versions.contains_key(&key)
     }
 
-    /// Adds rows for which a transaction has waited in vain.
+    /// Marks rows as stuck, after a transaction has timed out waiting for them.
     pub(super) fn add(&mut self, rows: Versions) {
         self.versions.extend(rows);
     }
@@ -38,7 +38,7 @@ impl StuckRows {
         self.versions.remove(&key);
     }
 
-    /// Whether the rows are to be tried again. If so, the next pause begins.
+    /// Returns whether a retry of the stuck rows is due. If so, schedules the next retry.
     pub(super) fn take_retry(&mut self, now: Instant) -> bool {
         let is_due = !self.versions.is_empty() && self.retry_at.is_none_or(|at| at <= now);
         if is_due {
@@ -71,7 +71,7 @@ impl StuckRows {
 /// all are rejected, so the version stays the same.
 pub(super) struct RowWaiter {
     store: Arc<Store>,
-    /// Returns the key if it has got the row.
+    /// The task that waits for a row. It returns the row's key if the database has granted the lock.
     pub(super) task: JoinSet<Option<StockKey>>,
 }
 
@@ -81,7 +81,8 @@ impl RowWaiter {
         Self { store, task }
     }
 
-    /// Begins to wait, unless it waits already. With only one write connection, it would block other requests.
+    /// Spawns a task that waits for the lock of a random row of `stuck`. Does nothing if such a task exists already.
+    /// Also does nothing if the store has only one write connection, because the wait would block all other writes.
     pub(super) fn wait_for_one_of(&mut self, stuck: &[StockKey]) {
         let may_wait = self.task.is_empty() && self.store.has_several_write_connections();
         if may_wait && let Some(&key) = stuck.choose(&mut rand::rng()) {
@@ -95,7 +96,7 @@ impl RowWaiter {
         }
     }
 
-    /// The row that it has got since the last call.
+    /// Returns the row that the task was able to lock, if the task has finished since the last call.
     pub(super) fn freed_row(&mut self) -> Option<StockKey> {
         self.task.try_join_next()?.ok()?
     }

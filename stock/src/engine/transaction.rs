@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use redlock::Lease;
 
-// Tests plant their bugs in steps of the same names.
+// With `failpoints`, `planted` wraps each function of `steps`, so that tests can inject bugs.
 #[cfg(feature = "failpoints")]
 use self::planted as steps_in_use;
 #[cfg(not(feature = "failpoints"))]
@@ -35,7 +35,7 @@ use crate::store::{LockWait, Locked, Store, StoreError, Transaction};
 /// The leases that a transaction writes under.
 pub(super) type Leases = HashMap<StockKey, Lease>;
 
-/// What a transaction has made of a job.
+/// The result of a transaction for one job: a verdict, or a reason to queue the job again.
 #[derive(Debug)]
 pub(super) enum Outcome {
     Decided(Verdict),
@@ -112,7 +112,7 @@ struct Batch<'a, 'j> {
 }
 
 impl Batch<'_, '_> {
-    /// One transaction. Returns the verdicts of the jobs that are still members.
+    /// Runs one transaction. Returns the verdicts of the jobs that are still in the batch.
     async fn attempt(&mut self) -> Result<Vec<Verdict>, StoreError> {
         self.wait_for(Wait::Connection);
         let mut transaction = steps_in_use::begin(self).await?;
@@ -146,7 +146,8 @@ impl Batch<'_, '_> {
         Ok(verdicts)
     }
 
-    /// Everything between BEGIN and COMMIT. Returns the verdicts, and the new log entries if a commit is needed.
+    /// Locks the rows, applies the jobs, and writes the changes. Returns the verdicts, and the new log entries if a
+    /// commit is needed.
     async fn write(
         &mut self,
         transaction: &mut Transaction,
@@ -178,7 +179,7 @@ impl Batch<'_, '_> {
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
             let token = lease.map(|lease| lease.fence().get());
-            // A smaller token than the stored one is that of a stale lease.
+            // A lease is stale if its token is smaller than the row's token. The row then keeps its token.
             work.put_row(row, token.filter(|token| *token >= row.fence));
         }
         for hold in locked.holds {
@@ -204,7 +205,8 @@ impl Batch<'_, '_> {
         self.members.iter().map(|member| member.job)
     }
 
-    /// The value of the forwarding fence that the forwarded jobs name. After the first round trip, all name the same one.
+    /// Returns the fence value that the first forwarded job expects. After the first round trip, all forwarded jobs
+    /// that remain in the batch expect the same value.
     fn fence(&self) -> Option<u64> {
         self.jobs().find_map(|job| Some(job.forwarded?.fence))
     }
@@ -217,7 +219,8 @@ impl Batch<'_, '_> {
         keys
     }
 
-    /// Removes the jobs that have an outcome. Returns whether there were any.
+    /// Removes each job for which `outcome` returns a value, and stores that outcome. Returns whether any job was
+    /// removed.
     fn remove(&mut self, outcome: impl Fn(&Job) -> Option<Outcome>) -> bool {
         let before = self.members.len();
         self.members.retain_mut(|member| {

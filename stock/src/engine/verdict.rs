@@ -1,4 +1,4 @@
-//! What has become of a job.
+//! The result of a job.
 
 use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
@@ -17,7 +17,7 @@ pub enum Failure {
     Refused {
         /// The cause.
         rejection: Rejection,
-        /// The index of the change that has caused it, if one has.
+        /// The index of the rejected change, if a single change has caused the rejection.
         line: Option<usize>,
         /// The committed records of the job, at least as new as the rejection. Empty if they are not known.
         records: Vec<StockRecord>,
@@ -29,14 +29,15 @@ pub enum Failure {
         /// The records of its holds.
         keys: Vec<StockKey>,
     },
-    /// A forwarded job was not applied, because the forwarding fence has this other value.
+    /// A forwarded job was not applied, because it named a different value of the forwarding fence. Contains the
+    /// current value.
     OtherFence(u64),
     /// The request is invalid, or a server has failed.
     Error(RepositoryError),
 }
 
 impl Failure {
-    /// The failure of a request that was rejected while its records were as given.
+    /// Converts a rejection into a failure. `records` are the job's records at the time of the rejection.
     pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
         match rejected.rejection {
             Rejection::OrderChanged { order_id, keys } => Self::NeedsRows { order_id, keys },

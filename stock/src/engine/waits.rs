@@ -32,7 +32,7 @@ pub(crate) enum Wait {
     Commit,
 }
 
-/// The waits of one request. Clones share them. The default notes nothing.
+/// The waits of one request. Clones share them. `Waits::default()` records nothing.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Waits(Option<Arc<Mutex<Timeline>>>);
 
@@ -49,7 +49,7 @@ pub(crate) struct Timeline {
 }
 
 impl Waits {
-    /// Begins with the wait for the body of a request.
+    /// Starts a timeline. The first wait is for the client to send the request's body.
     pub(crate) fn start(now: Instant) -> Self {
         Self(Some(Arc::new(Mutex::new(Timeline {
             request: None,

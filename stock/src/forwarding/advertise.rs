@@ -44,14 +44,15 @@ impl Advertised {
     /// The local address from which the database is reached. Other instances are probably in that network too.
     ///
     /// A database behind a sidecar or a socket is reached over the loopback, although other instances may be on other
-    /// machines. Then the route to a lock node counts. The loopback remains if the lock nodes are local too.
+    /// machines. In that case, returns the local address from which a lock node is reached. If the lock nodes are local
+    /// too, returns the loopback address.
     async fn own_ip(&self, config: &Config) -> Option<IpAddr> {
         let loopback = match self.bound {
             SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
             SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
         };
         let (hosts, mut fallback) = match &config.database {
-            // All instances of a file are on one machine.
+            // All instances that share an SQLite file are on one machine.
             DatabaseUrl::Sqlite(_) => return Some(loopback),
             DatabaseUrl::MySql(url) if url.options.get_socket().is_some() => {
                 (Vec::new(), Some(loopback))

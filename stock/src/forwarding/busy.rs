@@ -1,8 +1,8 @@
 //! Decides which requests go to the writer, from the recent requests of this instance. No I/O, no clock.
 //!
-//! A record is *busy* if several requests have changed it within the last seconds. Requests with a busy record are
-//! forwarded. The others run here, unless mixed baskets are common: those take quiet records to the writer too, so a local
-//! transaction would mostly wait for the writer's row locks.
+//! A record is *busy* if several requests have named it within the last seconds. Requests with a busy record are
+//! forwarded. Other requests run locally, unless many baskets mix busy and quiet records. The writer then locks quiet
+//! records too, so a local transaction would mostly wait for the writer's row locks.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ impl BusyRecords {
         }
     }
 
-    /// Counts a request with these records. Returns whether it belongs to the writer.
+    /// Counts a request for these records. Returns whether the request should run at the writer.
     pub(super) fn count(&mut self, keys: &[StockKey], now: Instant) -> bool {
         self.decay(now);
         let mut busy = 0;

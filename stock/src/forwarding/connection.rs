@@ -1,4 +1,4 @@
-//! A connection to another instance, which has proved who it is.
+//! An authenticated connection to another instance.
 
 use anyhow::{Context as _, ensure};
 use axum::body::{Body, Bytes, to_bytes};

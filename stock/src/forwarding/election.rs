@@ -1,7 +1,7 @@
 //! Elects the writer: the one instance that has the lease `lock:product_stock:writer:{shop}`.
 //!
-//! The election runs in the background, and only while this instance has requests for busy records. No request waits for
-//! it. The lease decides only where requests run, so two writers at once cost speed, and never a unit.
+//! The election runs in the background, and only while this instance has requests for busy records. No request waits
+//! for it. The lease decides only where requests run. Two writers at once are slower, but the stock stays correct.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -28,13 +28,13 @@ const SHOP_NUMBER_TTL: Duration = Duration::from_secs(30);
 /// The writer, as this instance knows it.
 #[derive(Debug, Clone)]
 pub(super) enum Writer {
-    /// Each instance commits its own requests.
+    /// No writer is known, so this instance commits its own requests.
     None,
     ThisInstance,
     Other(Peer),
 }
 
-/// What requests and the task of the election share.
+/// The state that requests share with the election task.
 #[derive(Debug)]
 pub(super) struct Election {
     writer: RwLock<Writer>,
@@ -59,7 +59,8 @@ impl Election {
         matches!(*self.writer.read(), Writer::ThisInstance)
     }
 
-    /// Notes a request for a busy record. That starts an election, or keeps the writer in office.
+    /// Notes a request for a busy record. That starts an election, or keeps the writer from releasing its lease as
+    /// idle.
     pub(super) fn note_work(&self) {
         self.work.notify_one();
     }
@@ -109,12 +110,12 @@ impl Election {
             Outcome::Lost(peer) => *self.writer.write() = Writer::Other(peer),
             Outcome::Undecided => *self.writer.write() = Writer::None,
         }
-        // At random, so that two instances that have split the vote do not meet again.
+        // The pause is random, so that two instances that have split the vote do not collide again.
         sleep(ELECTION_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
         self.has_work().await
     }
 
-    /// Is the writer until the work or the lease ends, or the instance resigns.
+    /// Makes this instance the writer until it is idle, loses the lease, resigns, or shuts down.
     async fn serve(&self, lease: Guard, member: &Member) {
         // NOTE: this must come before the check for a shutdown, or a resignation in between is missed.
         let resignation = self.resignation.notified();
@@ -186,7 +187,7 @@ impl Candidate {
         Ok(number)
     }
 
-    /// Finds the instance that has the lease. Only the database says where it listens.
+    /// Looks up the lease's holder in the database, which has the address of each instance.
     async fn follow(&mut self, owner: &str, shop: u64) -> Result<Outcome, StoreError> {
         let name = owner.strip_prefix(OWNER_PREFIX).unwrap_or_default();
         if name == self.member.identity.name() {

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::failpoint::planted;
 use crate::store::{Store, StoreError};
 
-/// How often the fence is raised while that conflicts with the commits of another Galera node.
+/// The most attempts to raise the fence. An attempt can conflict with the commits of another Galera node.
 const ATTEMPTS: u32 = 5;
 
 /// What a sender knows of the fence in the database.
@@ -21,7 +21,7 @@ const ATTEMPTS: u32 = 5;
 pub(super) struct Fence {
     /// The latest value that a writer has reported. It may be outdated: then the writer returns the request.
     value: AtomicU64,
-    /// The largest value of a request without a response, until the fence is above it.
+    /// The largest fence value that a request in doubt carries. `None` once the fence has been raised above that value.
     in_doubt: Mutex<Option<u64>>,
 }
 

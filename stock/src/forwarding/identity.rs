@@ -9,29 +9,29 @@ use std::sync::Arc;
 use ring::rand::SystemRandom;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 
-/// How the owner of the writer's lease begins. The name of the instance follows.
+/// The prefix of the owner of the writer's lease. The name of the instance follows.
 pub(super) const OWNER_PREFIX: &str = "stock-writer/";
 
 /// The key pair of this instance.
 pub(super) struct Identity {
     keys: Ed25519KeyPair,
-    /// The owner under which it takes the writer's lease.
+    /// The owner under which this instance takes the writer's lease.
     pub(super) owner: Arc<str>,
 }
 
-/// What an instance signs. A signature of one kind is worthless as another.
+/// A statement that an instance signs. A signature is valid only for its own kind of statement.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Assertion<'a> {
     /// The sender asks who responds at an address. Any program there may see this signature.
     Hello { writer: &'a str, challenge: &'a str },
-    /// The writer says that it is there.
+    /// The writer proves its identity by signing the sender's challenge.
     Here { challenge: &'a str },
     /// The sender forwards to this writer, which alone sees this signature.
     Forward { writer: &'a str },
 }
 
 impl Identity {
-    /// `None` if the system has no random numbers.
+    /// Generates a key pair. Returns `None` if the system's random number generator fails.
     pub(super) fn new() -> Option<Self> {
         let document = Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()).ok()?;
         let keys = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok()?;

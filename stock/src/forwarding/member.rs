@@ -21,15 +21,16 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Member {
     pub(super) identity: Identity,
     pub(super) store: Arc<Store>,
-    /// Whether it sends orders over TLS only.
+    /// Whether this instance forwards requests over TLS only.
     pub(super) needs_tls: bool,
-    /// Set once the database has its row. Until then other instances neither reach it nor accept its requests.
+    /// Set once the database has this instance's row. Until then other instances neither reach this instance nor accept
+    /// its requests.
     pub(super) registered: SetOnce<()>,
     is_leaving: AtomicBool,
 }
 
 impl Member {
-    /// `None` if the system has no random numbers for a key.
+    /// Creates a member with a new key pair. Returns `None` if the system's random number generator fails.
     pub(super) fn new(store: Arc<Store>, advertised: &Advertised) -> Option<Self> {
         Some(Self {
             identity: Identity::new()?,
@@ -49,7 +50,7 @@ impl Member {
         self.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// Writes the row of this instance, again and again.
+    /// Registers this instance in the database, and renews its row periodically. Never returns.
     pub(super) async fn stay_registered(&self, advertised: Advertised, config: Config) {
         let mut has_failed = false;
         loop {

@@ -1,7 +1,7 @@
-//! Sends jobs to the writer, all waiting ones in one message.
+//! Sends jobs to the writer. Waiting jobs share a message.
 //!
-//! A writer that does not respond in time is *passed over*: jobs for it come back at once, until it accepts a new
-//! connection.
+//! A writer that does not respond in time is *passed over*: jobs return unsent at once, until the writer responds to an
+//! empty message on a new connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,11 +34,11 @@ const COLLECTING: Duration = Duration::from_millis(2);
 /// A message takes no further jobs once it has so many changes.
 const CHANGES_PER_MESSAGE: usize = 1_000;
 
-/// What has become of a job.
+/// The result of sending a job to the writer.
 #[derive(Debug)]
 pub(super) enum Delivery {
     Replied(Reply),
-    /// It was sent without a response, so it may still take effect.
+    /// The job was sent but got no response, so it may still take effect.
     Silent,
     /// The job was not sent, because connecting to the writer or an earlier message has failed.
     Unsent,
@@ -58,7 +58,7 @@ struct Parcel {
     caller: oneshot::Sender<Delivery>,
 }
 
-/// The two ends of the connections.
+/// This instance's identity and the writer's address, which all connections to the writer share.
 #[derive(Debug)]
 struct Link {
     member: Arc<Member>,
@@ -96,10 +96,10 @@ impl Peer {
         self.link.responds.load(Ordering::Relaxed)
     }
 
-    /// Sends a job with this many changes.
+    /// Sends a job in the next message, and waits for the result. `changes` counts towards `CHANGES_PER_MESSAGE`.
     pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
         let (caller, delivery) = oneshot::channel();
-        // A parcel is dropped without a word only if a task has panicked.
+        // A parcel is dropped without a result only if a task has panicked. The job may have been sent by then.
         let _ = self.parcels.send(Parcel {
             job,
             changes,

@@ -1,4 +1,4 @@
-//! The writer's side: checks who asks, and runs the jobs of a message.
+//! The writer's side: authenticates the sender, and runs the jobs of a message.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -42,7 +42,8 @@ impl Receiver {
         }
     }
 
-    /// Proves to a registered instance that this is the one that it looks for. `None` for any other caller.
+    /// Signs the caller's challenge, which proves this instance's identity. Returns `None` unless a registered instance
+    /// has signed `credential` for this instance and this challenge.
     pub(crate) async fn hello(&self, credential: &str, challenge: &str) -> Option<String> {
         let identity = &self.member.identity;
         let writer = identity.name();
@@ -96,7 +97,7 @@ impl Receiver {
     }
 }
 
-/// `None` if the job is invalid.
+/// Converts a received job. Returns `None` if the job is invalid.
 fn parse(sent: WireJob) -> Option<Job> {
     let mut job = Job::new(sent.request.parse()?);
     job.forwarded = Some(Forwarded {

@@ -44,7 +44,7 @@ impl Sender {
         }
     }
 
-    /// The busiest first.
+    /// Returns the busy records, the busiest first.
     pub(super) fn busy_records(&self) -> Vec<StockKey> {
         self.busy.lock().list(Instant::now())
     }
@@ -112,7 +112,8 @@ impl Sender {
         Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
     }
 
-    /// Whether the writer has applied this very job. Otherwise the job is a retry, and its log entries are older.
+    /// Returns whether the request was logged after this job arrived, which suggests that the writer has applied this
+    /// job. Older log entries mean that the job is a client's retry.
     async fn was_logged_since_arrival(&self, job: &Job) -> bool {
         let age = self.store().age_of_request(&job.request.request_id).await;
         matches!(age, Ok(Some(age)) if age <= job.arrived.elapsed())

@@ -17,16 +17,16 @@ use crate::domain::request::Request;
 use crate::domain::unit_of_work::{Answer, Done, Rejection};
 use crate::engine::{Failure, Verdict};
 
-/// How all paths between instances begin. They need no token of the service.
+/// The prefix of all paths between instances. These paths need no API token.
 pub(crate) const PREFIX: &str = "/internal/";
 
-/// Asks who responds. The body is a challenge.
+/// The path at which an instance proves its identity. The body is a challenge.
 pub(crate) const HELLO: &str = "/internal/v3/hello";
 
-/// Takes a list of jobs.
+/// The path that accepts a list of jobs.
 pub(crate) const JOBS: &str = "/internal/v3/jobs";
 
-/// The most bytes of a message. The largest one that a sender makes has about half as many.
+/// The size limit of a message, in bytes. The largest message that a sender makes is about half as large.
 pub(crate) const MAX_MESSAGE: usize = 4 << 20;
 
 /// A variant and a warehouse.
@@ -37,12 +37,12 @@ pub(super) type Key = [u64; 2];
 pub(super) struct WireJob {
     /// The value that the forwarding fence must have at the commit.
     pub(super) fence: u64,
-    /// Its transaction must begin within so many milliseconds.
+    /// The job's transaction must begin within this many milliseconds after the writer receives the job.
     pub(super) millis: u64,
     pub(super) request: WireRequest,
 }
 
-/// What the writer has made of a job. Except after `Unknown`, the job can no longer take effect.
+/// The writer's result for one job. Every reply except `Unknown` is final: the writer will not apply the job later.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Done {
@@ -90,7 +90,7 @@ pub(super) enum Shortage {
     },
 }
 
-/// Number, product, key, the available, locked and reserved units, and the version.
+/// A record's id, product id, key, units (available, locked, reserved), and version.
 pub(super) type Record = (u64, u64, Key, [u64; 3], u64);
 
 impl From<Verdict> for Reply {

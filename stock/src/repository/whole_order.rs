@@ -14,7 +14,7 @@ use crate::domain::request::{Portion, Request, Step, WholeOrder};
 use crate::engine::{Failure, Job, Verdict};
 use crate::store::{Store, StoreError};
 
-/// How often a request is tried while other requests change the records of its order.
+/// The most attempts for a request whose transaction keeps finding that it needs other rows.
 const ATTEMPTS: u32 = 8;
 
 /// Runs a request for a whole order.
@@ -86,8 +86,8 @@ fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     (is_one_record || has_several_variants).then_some(keys)
 }
 
-/// The rows that the step needs if the order has these holds. Empty if the step would be rejected: only a transaction
-/// can say so, because the request may be a retry.
+/// Returns the rows that the step needs if the order has these holds. Returns no rows if the step would be rejected.
+/// The rejection is left to the transaction, because the request may be a retry.
 fn rows_of_holds(order: &WholeOrder, step: &Step, holds: &[&HoldRow]) -> Vec<StockKey> {
     if order.is_cancellation() {
         return order.records_to_end(holds);

@@ -27,14 +27,15 @@ pub(crate) struct Needs<'a> {
     pub(crate) fence: bool,
 }
 
-/// What requests need in order to be decided.
+/// The locked rows, and the other data that a transaction reads to decide its requests.
 #[derive(Debug)]
 pub(crate) struct Locked {
     pub(crate) rows: Vec<StockRow>,
     /// A hold can appear twice: the later entry is newer. The holds of records that are not locked may change at any time.
     pub(crate) holds: Vec<HoldRow>,
     pub(crate) customer_rows: Vec<CustomerRow>,
-    /// The entries of the requests that were applied earlier: those of one request together and in order.
+    /// The log entries of requests that were applied earlier, which identify retries. They are grouped by request, and
+    /// in order within each request.
     pub(crate) logged: Vec<Entry>,
     /// The forwarding fence, if it was needed. It is not locked, so the commit has to check it again.
     pub(crate) fence: u64,

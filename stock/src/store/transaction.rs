@@ -39,7 +39,7 @@ impl Transaction {
         }
     }
 
-    /// All that a statement finds.
+    /// Runs a query, and converts each row of the result with `read`.
     pub(super) async fn find<T>(
         &mut self,
         statement: Statement<'_>,

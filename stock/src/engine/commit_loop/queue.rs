@@ -19,7 +19,7 @@ use crate::engine::verdict::Verdict;
 use crate::failpoint;
 use crate::store::StoreError;
 
-/// The way to a commit loop. The loop ends with the last clone.
+/// The handle of a commit loop. The loop finishes its jobs and ends when the last clone is dropped.
 #[derive(Debug, Clone)]
 pub(in crate::engine) struct Queue {
     jobs: mpsc::UnboundedSender<Queued>,

@@ -20,7 +20,7 @@ pub(super) struct Queued {
     pub(super) job: Job,
     /// When the job is rejected if it has not begun.
     pub(super) until: Instant,
-    /// How many leases it has lost.
+    /// How many leases the job has lost.
     pub(super) lost_leases: u32,
     /// Whether the job has left a transaction because other transactions had its rows locked.
     pub(super) met_locked_rows: bool,

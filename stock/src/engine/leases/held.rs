@@ -49,7 +49,7 @@ pub(crate) enum Queuing {
 #[derive(Debug)]
 pub(super) struct HeldLease {
     pub(super) guard: Guard,
-    /// When the jobs of its latest transaction were chosen.
+    /// When the commit loop last chose a job to run under this lease. `None` before the first use.
     pub(super) used_at: Option<Instant>,
     granted_at: Instant,
     terms: Terms,

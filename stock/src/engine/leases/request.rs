@@ -15,13 +15,14 @@ use crate::store::{Store, StoreError};
 /// The prefix of a record lease's owner if an instance of the service holds the lease.
 const INSTANCE: &str = "stock-instance/";
 
-/// The same for the instances of version 0.1.1.
+/// The owner prefixes that instances of version 0.1.1 use.
 const OLDER_INSTANCES: [&str; 2] = ["stock-writer/", "stock-leaving"];
 
 /// How long a request waits for the lease.
 const WAIT: Duration = Duration::from_secs(1);
 
-/// How long a request without a quorum is tried once more. A single slow round is no outage.
+/// How long the retry of a lease request waits, after the first try found no quorum. A single slow round is not an
+/// outage.
 const SECOND_WAIT: Duration = Duration::from_millis(200);
 
 /// The pause before a waiting instance first asks who holds the lease.
@@ -36,7 +37,8 @@ const KNOWN_RECORDS: usize = 100_000;
 /// The result of a request for a lease.
 pub(in crate::engine) enum LeaseResponse {
     Granted(Guard),
-    /// Another instance had the lease after this moment, so no other program had it then.
+    /// An instance of the service held the lease at some moment after `asked_at`. Jobs that had arrived by `asked_at`
+    /// run without the lease.
     HeldByInstance {
         asked_at: Instant,
     },
@@ -47,7 +49,7 @@ pub(in crate::engine) enum LeaseResponse {
     Refused(RepositoryError),
 }
 
-/// What the requests for leases share.
+/// Sends lease requests. The tasks of all requests share one requester.
 pub(super) struct Requester {
     store: Arc<Store>,
     redlock: Redlock,
@@ -66,7 +68,7 @@ impl Requester {
         }
     }
 
-    /// Requests a lease, after the release of the one before it.
+    /// Releases the record's previous lease, if there is one, and requests a new lease.
     pub(super) async fn request(&self, mut wanted: WantedLease) -> LeaseResponse {
         match self.exists(wanted.key).await {
             Ok(true) => {}
@@ -103,7 +105,7 @@ impl Requester {
         Ok(exists)
     }
 
-    /// Asks without joining the queue of the lock. `None` if this instance has to wait.
+    /// Tries to acquire the lease without waiting. Returns `None` if this instance has to wait for the lease.
     async fn try_once(&self, wanted: &WantedLease) -> Option<LeaseResponse> {
         let asked_at = Instant::now();
         match self.lock(wanted, Duration::ZERO).await {

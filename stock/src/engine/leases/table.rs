@@ -41,11 +41,11 @@ enum State {
 #[derive(Debug)]
 pub(super) struct WantedLease {
     pub(super) key: StockKey,
-    /// Its fencing token has to be larger than this.
+    /// The new lease's fencing token has to be larger than this value.
     pub(super) fence_floor: u64,
-    /// When the first job that needs it gives up.
+    /// The deadline of the job that has triggered this request. Other jobs that need the lease do not change it.
     pub(super) until: Instant,
-    /// The lease whose turn is over. It has to be released first.
+    /// The record's previous lease, which has to be released first. Its turn is over, or it is lost or stale.
     pub(super) previous: Option<Guard>,
 }
 
@@ -80,7 +80,8 @@ impl LeaseTable {
         std::mem::take(&mut self.wanted)
     }
 
-    /// Requests the lease of a record, unless this process has it or has requested it.
+    /// Requests the lease of a record, unless this process holds it or has requested it. While the lock nodes have no
+    /// quorum, makes at most one such request per `QUORUM_RETRY`.
     pub(in crate::engine) fn want(&mut self, key: StockKey, until: Instant, now: Instant) {
         let is_pausing = self.no_quorum_until.is_some_and(|until| now < until);
         if is_pausing || self.records.contains_key(&key) {
@@ -112,7 +113,8 @@ impl LeaseTable {
         }
     }
 
-    /// Returns the lease of a record. If its turn is over, another one is requested instead.
+    /// Returns the lease of a record, and marks it as used. If the lease is lost or its turn is over, requests a new
+    /// lease and returns `None`.
     fn use_lease(&mut self, key: StockKey, until: Instant, now: Instant) -> Option<Lease> {
         let Some(State::Held(held)) = self.records.get_mut(&key) else {
             return None;
@@ -136,8 +138,8 @@ impl LeaseTable {
         Some(Lease::clone(&held.guard))
     }
 
-    /// Requests another lease for a record whose lease is lost, or stale: then the next token has to be above
-    /// `fence_floor`. Does nothing if that has been done already.
+    /// Replaces a lost or stale lease: requests a new lease with a token above `fence_floor`. Does nothing if a request
+    /// for this record is already pending.
     pub(in crate::engine) fn replace(&mut self, key: StockKey, fence_floor: u64, until: Instant) {
         if !matches!(self.records.get(&key), Some(State::Requested { .. })) {
             if fence_floor > 0 {
@@ -159,18 +161,18 @@ impl LeaseTable {
         });
     }
 
-    /// A requested lease was granted. It is contended if other processes want it.
+    /// Stores a granted lease. `is_contended` says whether other processes want the lease.
     pub(super) fn grant(&mut self, key: StockKey, guard: Guard, is_contended: bool, now: Instant) {
         let held = HeldLease::new(guard, is_contended, self.queuing, now);
         self.records.insert(key, State::Held(held));
     }
 
-    /// A requested lease was not granted.
+    /// Forgets a failed lease request, so that a job can request the lease again.
     pub(super) fn refuse(&mut self, key: StockKey) {
         self.records.remove(&key);
     }
 
-    /// Notes whether the lock nodes have a quorum. Returns whether that is news.
+    /// Notes whether the lock nodes have a quorum. Returns true if the state has changed.
     pub(super) fn set_quorum(&mut self, has_quorum: bool, now: Instant) -> bool {
         let had_quorum = self.no_quorum_until.is_none();
         self.no_quorum_until = (!has_quorum).then_some(now + QUORUM_RETRY);

@@ -69,7 +69,7 @@ pub(super) async fn commit(
     }
 }
 
-/// Marks a point at which tests can stop the process. Its name begins with that of the repository.
+/// Marks a point at which tests can stop the process. The point is named `{repository}-{moment}`.
 fn reached(batch: &Batch<'_, '_>, moment: &str) {
     let repository = match batch.lock_wait {
         LockWait::Long => "row-lock",

@@ -5,17 +5,18 @@ use std::time::Duration;
 use super::{Batch, Outcome};
 use crate::store::{LockWait, StoreError};
 
-/// How often a single job is tried after conflicts with other transactions.
+/// The most attempts for a batch of one job that conflicts with other transactions.
 const ATTEMPTS: u32 = 5;
 
-/// How often several jobs are tried together. After that the halves run alone.
+/// The most attempts for a batch of several jobs. Then the batch is split, and each half gets its own transaction.
 const ATTEMPTS_TOGETHER: u32 = 2;
 
 /// The longest pause before the second attempt. It grows with each attempt.
 const PAUSE_MS: u64 = 10;
 
 impl Batch<'_, '_> {
-    /// Returns what to try after the database has rejected this batch: the same again, the halves alone, or nothing.
+    /// Returns the batches to run after this batch's transaction has failed: the same batch, or its two halves. If no
+    /// retry is left or can help, fails the jobs with `error` and returns no batch.
     pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
         tracing::debug!(%error, requests = self.members.len(), "a transaction was rolled back");
         let is_conflict = matches!(

@@ -51,7 +51,8 @@ pub(super) async fn lock(
     Ok(locked)
 }
 
-/// Removes the jobs that need other rows than the free ones.
+/// Removes the jobs that need a row which another transaction has locked. `free` are the rows that this transaction has
+/// locked.
 async fn remove_blocked(
     batch: &mut Batch<'_, '_>,
     transaction: &mut Transaction,

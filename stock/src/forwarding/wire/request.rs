@@ -93,7 +93,7 @@ impl WireRequest {
         }
     }
 
-    /// `None` if a value is invalid.
+    /// Converts a received request. Returns `None` if a value is invalid.
     pub(in crate::forwarding) fn parse(self) -> Option<Request> {
         let changes = self.changes.into_iter().map(WireChange::parse);
         let mut request = Request::with_id(

@@ -48,7 +48,7 @@ const LOOK: Duration = Duration::from_millis(1);
 #[derive(Clone)]
 pub struct Redlock {
     shared: Arc<Shared>,
-    /// As it was set. In the limits of an observer it is zero.
+    /// The configured `max_ttl`. An observer's limits have zero in its place.
     max_ttl: Duration,
 }
 

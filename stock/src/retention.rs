@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use crate::store::Store;
 
 /// The pause between two passes. It is random, so that instances rarely prune at the same time.
-const PAUSE: Range<Duration> = Duration::from_secs(1_800)..Duration::from_secs(5_400);
+const PRUNING_INTERVAL: Range<Duration> = Duration::from_secs(1_800)..Duration::from_secs(5_400);
 
 /// Prunes at once, and then about once an hour. Returns only if there is no `retention`.
 pub(crate) async fn run(store: Arc<Store>, retention: Option<Duration>) {
@@ -16,7 +16,7 @@ pub(crate) async fn run(store: Arc<Store>, retention: Option<Duration>) {
     };
     loop {
         prune(&store, retention).await;
-        tokio::time::sleep(rand::random_range(PAUSE)).await;
+        tokio::time::sleep(rand::random_range(PRUNING_INTERVAL)).await;
     }
 }
 

@@ -22,7 +22,7 @@ const RECHECK: Duration = Duration::from_millis(250);
 /// Most renewals at a time. After a stall all leases are due at once, and more requests would not be answered sooner.
 const RENEWALS: usize = 1024;
 /// Shortest sleep of the task, so that leases which are due together are renewed in one call.
-const TOGETHER: Duration = Duration::from_millis(4);
+const RENEWAL_BATCH_WINDOW: Duration = Duration::from_millis(4);
 
 /// When the leases of a manager are due.
 pub(crate) struct Renewals {
@@ -111,7 +111,7 @@ impl Renewals {
             .due
             .first_key_value()
             .map(|((at, _), _)| at.since(now));
-        let pause = next.map(|next| next.clamp(TOGETHER, RECHECK));
+        let pause = next.map(|next| next.clamp(RENEWAL_BATCH_WINDOW, RECHECK));
         schedule.wakes_at = pause.map(|pause| now.after(pause));
         pause
     }

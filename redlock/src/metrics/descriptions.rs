@@ -25,7 +25,7 @@ const METRICS: &[Metric] = &[
         name: "redlock_votes_total",
         kind: Kind::Counter,
         labels: "`vote`: `yes`, `no`, `failed`, `silent`",
-        help: "answers of nodes when a round of acquisition was decided",
+        help: "responses of nodes when a round of acquisition was decided",
     },
     Metric {
         name: "redlock_round_seconds",
@@ -55,7 +55,7 @@ const METRICS: &[Metric] = &[
         name: "redlock_command_seconds",
         kind: Kind::Histogram,
         labels: "`node`",
-        help: "time from sending a command to a node until its answer was read",
+        help: "time from sending a command to a node until its response was read",
     },
     Metric {
         name: "redlock_handovers_total",

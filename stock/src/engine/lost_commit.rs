@@ -11,7 +11,7 @@ use crate::store::{Store, StoreError};
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// The pause before the second search of the log. It grows with each search.
-const PAUSE: Duration = Duration::from_millis(5);
+const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database does not respond in
 /// time.
@@ -30,7 +30,7 @@ pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool
                 Ok(are_logged) => return Some(are_logged),
                 Err(error) => tracing::debug!(%error, attempt, "the outcome is not known yet"),
             }
-            tokio::time::sleep(PAUSE * attempt.min(10)).await;
+            tokio::time::sleep(FIRST_SEARCH_DELAY * attempt.min(10)).await;
         }
         None
     };

@@ -11,7 +11,7 @@ use crate::domain::operation::StockKey;
 use crate::store::{LockWait, Store};
 
 /// The pause between two attempts to lock stuck rows.
-const PAUSE: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// Rows with the versions that they had when they were found locked.
 pub(super) type Versions = HashMap<StockKey, u64>;
@@ -42,7 +42,7 @@ impl StuckRows {
     pub(super) fn take_retry(&mut self, now: Instant) -> bool {
         let is_due = !self.versions.is_empty() && self.retry_at.is_none_or(|at| at <= now);
         if is_due {
-            self.retry_at = Some(now + PAUSE);
+            self.retry_at = Some(now + RETRY_DELAY);
         }
         is_due
     }
@@ -56,7 +56,7 @@ impl StuckRows {
         now: Instant,
     ) -> Vec<StockKey> {
         // The pause begins again, so that slow attempts leave time for other requests.
-        self.retry_at = Some(now + PAUSE);
+        self.retry_at = Some(now + RETRY_DELAY);
         self.versions
             .retain(|key, version| !tried.contains(key) || locked.get(key) == Some(version));
         let keys = locked.keys().copied();
@@ -129,9 +129,9 @@ mod tests {
         assert!(!rows.take_retry(start));
         rows.add([(key(1), 0)].into());
         assert!(rows.take_retry(start));
-        assert!(!rows.take_retry(start + PAUSE / 2));
-        rows.retried(&HashSet::new(), &Versions::new(), start + 3 * PAUSE);
-        assert!(!rows.take_retry(start + 3 * PAUSE + PAUSE / 2));
-        assert!(rows.take_retry(start + 4 * PAUSE));
+        assert!(!rows.take_retry(start + RETRY_DELAY / 2));
+        rows.retried(&HashSet::new(), &Versions::new(), start + 3 * RETRY_DELAY);
+        assert!(!rows.take_retry(start + 3 * RETRY_DELAY + RETRY_DELAY / 2));
+        assert!(rows.take_retry(start + 4 * RETRY_DELAY));
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct Config {
     pub(crate) cache_warm: Vec<StockKey>,
     pub(crate) retention: Option<Duration>,
     pub(crate) request_timeout: Duration,
-    /// `BehindAll` for commands and for programs that use `Inventory`.
+    /// `BehindAll` for programs that use `Inventory`.
     pub(crate) queuing: Queuing,
     /// False for a command that leaves the background jobs to the instances of the service.
     pub(crate) has_background_jobs: bool,

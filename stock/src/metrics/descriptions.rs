@@ -38,19 +38,19 @@ const METRICS: &[Metric] = &[
         name: "stock_batch_requests",
         kind: Kind::Histogram,
         labels: "`repository`",
-        help: "requests carried out in one transaction",
+        help: "requests applied in one transaction",
     },
     Metric {
         name: "stock_commit_seconds",
         kind: Kind::Histogram,
         labels: "`repository`",
-        help: "time from COMMIT to its answer",
+        help: "time from COMMIT to its response",
     },
     Metric {
         name: "stock_conflicts_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "transactions that were repeated after a conflict with other writers, or with a repeated request",
+        help: "transactions that were retried after a conflict with another transaction, or with a duplicate request",
     },
     Metric {
         name: "stock_handovers_total",
@@ -62,7 +62,7 @@ const METRICS: &[Metric] = &[
         name: "stock_leases_total",
         kind: Kind::Counter,
         labels: "`repository`, `end`",
-        help: "leases that ended while there was work: `yielded` to other instances, `stale` (the row had a larger token), or `lost` before a commit",
+        help: "leases that ended while there was work: `yielded` (its time was over, so that other instances can take it), `stale` (the row had a larger token), or `lost` before a commit",
     },
     Metric {
         name: "stock_alone_total",
@@ -74,19 +74,19 @@ const METRICS: &[Metric] = &[
         name: "stock_settled_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "commits whose answer was lost, and whose outcome was then found",
+        help: "commits whose response was lost, and whose outcome was then found",
     },
     Metric {
         name: "stock_diverged_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "accepted orders that the database refused later; see `stock reconcile`",
+        help: "accepted orders that the database rejected later; see `stock reconcile`",
     },
     Metric {
         name: "stock_overloaded_total",
         kind: Kind::Counter,
         labels: "`repository`",
-        help: "requests refused because too many waited already",
+        help: "requests rejected because too many waited already",
     },
     Metric {
         name: "stock_forwarded_total",
@@ -98,13 +98,13 @@ const METRICS: &[Metric] = &[
         name: "stock_cache_reads_total",
         kind: Kind::Counter,
         labels: "`level`: `local`, `redis`, `database`",
-        help: "reads by the level that answered",
+        help: "reads, by the level that had the record",
     },
     Metric {
         name: "stock_cache_writes_total",
         kind: Kind::Counter,
         labels: "`outcome`: `written`, `older`, `dropped`",
-        help: "records written to Redis, refused there because of a newer version, or dropped because too many waited",
+        help: "records written to Redis, rejected there because of a newer version, or dropped because too many waited",
     },
     Metric {
         name: "stock_cache_invalidations_total",
@@ -116,7 +116,7 @@ const METRICS: &[Metric] = &[
         name: "stock_cache_connected",
         kind: Kind::Gauge,
         labels: "",
-        help: "1 while Redis answers and messages from other instances arrive, else 0",
+        help: "1 while Redis responds and messages from other instances arrive, else 0",
     },
     Metric {
         name: "stock_database_up",
@@ -139,7 +139,7 @@ const METRICS: &[Metric] = &[
     Metric {
         name: "stock_sweeps_total",
         kind: Kind::Counter,
-        labels: "`outcome`: `done`, `elsewhere`, `lost`, `failed`",
+        labels: "`outcome`: `done`, `elsewhere`, `failed`",
         help: "passes over expired holds; `elsewhere` is another instance's turn",
     },
     Metric {
@@ -152,7 +152,7 @@ const METRICS: &[Metric] = &[
         name: "stock_http_requests_total",
         kind: Kind::Counter,
         labels: "`method`, `route`, `status`",
-        help: "answered HTTP requests",
+        help: "completed HTTP requests",
     },
     Metric {
         name: "stock_http_request_seconds",
@@ -170,7 +170,7 @@ const METRICS: &[Metric] = &[
         name: "stock_http_requests_in_flight",
         kind: Kind::Gauge,
         labels: "",
-        help: "HTTP requests that are not answered yet",
+        help: "HTTP requests that have no response yet",
     },
     Metric {
         name: "stock_http_connections",
@@ -200,7 +200,7 @@ const METRICS: &[Metric] = &[
         name: "redlock_node_up",
         kind: Kind::Gauge,
         labels: "`node`",
-        help: "1 if the lock node answers, else 0",
+        help: "1 if the lock node responds, else 0",
     },
     Metric {
         name: "redlock_node_votes",

@@ -18,7 +18,7 @@ pub(crate) const DATABASE: &str = "product_stock:identity";
 pub(crate) const DATABASE_ADDRESS: &str = "product_stock:database";
 
 /// The pause after the first failure. It doubles with each further one.
-const PAUSE: Duration = Duration::from_millis(100);
+const FIRST_RECONNECT_DELAY: Duration = Duration::from_millis(100);
 
 /// How often the pause doubles at most.
 const DOUBLINGS: u32 = 6;
@@ -135,7 +135,7 @@ impl Failures {
         if self.causes.insert(error.to_string()) {
             tracing::warn!(address = %redis.addr(), %error, "Redis cannot be used");
         }
-        let pause = PAUSE * 2_u32.pow(self.number.min(DOUBLINGS));
+        let pause = FIRST_RECONNECT_DELAY * 2_u32.pow(self.number.min(DOUBLINGS));
         self.number += 1;
         pause.mul_f64(rand::random_range(0.5..1.0))
     }

@@ -18,8 +18,8 @@ pub(crate) struct ServiceSettings {
     pub(crate) base: Settings,
     #[command(flatten)]
     tokens: Tokens,
-    /// HOST:PORT at which other instances reach this one, to forward requests for a hot record. With off, it neither sends
-    /// nor takes them [default: the bound address; for 0.0.0.0 and ::, the local address that leads to the database]
+    /// HOST:PORT at which other instances reach this one, to forward requests to the writer. With off, it neither sends
+    /// nor takes them [default: the bound address; for 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
     #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
     pub(crate) advertise: Option<Advertise>,
 }

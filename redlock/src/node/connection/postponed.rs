@@ -11,7 +11,7 @@ use super::Pending;
 use crate::node::Request;
 use crate::protocol::fencing::FencingToken;
 
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The refused releases of one connection, oldest first.
 pub(super) struct Postponed {
@@ -23,13 +23,13 @@ impl Postponed {
     pub(super) fn new() -> Self {
         Self {
             releases: Vec::new(),
-            pause: Box::pin(sleep(PAUSE)),
+            pause: Box::pin(sleep(RETRY_DELAY)),
         }
     }
 
     pub(super) fn add(&mut self, release: Pending) {
         if self.releases.is_empty() {
-            self.pause.as_mut().reset(Instant::now() + PAUSE);
+            self.pause.as_mut().reset(Instant::now() + RETRY_DELAY);
         }
         self.releases.push(release);
     }

@@ -20,7 +20,7 @@ use crate::service::Requests;
 const GRACE: Duration = Duration::from_secs(10);
 
 /// The pause between two articles, and before a retry while the database is down.
-const PAUSE: Duration = Duration::from_secs(1);
+const BETWEEN_ARTICLES: Duration = Duration::from_secs(1);
 
 /// The sale.
 #[derive(Debug)]
@@ -94,14 +94,14 @@ impl Sale {
             if result.audit.is_ok() || is_last_try {
                 return result;
             }
-            self.end.run_until_cancelled(sleep(PAUSE)).await;
+            self.end.run_until_cancelled(sleep(BETWEEN_ARTICLES)).await;
         }
     }
 
     async fn create(&self, sku: &str) -> Article {
         let units = self.article().units;
         loop {
-            sleep(PAUSE).await;
+            sleep(BETWEEN_ARTICLES).await;
             match Article::create(&self.inventory, sku, units).await {
                 Ok(article) => return article,
                 Err(error) => tracing::warn!(%error, "cannot create the next article"),

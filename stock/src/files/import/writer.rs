@@ -28,7 +28,7 @@ const REASON: &str = "import";
 /// How often a request is sent while the database is busy or its answer is lost.
 const ATTEMPTS: u32 = 5;
 
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// How often the removals of a batch are read again while orders take units of their records.
 const REMOVAL_ATTEMPTS: u32 = 50;
@@ -259,7 +259,7 @@ where
     for _ in 1..ATTEMPTS {
         match call().await {
             Err(error) if is_temporary(inventory, &error) => {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             outcome => return outcome,
         }

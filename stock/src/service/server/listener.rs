@@ -30,7 +30,7 @@ use crate::settings::{Settings, TlsFiles};
 const BACKLOG: u32 = 1024;
 
 /// The pause after the system refused a connection.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The socket of the service and its connections. Dropping it closes the socket, and cuts the connections off.
 pub(in crate::service) struct Listener {
@@ -69,7 +69,7 @@ impl Listener {
         loop {
             if let Err(error) = self.accept_one().await {
                 tracing::warn!(%error, "a connection cannot be accepted");
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }

@@ -30,13 +30,13 @@ pub(super) struct Refusals(pub(super) Latest);
 
 impl Refusals {
     /// Each connection is replaced at most once a second, also if there is no other server.
-    const PAUSE: Duration = Duration::from_secs(1);
+    const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
     pub(super) fn note(&self, error: &StoreError) {
         let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else {
             return;
         };
-        if source.as_database_error().is_some() && !self.0.is_within(Self::PAUSE) {
+        if source.as_database_error().is_some() && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
             self.0.set();
         }
     }

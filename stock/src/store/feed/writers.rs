@@ -17,7 +17,7 @@ const GRACE: Duration = Duration::from_millis(100);
 const READS: u32 = 10;
 
 /// The pause between two reads of the process list.
-const PAUSE: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Each server has only some of these variables.
 const ROLE: &str = "SHOW VARIABLES WHERE Variable_name IN
@@ -116,7 +116,7 @@ async fn inserts_have_ended(session: &mut Session) -> Result<bool, StoreError> {
         if running.is_empty() {
             break;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         running = &running & &inserting(session).await?;
     }
     Ok(running.is_empty())

@@ -12,7 +12,7 @@ use crate::service::problem::{Code, Problem};
 use crate::store::feed::{ChangeCursor, Head};
 
 /// The pause between two reads of the head while consumers wait for changes.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The latest read of the head.
 #[derive(Debug, Default)]
@@ -74,11 +74,11 @@ impl Feed {
                     return reading.began > arrived;
                 }
                 let can_judge = reading.head.knows(&cursor) || reading.began > arrived;
-                can_judge && reading.ended.elapsed() < PAUSE
+                can_judge && reading.ended.elapsed() < POLL_INTERVAL
             };
             let reading = self.reading(app, is_usable).await?;
             let changes = reading.changes(app, cursor).await?;
-            let next_read = reading.ended + PAUSE;
+            let next_read = reading.ended + POLL_INTERVAL;
             if !changes.list.items.is_empty() || next_read > arrived + wait {
                 return Ok(changes);
             }

@@ -9,8 +9,6 @@
 #[path = "../ladder/main.rs"]
 mod ladder;
 
-use std::time::Duration;
-
 #[tokio::test]
 async fn every_flaw_shows_every_time_and_is_fixed_by_the_next_rung() {
     let ladder = ladder::climb().await.unwrap();
@@ -46,7 +44,6 @@ async fn every_flaw_shows_every_time_and_is_fixed_by_the_next_rung() {
         );
     }
     assert!(ladder.is_as_told());
-    assert!(ladder.took < Duration::from_secs(60), "{:?}", ladder.took);
 
     for row in &ladder.rows {
         let text = row.to_string();

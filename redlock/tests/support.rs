@@ -27,7 +27,8 @@ pub(crate) use self::managers::{
 };
 pub(crate) use self::process::own_process;
 pub(crate) use self::redis::{
-    command, commands_run, in_container, keeps_the_rules, lock_keys, scripts_run, with_clock,
+    command, commands_run, in_container, is_redis_6, keeps_the_rules, lock_keys, scripts_run,
+    with_clock,
 };
 pub(crate) use self::time::{SECOND, median, millis};
 pub(crate) use testkit::{seed, seeded_rng};

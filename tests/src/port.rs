@@ -5,10 +5,18 @@
 //! tells other test processes that the port is taken.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::ops::RangeInclusive;
 
 use rand::RngExt;
 
 use crate::error::StartError;
+
+/// The ports of most servers.
+const USUAL: RangeInclusive<u16> = 10_000..=30_000;
+
+/// A member of a Redis Cluster also listens 10,000 above its port, and Redis 6.2 has no setting for that. With these
+/// ports, the second one lies between [`USUAL`] and the ephemeral range, so no other test gets it.
+const CLUSTER: RangeInclusive<u16> = 20_001..=22_767;
 
 /// A TCP port on 127.0.0.1. No other test process gets it while this value lives.
 #[derive(Debug)]
@@ -24,8 +32,17 @@ impl Port {
     ///
     /// [`StartError::NoPort`] if hundreds of ports in a row are taken.
     pub fn draw() -> Result<Self, StartError> {
+        Self::draw_from(&USUAL)
+    }
+
+    /// Reserves a free port for a member of a Redis Cluster.
+    pub(crate) fn draw_for_cluster() -> Result<Self, StartError> {
+        Self::draw_from(&CLUSTER)
+    }
+
+    fn draw_from(range: &RangeInclusive<u16>) -> Result<Self, StartError> {
         (0..500)
-            .find_map(|_| Self::claim(rand::rng().random_range(10_000..=30_000)))
+            .find_map(|_| Self::claim(rand::rng().random_range(range.clone())))
             .ok_or(StartError::NoPort)
     }
 

@@ -57,6 +57,12 @@ pub(crate) async fn commands_run(server: &RedisServer, name: &str) -> u64 {
     stats.text().unwrap().lines().find_map(calls).unwrap_or(0)
 }
 
+/// Whether the server lacks the settings and rules that came with Redis 7.
+pub(crate) async fn is_redis_6(server: &RedisServer) -> bool {
+    let info = command(server, &["INFO", "server"]).await;
+    info.text().unwrap().contains("redis_version:6.")
+}
+
 /// A server whose clock is this many seconds `ahead`.
 pub(crate) fn with_clock(ahead: i64) -> RedisBuilder {
     let builder = RedisServer::builder().env("LD_PRELOAD", testkit::libfaketime().unwrap());

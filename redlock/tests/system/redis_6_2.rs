@@ -1,4 +1,4 @@
-//! The oldest supported server. `cargo xtask test` provides a program or an image.
+//! The oldest supported server. `cargo xtask test --long` provides a program or an image.
 
 use testkit::RedisServer;
 

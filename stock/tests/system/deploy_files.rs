@@ -18,7 +18,7 @@ const ADDED: [&str; 2] = ["instance", "job"];
 /// The output of `deploy_files.py` about these files. It also checks them against the schemas of Kubernetes.
 fn told(kind: &str) -> Vec<String> {
     let python = std::env::var("TESTKIT_PYTHON")
-        .expect("`cargo xtask test` sets TESTKIT_PYTHON, and installs what it needs");
+        .expect("`cargo xtask test --long` sets TESTKIT_PYTHON, and installs what it needs");
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut command = Command::new(python);
     let output = command
@@ -141,7 +141,7 @@ fn each_alert_has_advice_and_a_rule_test_in_which_it_fires_and_one_in_which_it_d
 fn assert_succeeds(command: &mut Command) {
     let output = command
         .output()
-        .expect("`cargo xtask test` installs the program");
+        .expect("`cargo xtask test --long` installs the program");
     assert!(output.status.success(), "{output:?}");
 }
 

@@ -9,7 +9,7 @@ use crate::support::service::Running;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_generated_client_goes_through_the_life_of_an_order() {
     let python = std::env::var("TESTKIT_PYTHON")
-        .expect("`cargo xtask test` sets TESTKIT_PYTHON, and installs what it needs");
+        .expect("`cargo xtask test --long` sets TESTKIT_PYTHON, and installs what it needs");
     let running = Running::with_tokens("admin:warehouse,order:shop").await;
     let (url, folder) = (running.client.url(), tempfile::tempdir().unwrap());
     let run = async |command: &mut Command| {

@@ -20,7 +20,9 @@ async fn schemathesis_finds_nothing_with_a_token_either() {
 
 async fn try_everything(running: &Running, token: Option<&str>, examples: &str) {
     let Ok(python) = std::env::var("TESTKIT_PYTHON") else {
-        panic!("TESTKIT_PYTHON is not set: run `cargo xtask test`, which installs schemathesis");
+        panic!(
+            "TESTKIT_PYTHON is not set: run `cargo xtask test --long`, which installs schemathesis"
+        );
     };
     let client = token.map_or_else(
         || running.client.clone(),

@@ -26,6 +26,7 @@ pub struct RedisBuilder {
     args: Vec<String>,
     env: Vec<(String, String)>,
     persistent: bool,
+    in_cluster: bool,
     program: Option<String>,
     /// The image for a container, and its program.
     image: (&'static str, &'static str),
@@ -38,6 +39,7 @@ impl Default for RedisBuilder {
             args: Vec::new(),
             env: Vec::new(),
             persistent: false,
+            in_cluster: false,
             program: None,
             image,
         }
@@ -76,6 +78,12 @@ impl RedisBuilder {
         self
     }
 
+    /// Makes the server a member of a Redis Cluster, without slots or peers.
+    pub fn in_cluster(mut self) -> Self {
+        self.in_cluster = true;
+        self.arg("--cluster-enabled").arg("yes")
+    }
+
     /// Starts the server, and returns when it answers.
     ///
     /// # Errors
@@ -99,7 +107,12 @@ impl RedisBuilder {
         };
         let host = match program {
             Some(program) => {
-                let (folder, port) = (Folder::create()?, Port::draw()?);
+                let folder = Folder::create()?;
+                let port = if self.in_cluster {
+                    Port::draw_for_cluster()?
+                } else {
+                    Port::draw()?
+                };
                 let host = LocalHost::new(program, self.local_args(&port), folder, port)
                     .with_env(&self.env);
                 host.launch().await?;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use crate::error::StartError;
 use crate::eventually::eventually;
-use crate::port::Port;
 use crate::redis::RedisServer;
 use crate::resp::Reply;
 
@@ -20,8 +19,8 @@ const GOSSIP: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct RedisCluster {
     shards: Vec<RedisServer>,
-    /// The ports on which the servers talk to each other.
-    buses: Vec<Port>,
+    /// The configuration epoch of the server that was added last.
+    epoch: u32,
 }
 
 impl RedisCluster {
@@ -31,17 +30,29 @@ impl RedisCluster {
     ///
     /// As [`RedisServer::start`].
     pub async fn start() -> Result<Self, StartError> {
+        Self::with_shards(&SLOTS).await
+    }
+
+    /// Starts a cluster whose only server has all slots.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::start`].
+    pub async fn single_shard() -> Result<RedisServer, StartError> {
+        let mut cluster = Self::with_shards(&[0..=16383]).await?;
+        Ok(cluster.shards.remove(0))
+    }
+
+    async fn with_shards(ranges: &[RangeInclusive<u16>]) -> Result<Self, StartError> {
         let mut cluster = Self {
             shards: Vec::new(),
-            buses: Vec::new(),
+            epoch: 0,
         };
-        for slots in SLOTS {
+        for range in ranges {
             let shard = cluster.add_server().await?;
-            run(
-                &shard,
-                &format!("CLUSTER ADDSLOTSRANGE {} {}", slots.start(), slots.end()),
-            )
-            .await;
+            // Redis 6.2 has no ADDSLOTSRANGE.
+            let slots: Vec<_> = range.clone().map(|slot| slot.to_string()).collect();
+            run(&shard, &format!("CLUSTER ADDSLOTS {}", slots.join(" "))).await;
             cluster.shards.push(shard);
         }
         for shard in &cluster.shards {
@@ -106,11 +117,8 @@ impl RedisCluster {
 
     /// Starts a server without slots, and introduces it to the shards.
     async fn add_server(&mut self) -> Result<RedisServer, StartError> {
-        let bus = Port::draw()?;
-        let mut builder = RedisServer::builder();
+        let mut builder = RedisServer::builder().in_cluster();
         for (name, value) in [
-            ("--cluster-enabled", "yes"),
-            ("--cluster-port", &bus.number().to_string()),
             // By default, all shards refuse commands once one of them has failed.
             ("--cluster-require-full-coverage", "no"),
             ("--repl-diskless-sync-delay", "0"),
@@ -119,16 +127,12 @@ impl RedisCluster {
         }
         let server = builder.start().await?;
         // Servers with equal epochs would still be raising them while a test moves a slot.
-        run(
-            &server,
-            &format!("CLUSTER SET-CONFIG-EPOCH {}", self.buses.len() + 1),
-        )
-        .await;
-        let meet = format!("CLUSTER MEET 127.0.0.1 {} {}", server.port(), bus.number());
+        self.epoch += 1;
+        run(&server, &format!("CLUSTER SET-CONFIG-EPOCH {}", self.epoch)).await;
+        let meet = format!("CLUSTER MEET 127.0.0.1 {}", server.port());
         for shard in &self.shards {
             run(shard, &meet).await;
         }
-        self.buses.push(bus);
         Ok(server)
     }
 }

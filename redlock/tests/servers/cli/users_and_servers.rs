@@ -3,11 +3,11 @@
 use testkit::RedisServer;
 
 use crate::support::cli::{assert_status, manager, stderr, stdout};
-use crate::support::command;
 use crate::support::topologies::Sentinel;
 use crate::support::users::{
     Expected, against, both_do, each_rule_of_the_guide, restricted_users, rules_of_the_guide, user,
 };
+use crate::support::{command, is_redis_6};
 
 async fn server_without(command: &str) -> RedisServer {
     let builder = RedisServer::builder().arg("--rename-command");
@@ -23,8 +23,11 @@ async fn the_user_of_the_guide_with_each_permission_missing_in_turn() {
 async fn users_who_may_only_read_or_only_use_some_keys() {
     let server = RedisServer::start().await.unwrap();
     restricted_users(&server).await;
-    let url = user(&server, &["%R~*", "&*", "+@all"]).await;
-    both_do("keys to read", &url, &[], Expected::Refused("~redlock:*")).await;
+    // Read-only key patterns came with Redis 7.
+    if !is_redis_6(&server).await {
+        let url = user(&server, &["%R~*", "&*", "+@all"]).await;
+        both_do("keys to read", &url, &[], Expected::Refused("~redlock:*")).await;
+    }
 }
 
 #[tokio::test]

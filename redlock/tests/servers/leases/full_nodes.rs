@@ -3,7 +3,7 @@
 use redlock::RedisNode;
 use redlock::node::Request;
 use redlock::node::suite::ask;
-use testkit::RedisServer;
+use testkit::{RedisServer, Reply};
 
 use crate::support::full_node::serves_held_leases_when_full;
 use crate::support::{SECOND, command, commands_run, connected, lock_keys};
@@ -46,7 +46,7 @@ async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     let guard = redlock.lock("job").await.unwrap();
     testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 3).await;
     let logins = commands_run(refusing, "hello").await;
-    command(refusing, &["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+    fail_a_snapshot(refusing).await;
     let reads = commands_run(refusing, "get").await;
 
     guard.release().await.unwrap();
@@ -57,6 +57,25 @@ async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     assert!(redlock.close(5 * SECOND).await, "a quorum has released");
     assert_eq!(lock_keys(&servers).await, ["job"]);
 
-    command(refusing, &["CONFIG", "SET", "min-replicas-to-write", "0"]).await;
+    command(
+        refusing,
+        &["CONFIG", "SET", "stop-writes-on-bgsave-error", "no"],
+    )
+    .await;
     testkit::eventually(3 * SECOND, async || lock_keys(&servers).await.is_empty()).await;
+}
+
+/// Makes the server reject all writes, as a full disk does. A folder is in the way of its snapshot.
+async fn fail_a_snapshot(server: &RedisServer) {
+    let Reply::List(setting) = command(server, &["CONFIG", "GET", "dir"]).await else {
+        panic!("the server does not name its folder")
+    };
+    std::fs::create_dir(format!("{}/dump.rdb", setting[1].text().unwrap())).unwrap();
+    command(server, &["CONFIG", "SET", "save", "3600 1"]).await;
+    command(server, &["BGSAVE"]).await;
+    testkit::eventually(5 * SECOND, async || {
+        let info = command(server, &["INFO", "persistence"]).await;
+        info.text().unwrap().contains("rdb_last_bgsave_status:err")
+    })
+    .await;
 }

@@ -5,7 +5,9 @@ use std::time::Duration;
 use redlock::{Cause, LockError, Redlock, RestartGuard};
 use testkit::{Proxy, RedisServer};
 
-use crate::support::{SECOND, command, connected, impatient, logs, millis, status};
+use crate::support::{
+    SECOND, command, commands_run, connected, impatient, is_redis_6, logs, millis, status,
+};
 
 /// The kernel's code for a connection with a keep-alive timer.
 #[cfg(target_os = "linux")]
@@ -53,14 +55,13 @@ async fn a_connection_that_the_server_closed_is_replaced_before_it_is_needed() {
         &["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"],
     )
     .await;
-    let loaded = async || {
-        let stats = command(&server, &["INFO", "commandstats"]).await;
-        stats
-            .text()
-            .unwrap()
-            .lines()
-            .any(|line| line.starts_with("cmdstat_script|load:calls=2"))
+    // Redis 6.2 does not count subcommands.
+    let name = if is_redis_6(&server).await {
+        "script"
+    } else {
+        "script|load"
     };
+    let loaded = async || commands_run(&server, name).await == 2;
     testkit::eventually(8 * SECOND, loaded).await;
     drop(
         redlock

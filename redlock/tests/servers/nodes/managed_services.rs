@@ -2,7 +2,7 @@
 //! commands.
 
 use redlock::{Cause, LockError, Redlock, RestartGuard};
-use testkit::{RedisServer, Restart};
+use testkit::{RedisCluster, RedisServer, Restart};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tracing::Level;
@@ -11,26 +11,8 @@ use crate::support::{SECOND, command, logs, over, status, warm_up};
 
 /// Three clusters of one shard each, as managed services offer them.
 async fn clusters_of_one_shard() -> Vec<RedisServer> {
-    let mut servers = Vec::new();
-    for _ in 0..3 {
-        let bus = testkit::Port::draw().unwrap().number().to_string();
-        let builder = RedisServer::builder()
-            .arg("--cluster-enabled")
-            .arg("yes")
-            .arg("--cluster-port")
-            .arg(bus);
-        let server = builder.start().await.unwrap();
-        command(&server, &["CLUSTER", "ADDSLOTSRANGE", "0", "16383"]).await;
-        servers.push(server);
-    }
-    for server in &servers {
-        testkit::eventually(20 * SECOND, || async {
-            let info = command(server, &["CLUSTER", "INFO"]).await;
-            info.text().unwrap().contains("cluster_state:ok")
-        })
-        .await;
-    }
-    servers
+    let starting = (0..3).map(|_| RedisCluster::single_shard());
+    futures_util::future::try_join_all(starting).await.unwrap()
 }
 
 #[tokio::test]

@@ -86,7 +86,7 @@ async fn clients_with_different_longest_leases_are_warned_once() {
 async fn a_user_who_may_not_use_the_key_of_the_longest_lease_can_lock() {
     logs::keep();
     let server = RedisServer::start().await.unwrap();
-    let rules = "reset on >pw ~order:* ~redlock:fence:* &redlock:released:* +script|load +evalsha +set +get +del +type \
+    let rules = "reset on >pw ~order:* ~redlock:fence:* resetchannels &redlock:released:* +script|load +evalsha +set +get +del +type \
                  +pttl +pexpire +publish +subscribe +unsubscribe +info";
     let rules: Vec<_> = rules.split_whitespace().collect();
     command(

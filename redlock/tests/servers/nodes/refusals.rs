@@ -3,7 +3,7 @@
 use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
-use crate::support::{command, connected, millis, unguarded};
+use crate::support::{command, connected, is_redis_6, millis, unguarded};
 
 /// Two of three nodes refuse, and work again while a lock waits.
 #[tokio::test]
@@ -13,6 +13,10 @@ async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_fo
         ("min-replicas-to-write", "1", "0", "NOREPLICAS"),
     ] {
         let servers = RedisServer::fleet(3).await.unwrap();
+        // Scripts of Redis 6.2 write without regard to the replicas.
+        if words == "NOREPLICAS" && is_redis_6(&servers[0]).await {
+            continue;
+        }
         let redlock = connected(&servers).await;
         for server in &servers[..2] {
             command(server, &["CONFIG", "SET", setting, value]).await;

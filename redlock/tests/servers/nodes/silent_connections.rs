@@ -82,7 +82,10 @@ async fn a_server_that_pauses_writes_gets_two_spares_at_a_time_and_few_in_all() 
     let mut most = 0;
     while guard.validity() > millis(5_500) {
         let clients = command(&servers[0], &["CLIENT", "LIST"]).await;
-        most = most.max(clients.text().unwrap().matches("resp=3").count());
+        let clients = clients.text().unwrap().lines();
+        // The test's own connections have run CLIENT last.
+        let of_the_manager = clients.filter(|line| !line.contains("cmd=client"));
+        most = most.max(of_the_manager.count());
         tokio::time::sleep(millis(50)).await;
     }
     command(&servers[0], &["CLIENT", "UNPAUSE"]).await;

@@ -164,11 +164,7 @@ async fn a_release_that_a_busy_node_refused_is_sent_again() {
         .build()
         .unwrap();
     let guard = redlock.lock("order:42").renew(false).await.unwrap();
-    crate::support::command(
-        &servers[0],
-        &["CONFIG", "SET", "busy-reply-threshold", "20"],
-    )
-    .await;
+    crate::support::command(&servers[0], &["CONFIG", "SET", "lua-time-limit", "20"]).await;
     let address = servers[0].addr();
     let busy =
         tokio::spawn(

@@ -114,9 +114,7 @@ async fn another_product_is_named_and_not_called_too_old() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cache_in_redis_cluster_or_at_a_sentinel_is_named() {
-    let bus = Port::draw().unwrap();
-    let cluster = RedisServer::builder().arg("--cluster-enabled").arg("yes");
-    let cluster = cluster.arg("--cluster-port").arg(bus.number().to_string());
+    let cluster = RedisServer::builder().in_cluster();
     let cluster = cluster.start().await.unwrap();
 
     let folder = TempDir::new().unwrap();

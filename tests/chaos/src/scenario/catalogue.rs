@@ -14,7 +14,7 @@ pub fn scenarios() -> &'static [Scenario] {
     ALL.get_or_init(|| locks::all().into_iter().chain(stock::all()).collect())
 }
 
-/// The scenario needs only programs that `cargo xtask test` installs.
+/// The scenario needs only programs that `cargo xtask test --long` installs.
 fn anywhere() -> Result<(), String> {
     Ok(())
 }

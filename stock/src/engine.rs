@@ -48,7 +48,7 @@ const WAIT: Duration = Duration::from_secs(15);
 pub(crate) enum Transactions {
     /// Each job has its own transaction, and waits for its rows.
     OnePerJob,
-    /// Waiting jobs share a transaction. With a lock manager, a job for a single record also takes its lease.
+    /// Waiting jobs share a transaction. With a lock manager, a job for a single record usually takes its lease.
     Shared { locks: Option<(Redlock, Queuing)> },
 }
 

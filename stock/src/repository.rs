@@ -61,8 +61,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         Box::pin(public_view(run_order(self, order)))
     }
 
-    /// Like [`apply`](Self::apply), with all that is known of a failure. The repositories of this crate implement it, and
-    /// `apply` is their view of it.
+    /// Like `apply`, but a failure has more details, such as the rejected line. The repositories of this crate implement
+    /// `run`, and their `apply` converts its result.
     #[doc(hidden)]
     fn run(&self, job: Job) -> BoxFuture<'_, Verdict> {
         Box::pin(async { Ok(self.apply(Arc::unwrap_or_clone(job.request)).await?.into()) })
@@ -138,10 +138,10 @@ pub(crate) async fn public_view(
     Ok(verdict.await.map_err(Failure::into_error)?.answer)
 }
 
-/// The level that answered a read.
+/// Where a read has found its record: in one of the two caches, or in the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Level {
-    /// This process.
+    /// The cache in the memory of this process.
     Local,
     /// The Redis that all instances share.
     Redis,
@@ -164,11 +164,11 @@ impl Level {
     }
 }
 
-/// A record, and the level that had it.
+/// The result of a read: the record, and whether it came from a cache or from the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Read {
     /// The record.
     pub record: StockRecord,
-    /// The level.
+    /// Where the record was found.
     pub level: Level,
 }

@@ -110,7 +110,7 @@ impl<'a> Ticket<'a> {
         }
     }
 
-    /// Lets the first waiting task share this process's lease, if the task and the holder are both readers.
+    /// Tries to share this process's lease with the first waiting task. The task and the holder must both be readers.
     pub(super) fn share(&self, now: Moment) {
         wake(self.queue.with(self.keys, |queue| queue.share(now)));
     }

@@ -55,7 +55,8 @@ impl StuckRows {
         locked: &Versions,
         now: Instant,
     ) -> Vec<StockKey> {
-        // The pause begins again, so that slow attempts leave time for other requests.
+        // The delay counts from the end of this retry. Otherwise slow retries would run back to back, and starve the
+        // jobs for other rows.
         self.retry_at = Some(now + RETRY_DELAY);
         self.versions
             .retain(|key, version| !tried.contains(key) || locked.get(key) == Some(version));

@@ -196,7 +196,7 @@ impl Batch<'_, '_> {
         (verdicts.collect(), work.finish())
     }
 
-    /// Notes what the jobs wait for from now on.
+    /// Records what each job waits for from now on. The service logs these waits if a request is slow.
     fn wait_for(&self, wait: Wait) {
         self.jobs().for_each(|job| job.waits.begin(wait));
     }

@@ -77,7 +77,8 @@ impl Transaction {
     /// The check deletes the row with this value, and inserts it again. If the row has another value, the insert fails,
     /// and the server skips the COMMIT behind it. The check is a write because only writes conflict between Galera nodes.
     /// It shares the round trip of the COMMIT, so a writer that freezes before or after it has no lock on the row. Only a
-    /// failed check keeps the row locked, until the rollback that follows.
+    /// failed check keeps the row locked, until the writer closes the connection. If the writer freezes just then, no
+    /// sender can raise the fence until the server ends the session after `wait_timeout`.
     pub(crate) async fn commit_if_fence_is(self, value: u64) -> Result<(), StoreError> {
         let check = [&DELETE, &INSERT].map(|sql| Statement::new(sql, [FENCE.into(), value.into()]));
         self.commit_after(&check).await

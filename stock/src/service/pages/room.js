@@ -126,7 +126,7 @@ function demo(room) {
 
 function tiles({ operations, batches, leases_held, demo: sale }) {
   const all = [
-    ["requests/s", number(operations.per_second), "large"],
+    ["requests applied/s", number(operations.per_second), "large"],
     ["p99", millis(operations.p99_ms), "large"],
     ["median", millis(operations.p50_ms)],
     ["rejected/s", number(operations.refused_per_second)],

@@ -72,6 +72,30 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_unprotected_record_says_that_its_log_lacks_changes() {
+    let (_demo, browser) = open(&["--stock", "2000"], DESKTOP).await;
+    let blue_is_sold_out =
+        "document.querySelector('#records').textContent.includes('SNEAKER-GREEN')";
+    browser.becomes(IN_THE_DEMO, blue_is_sold_out).await;
+    for (sku, has_notice) in [("SNEAKER-RED", true), ("SNEAKER-BLUE", false)] {
+        browser.run("location.hash = '#/stock'; return null").await;
+        let link = format!(
+            "[...document.querySelectorAll('#view a')].find((it) => it.textContent === '{sku}')"
+        );
+        browser.becomes(IN_THE_DEMO, &link).await;
+        browser.run(&format!("{link}.click(); return null")).await;
+        browser
+            .becomes(IN_THE_DEMO, "document.querySelector('#view .chart svg')")
+            .await;
+        let notice = browser
+            .run("return document.querySelector('#unlogged') !== null")
+            .await;
+        assert_eq!(notice, json!(has_notice), "{sku}");
+    }
+    browser.close().await;
+}
+
 /// Makes the picture in README.md:
 /// `cargo test -p stock --features server-tests --test stock-tests -- --ignored picture`
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ import { figure } from "./parts.js";
  */
 /** @typedef {import("./api.js").StockRecord} StockRecord */
 /** @typedef {"writer" | "forwarding" | "up" | "down"} State */
-/** @typedef {{text: string, is_over: boolean, sales: Sale[], orders_per_second?: number, instances?: State[]}} Demo */
+/** @typedef {{text: string, is_over: boolean, sales: Sale[], instances?: State[]}} Demo */
 
 /** @type {Record<State, string>} */
 const WORDS = { writer: "the writer", forwarding: "forwards", up: "runs", down: "killed" };
@@ -37,7 +37,7 @@ export function drawDemo(demo, records, lacksQuorum) {
   byId("story").textContent = trouble || demo.text;
   byId("story").className = trouble ? "bad" : "";
   const [unprotected, ...others] = demo.sales;
-  const cards = others.map((it) => protectedSale(it, records, demo.orders_per_second));
+  const cards = others.map((it) => protectedSale(it, records));
   show(byId("sales"), unprotectedSale(unprotected), ...cards);
   // The buttons stand above the table of records, so that they do not move when it gets a row.
   if (byId("demo").nextElementSibling !== byId("machines")) byId("demo").after(byId("machines"));
@@ -57,40 +57,39 @@ function troubleOf(states, lacksQuorum) {
 
 /** @param {Sale} sale */
 function unprotectedSale(sale) {
-  const note = sale.oversold > 0 ? "each instance sold the whole stock, and overwrote the others' sales" : "";
-  return card(sale, { sold: sale.sold, unpaid: 0, left: sale.left }, note);
+  const notes = sale.oversold > 0
+    ? ["all three instances sold the same units", "the database has counted only some of the sales"]
+    : ["each instance overwrites the sales of the others"];
+  return card(sale, { sold: sale.sold, unpaid: 0, left: sale.left }, notes);
 }
 
 /**
  * The levels are those of the article's record, so that they agree with the table. Only the buyers know what is oversold.
  * @param {Sale} sale
  * @param {StockRecord[]} records
- * @param {number | undefined} rate Paid orders a second, since the article went on sale.
  */
-function protectedSale(sale, records, rate) {
+function protectedSale(sale, records) {
   const record = records.find(({ sku }) => sku === sale.sku);
   const units = record
     ? { sold: record.reserved_stock, unpaid: record.locked_stock, left: record.available_stock }
     : { sold: sale.sold, unpaid: 0, left: sale.left };
-  const notes = [`${figure(sale.over_limit)} orders of bots rejected`];
-  if (rate !== undefined) notes.push(`${figure(rate)} paid orders a second on average`);
-  return card(sale, units, notes.join(" · "));
+  const rest = units.left + units.unpaid > 0 ? `${figure(units.unpaid)} unpaid · ${figure(units.left)} left` : "sold out";
+  return card(sale, units, [rest, `${figure(sale.over_limit)} orders of bots rejected`]);
 }
 
 /**
  * @param {Sale} sale
  * @param {{sold: number, unpaid: number, left: number}} units
- * @param {string} note
+ * @param {string[]} notes
  */
-function card({ title, sku, units, oversold }, { sold, unpaid, left }, note) {
+function card({ title, sku, units, oversold }, { sold, unpaid, left }, notes) {
   const all = Math.max(1, units + oversold);
   const parts = Object.entries({ reserved: Math.min(sold, units), locked: unpaid, available: left, over: oversold });
   const bar = parts.map(([kind, value]) => el("i", { class: kind, "width%": ((value / all) * 100).toFixed(2) }));
-  const rest = left + unpaid > 0 ? `${figure(unpaid)} unpaid · ${figure(left)} left` : "sold out";
   return el("div", { class: "sale" }, el("h3", {}, `${title} · ${sku}`),
     el("p", {}, el("span", {}, `sold ${figure(sold)} of ${figure(units)}`),
       el("span", { class: oversold > 0 ? "bad" : "good" }, `oversold ${figure(oversold)}`)),
-    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, el("li", {}, rest), el("li", {}, note)));
+    el("div", { class: "stack" }, ...bar), el("ul", { class: "legend" }, ...notes.map((note) => el("li", {}, note))));
 }
 
 /**

@@ -67,11 +67,24 @@ export async function recordView(variant, warehouse) {
   const parts = [
     identity(record),
     tiles([...levels, { name: "in stock", value: figure(record.stock) }]),
+    ...unloggedChanges(record, log.items[0]),
     panel("Levels", "as far back as the log goes", chart),
     panel("Open holds", "", table(holds, HOLDS_OF_RECORD, { label: "Open holds", empty: "No order holds units." })),
     panel("History", "newest first", table(log, HISTORY, { label: "History", empty: "The log has no entry.", grown: draw })),
   ];
   return { title: nameOf(record), parts };
+}
+
+/**
+ * Returns a notice if the record has other levels than its latest log entry, because the chart then contradicts the tiles.
+ * @param {import("./api.js").StockRecord} record
+ * @param {Entry | undefined} latest It was read after the record, so it may be newer.
+ */
+function unloggedChanges(record, latest) {
+  if (!latest || latest.version > record.version) return [];
+  if (STATES.every(({ field }) => latest.after[field] === record[field])) return [];
+  return [el("p", { id: "unlogged", class: "bad" }, "The chart and the history lack the latest changes, which are not in the log. ",
+    "That happens if a program writes to the table directly, as the demo's unprotected sale does.")];
 }
 
 /**

@@ -4,19 +4,27 @@ use std::env::consts::{ARCH, OS};
 use std::fs::{self, File};
 use std::process::Command;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 
 use crate::command::{announce, cargo, root, run, target};
 
 /// The version of the workspace.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The files beside the programs, from the root of the workspace.
-const FILES: [&str; 5] = [
+/// The manual, and the files that it uses. They keep their paths, for its commands and the links between its pages.
+const MANUAL: [&str; 13] = [
+    "README.md",
     "CHANGELOG.md",
     "UPGRADING.md",
+    "SECURITY.md",
     "LICENSE-APACHE",
     "LICENSE-MIT",
+    "redlock/README.md",
+    "redlock/docs",
+    "stock/README.md",
+    "stock/control-room.png",
+    "stock/deploy",
+    "stock/docs",
     "stock/sample.csv",
 ];
 
@@ -28,7 +36,7 @@ pub(crate) struct Options {
     tag: Option<String>,
 }
 
-/// Writes `NAME.tar.gz` and `NAME.tar.gz.sha256`. The archive has one folder, `NAME`.
+/// Writes `NAME.tar.gz` and `NAME.tar.gz.sha256`. The archive has one folder, `NAME`, with the programs in `bin`.
 pub(crate) fn build(options: &Options) -> anyhow::Result<()> {
     if let Some(tag) = &options.tag {
         ensure!(
@@ -44,15 +52,13 @@ pub(crate) fn build(options: &Options) -> anyhow::Result<()> {
     let name = format!("redlock-stock-{VERSION}-{ARCH}-{OS}");
     let draft = tempfile::tempdir()?;
     let contents = draft.path().join(&name);
-    fs::create_dir(&contents)?;
+    let bin = contents.join("bin");
+    fs::create_dir_all(&bin)?;
     let programs = ["redlock", "stock"].map(|program| target().join("release").join(program));
-    for file in programs
-        .into_iter()
-        .chain(FILES.map(|file| root().join(file)))
-    {
-        let copy = contents.join(file.file_name().unwrap_or_default());
-        fs::copy(&file, copy).with_context(|| format!("cannot copy {}", file.display()))?;
-    }
+    run(Command::new("cp").args(programs).arg(bin))?;
+    let mut copy = Command::new("cp");
+    copy.args(["--recursive", "--parents"]).args(MANUAL);
+    run(copy.arg(&contents).current_dir(root()))?;
 
     let folder = target().join("archive");
     fs::create_dir_all(&folder)?;

@@ -94,7 +94,9 @@ async fn the_tables_refuse_levels_that_cannot_be() {
             .await
             .unwrap_err()
             .to_string();
-        assert!(refused.contains("CONSTRAINT"), "{wrong}: {refused}");
+        // The words of MariaDB, and of MySQL.
+        let is_checked = refused.contains("CONSTRAINT") || refused.contains("Check constraint");
+        assert!(is_checked, "{wrong}: {refused}");
     }
 }
 

@@ -9,7 +9,7 @@ use releases::programs;
 use testkit::RedisServer;
 
 use super::{manager, program};
-use crate::support::cli::{Notes, assert_status, output};
+use crate::support::cli::{Notes, assert_status, output, stdout};
 use crate::support::crontab;
 
 async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
@@ -104,6 +104,14 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn a_nightly_job_runs_once_on_hosts_of_both_versions() -> anyhow::Result<()> {
     let release = programs::of_release("redlock")?;
+    let mut help = locks::command(&release, &[]);
+    help.args(["run", "--help"]);
+    let help = programs::output(help).await?;
+    assert_status(&help, 0);
+    if !stdout(&help).contains("--at-least") {
+        // This release cannot keep a lock after its job, so it has no nightly jobs.
+        return Ok(());
+    }
     for is_release_first in [true, false] {
         let (servers, urls) = nodes().await?;
         let notes = Notes::new();

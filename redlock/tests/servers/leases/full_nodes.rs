@@ -6,7 +6,7 @@ use redlock::node::suite::ask;
 use testkit::{RedisServer, Reply};
 
 use crate::support::full_node::serves_held_leases_when_full;
-use crate::support::{SECOND, command, commands_run, connected, lock_keys};
+use crate::support::{SECOND, command, commands_run, connected, is_redis_6, lock_keys};
 
 #[tokio::test]
 async fn readers_and_writers_keep_and_release_their_leases_on_a_full_node() {
@@ -46,7 +46,14 @@ async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     let guard = redlock.lock("job").await.unwrap();
     testkit::eventually(5 * SECOND, async || lock_keys(&servers).await.len() == 3).await;
     let logins = commands_run(refusing, "hello").await;
-    fail_a_snapshot(refusing).await;
+    // Scripts of Redis 6.2 ignore `min-replicas-to-write`.
+    let accept_writes = if is_redis_6(refusing).await {
+        fail_a_snapshot(refusing).await;
+        ["CONFIG", "SET", "stop-writes-on-bgsave-error", "no"]
+    } else {
+        command(refusing, &["CONFIG", "SET", "min-replicas-to-write", "1"]).await;
+        ["CONFIG", "SET", "min-replicas-to-write", "0"]
+    };
     let reads = commands_run(refusing, "get").await;
 
     guard.release().await.unwrap();
@@ -57,11 +64,7 @@ async fn a_refused_release_is_repeated_and_does_not_take_the_node_down() {
     assert!(redlock.close(5 * SECOND).await, "a quorum has released");
     assert_eq!(lock_keys(&servers).await, ["job"]);
 
-    command(
-        refusing,
-        &["CONFIG", "SET", "stop-writes-on-bgsave-error", "no"],
-    )
-    .await;
+    command(refusing, &accept_writes).await;
     testkit::eventually(3 * SECOND, async || lock_keys(&servers).await.is_empty()).await;
 }
 

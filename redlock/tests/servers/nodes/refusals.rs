@@ -13,7 +13,7 @@ async fn a_refusal_that_passes_is_named_in_the_words_of_the_server_and_waited_fo
         ("min-replicas-to-write", "1", "0", "NOREPLICAS"),
     ] {
         let servers = RedisServer::fleet(3).await.unwrap();
-        // Scripts of Redis 6.2 write without regard to the replicas.
+        // Scripts of Redis 6.2 ignore `min-replicas-to-write`.
         if words == "NOREPLICAS" && is_redis_6(&servers[0]).await {
             continue;
         }

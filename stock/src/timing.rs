@@ -63,8 +63,8 @@ const _: () = {
     assert!(is_shorter(QUEUED_LOCK_TIMEOUT, DATABASE_TIMEOUT));
     // The store must give up a silent connection before the server frees the rows of its transaction.
     assert!(is_shorter(DATABASE_TIMEOUT, LEASE));
-    // A writer that is only overloaded, or meets a stuck row, must respond before its senders time out. A second
-    // wait for rows can take longer. The senders then pass the writer over, which costs only time.
+    // A writer that is only overloaded, or meets a stuck row, must respond before its senders time out. A retry
+    // with `MEDIUM_ROW_WAIT` can take longer. The senders then pass the writer over, which costs only time.
     assert!(is_shorter(FORWARDED_LEASE_WAIT, FORWARDED_QUEUE_WAIT));
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));

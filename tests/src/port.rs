@@ -14,8 +14,8 @@ use crate::error::StartError;
 /// The ports of most servers.
 const USUAL: RangeInclusive<u16> = 10_000..=30_000;
 
-/// A member of a Redis Cluster also listens 10,000 above its port, and Redis 6.2 has no setting for that. With these
-/// ports, the second one lies between [`USUAL`] and the ephemeral range, so no other test gets it.
+/// The ports of Redis Cluster members. A member's bus port is its port plus 10,000, and Redis 6.2 cannot change that.
+/// These bus ports lie between [`USUAL`] and the ephemeral range, so no other test gets them.
 const CLUSTER: RangeInclusive<u16> = 20_001..=22_767;
 
 /// A TCP port on 127.0.0.1. No other test process gets it while this value lives.

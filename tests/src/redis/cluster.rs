@@ -1,4 +1,4 @@
-//! A Redis Cluster of three primaries.
+//! A Redis Cluster of three primaries, or of one.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -19,8 +19,11 @@ use crate::service::Requests;
 /// How long requests in flight are awaited at the end. After that their outcome counts as unknown.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// The pause between two articles, and before a retry while the database is down.
+/// The pause between two articles.
 const BETWEEN_ARTICLES: Duration = Duration::from_secs(1);
+
+/// The pause before an audit is retried, while the database is down.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The sale.
 #[derive(Debug)]
@@ -94,7 +97,7 @@ impl Sale {
             if result.audit.is_ok() || is_last_try {
                 return result;
             }
-            self.end.run_until_cancelled(sleep(BETWEEN_ARTICLES)).await;
+            self.end.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
     }
 

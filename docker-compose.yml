@@ -49,8 +49,9 @@ x-stock: &stock
     - stock
   command: ["serve"]
   restart: unless-stopped
-  # The service writes no files, and needs no privileges.
+  # The service writes no files, and needs no privileges. `stock import -` keeps a copy of its input in /tmp.
   read_only: true
+  tmpfs: ["/tmp"]
   cap_drop: ["ALL"]
   security_opt: ["no-new-privileges:true"]
   # Checks the database and the lock nodes, from inside the container.
@@ -67,6 +68,7 @@ x-stock: &stock
     REDLOCK_NODES: redis://redis-1:6379,redis://redis-2:6379,redis://redis-3:6379,redis://redis-4:6379,redis://redis-5:6379
     # Not read from .env, which switches the guard off for trying out.
     REDLOCK_RESTART_GUARD: max-ttl
+    STOCK_LOCK_TTL: ${STOCK_LOCK_TTL:-10}
     REDIS_HOST: cache
     STOCK_REPOSITORY: ${STOCK_REPOSITORY:-redlock}
     STOCK_RESIDENT_LAG: ${STOCK_RESIDENT_LAG:-0}

@@ -1,40 +1,29 @@
 //! Locks on a Redis Cluster. The whole cluster is one node, and each name lives on one of its shards.
 //!
 //! `cargo run -p examples --example cluster` starts a cluster of three shards. To use your own, add
-//! the URLs of some of its servers as arguments.
+//! its URL as an argument: `redis+cluster://10.0.0.1,10.0.0.2`.
 
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use redis::cluster::ClusterClient;
-use redlock::{RedisNode, Redlock, RestartGuard};
+use redlock::{Redlock, RestartGuard};
 use testkit::RedisCluster;
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
-    let urls: Vec<_> = std::env::args().skip(1).collect();
-    if urls.is_empty() {
-        let cluster = RedisCluster::start().await?;
-        lesson(cluster.urls()).await
-    } else {
-        lesson(urls).await
+    match std::env::args().nth(1) {
+        Some(url) => lesson(&url).await,
+        None => {
+            let cluster = RedisCluster::start().await?;
+            lesson(&cluster.url()).await
+        }
     }
 }
 
-pub(crate) async fn lesson(urls: Vec<String>) -> anyhow::Result<()> {
-    let client = ClusterClient::builder(urls)
-        // A retry by this client could run an acquire after its release.
-        .retries(0)
-        // Without it, a hung shard blocks the client when a slot moves.
-        .response_timeout(Duration::from_secs(1))
-        .build()?;
-    let node = RedisNode::from_cluster_factory("cluster", move || {
-        let client = client.clone();
-        async move { client.get_async_connection().await }
-    });
+pub(crate) async fn lesson(url: &str) -> anyhow::Result<()> {
     // The restart of a shard goes unnoticed, so the restart guard could protect nothing.
     let redlock = Redlock::builder()
-        .node(node)
+        .nodes([url])
         .restart_guard(RestartGuard::Off)
         .build()?;
 

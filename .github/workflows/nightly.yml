@@ -19,7 +19,7 @@ jobs:
       matrix:
         command:
           - beside
-          - test -- --run-ignored only bigger_ a_million_rows
+          - test -- --run-ignored only bigger_ a_million_rows own_provider::
     runs-on: ubuntu-24.04
     container:
       image: rust:1-bookworm
@@ -48,6 +48,20 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: cargo test --locked -p redlock
+
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v5
+      - run: cargo check --locked -p redlock --features cluster,metrics,sentinel,sim,tls
+      - name: The command says that it needs Unix
+        run: |
+          cargo check --locked -p redlock --features cli 2> errors.txt && exit 1
+          grep 'works only on Unix' errors.txt
 
   oldest-databases:
     strategy:

@@ -32,7 +32,7 @@ async fn a_long_job_outlives_its_lease_and_a_lost_one_is_dropped() {
 #[tokio::test]
 async fn locks_on_a_cluster_use_every_shard_and_leave_only_counters() {
     let servers = testkit::RedisCluster::start().await.unwrap();
-    cluster::lesson(servers.urls()).await.unwrap();
+    cluster::lesson(&servers.url()).await.unwrap();
     for shard in servers.shards() {
         let counters = shard.keys("redlock:fence:*").await;
         assert!(!counters.is_empty());

@@ -5,13 +5,15 @@ use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 
+use crate::contender::Kind;
+
 /// The number of nodes.
 pub(crate) const NODES: usize = 5;
 /// The ttl of all locks except those of `many-leases`. It is longer than any turn, so that a key that is left behind does not
 /// expire before it is counted.
 pub(crate) const TTL: Duration = Duration::from_secs(60);
 
-/// Measures `redlock` against the floor and against `rslock`.
+/// Measures `redlock` against `rslock` and against a bare lock.
 #[derive(Debug, Parser)]
 #[command(name = "locks", args_override_self = true)]
 pub(crate) struct Args {
@@ -32,9 +34,12 @@ pub(crate) struct Args {
     /// Everything at full length
     #[arg(long)]
     full: bool,
-    /// Also writes every figure to this file
-    #[arg(long)]
-    pub(crate) json: Option<PathBuf>,
+    /// Also draws the chart into this file, as SVG. A relative path begins in the folder `redlock`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) chart: Option<PathBuf>,
+    /// This bench as built with a release, which then takes part in the workloads with free locks
+    #[arg(long, value_name = "PROGRAM")]
+    release: Option<PathBuf>,
     /// Uses tokio's current-thread runtime instead of two workers
     #[arg(long)]
     pub(crate) current_thread: bool,
@@ -49,20 +54,37 @@ pub(crate) struct Args {
 /// The workloads, by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Workload {
+    /// Sequential acquire and release on distinct keys
     FreeLock,
+    /// 64 tasks with free names
     Throughput,
+    /// 64 tasks with free names, used in other ways
+    Habits,
+    /// 16 tasks on one key
     ContendedTasks,
+    /// 4 processes of 4 tasks on one key
     ContendedProcesses,
+    /// Free locks while a minority of the nodes hangs
     HungNodes,
+    /// One process that holds many leases
     ManyLeases,
+    /// Nodes behind a network with latency
     DistantNodes,
+    /// 4 processes of one task on one key
     Handover,
+    /// 1,000 readers of one key
     Readers,
+    /// 64 tasks on 8 slots
     Slots,
+    /// Lock, work, end of scope
     ScopedLock,
+    /// Nodes that respond after 1 to 10 ms
     UnevenNodes,
+    /// Free locks beside 1,000 lasting readers of another key
     BesideReaders,
+    /// 64 tasks with free names, on a Redis Cluster of three shards
     Cluster,
+    /// 3,000 waiters after their server hung for 2 s
     Recovery,
 }
 
@@ -72,6 +94,20 @@ impl Args {
         let all = Workload::value_variants().iter().copied();
         all.filter(|workload| self.workloads.is_empty() || self.workloads.contains(workload))
             .collect()
+    }
+
+    /// Returns this crate, its release if one takes part, and `others`.
+    pub(crate) fn ours_and(&self, others: &[Kind]) -> Vec<Kind> {
+        let release = self.release.as_ref().map(|_| Kind::Release);
+        [&[Kind::Redlock], release.as_slice(), others].concat()
+    }
+
+    /// Returns the program that runs the turns of `kind`.
+    pub(crate) fn program(&self, kind: Kind) -> std::io::Result<PathBuf> {
+        match &self.release {
+            Some(program) if kind == Kind::Release => Ok(program.clone()),
+            _ => std::env::current_exe(),
+        }
     }
 
     /// How long `many-leases` holds its leases. Even the short time is longer than their ttl, so every lease is renewed.
@@ -87,27 +123,6 @@ impl Workload {
     pub(crate) fn name(self) -> String {
         let value = self.to_possible_value().expect("no workload is skipped");
         value.get_name().to_owned()
-    }
-
-    /// What the workload measures.
-    pub(crate) fn subject(self) -> &'static str {
-        match self {
-            Self::FreeLock => "sequential acquire and release on distinct keys",
-            Self::Throughput => "64 tasks on their own keys",
-            Self::ContendedTasks => "16 tasks on one key",
-            Self::ContendedProcesses => "4 processes of 4 tasks on one key",
-            Self::HungNodes => "one, then two of five nodes stopped",
-            Self::ManyLeases => "many leases",
-            Self::DistantNodes => "nodes behind a network with latency",
-            Self::Handover => "4 processes of one task on one key",
-            Self::Readers => "1,000 readers of one key",
-            Self::Slots => "64 tasks on 8 slots",
-            Self::ScopedLock => "lock, work, end of scope",
-            Self::UnevenNodes => "nodes that answer after 1 to 10 ms",
-            Self::BesideReaders => "free locks beside 1,000 lasting readers of another key",
-            Self::Cluster => "64 tasks on their own keys, on a Redis Cluster of three shards",
-            Self::Recovery => "3,000 waiters after their server hung for 2 s",
-        }
     }
 }
 

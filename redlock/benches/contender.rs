@@ -6,8 +6,8 @@ pub(crate) mod etcd;
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
-use clap::ValueEnum;
-use redlock::{Guard, NodeState, Redlock, RestartGuard};
+use redis::cluster::ClusterClient;
+use redlock::{Guard, NodeState, RedisNode, Redlock, RestartGuard};
 use rslock::{LockGuard, LockManager};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -20,19 +20,19 @@ use crate::args::TTL;
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// The contenders, by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Kind {
     /// This crate with its defaults. Only the restart guard is off, because the nodes have just been started.
     Redlock,
-    /// The same, with shared locks.
+    /// The same in the program of `--release`.
+    Release,
+    /// This crate with shared locks.
     Readers,
     /// `SET NX PX`, then compare and delete, through the redis crate.
-    Floor,
+    Bare,
     /// A short script with a fencing token, through the redis crate.
     PlainScript,
-    /// The script of this crate, one operation in each command, through the redis crate.
-    Scripts,
     /// The published crate with its defaults: random pauses of up to 200 ms between attempts, and a response timeout of
     /// 500 ms.
     Rslock,
@@ -60,13 +60,13 @@ pub(crate) enum Held {
 
 impl Kind {
     /// The name in the tables.
-    pub(crate) fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Redlock => "redlock",
+            Self::Release => "release",
             Self::Readers => "readers",
-            Self::Floor => "floor",
+            Self::Bare => "bare lock",
             Self::PlainScript => "plain script",
-            Self::Scripts => "scripts",
             Self::Rslock => "rslock",
             Self::Etcd => "etcd",
         }
@@ -75,14 +75,24 @@ impl Kind {
     /// Connects the contender to the nodes. `far` nodes are behind a network with latency.
     pub(crate) async fn connect(self, urls: &[String], far: bool) -> anyhow::Result<Contender> {
         let contender = match self {
-            Self::Redlock => Contender::Redlock(ours(urls, TTL).await?),
+            Self::Redlock | Self::Release => Contender::Redlock(ours(urls, TTL).await?),
             Self::Readers => Contender::Readers(ours(urls, TTL).await?),
-            Self::Floor => Contender::Bare(Bare::connect(urls, Commands::Bare, far).await?),
+            Self::Bare => Contender::Bare(Bare::connect(urls, Commands::Bare, far).await?),
             Self::PlainScript => Contender::Bare(Bare::connect(urls, Commands::Plain, far).await?),
-            Self::Scripts => Contender::Bare(Bare::connect(urls, Commands::Scripts, far).await?),
             Self::Rslock => Contender::Rslock(LockManager::new(urls.to_vec())),
             // It has nodes of its own.
             Self::Etcd => Contender::Etcd(Etcd::start().await?),
+        };
+        contender.warm_up().await?;
+        Ok(contender)
+    }
+
+    /// Connects the contender to the Redis Cluster that has the shards at `urls`.
+    pub(crate) async fn connect_to_cluster(self, urls: Vec<String>) -> anyhow::Result<Contender> {
+        let contender = match self {
+            Self::Redlock | Self::Release => Contender::Redlock(ours_on_cluster(urls)?),
+            Self::Rslock => Contender::Rslock(LockManager::new_cluster(urls)?),
+            _ => bail!("{} cannot use a cluster", self.name()),
         };
         contender.warm_up().await?;
         Ok(contender)
@@ -109,6 +119,14 @@ impl Contender {
             Self::Rslock(manager) => Held::Rslock(manager.acquire(key, TTL).await?),
             Self::Etcd(etcd) => Held::Etcd(etcd.acquire(key).await?),
         })
+    }
+
+    /// Acquires a lock of this crate with its own `ttl`.
+    pub(crate) async fn acquire_for(&self, key: &str, ttl: Duration) -> anyhow::Result<Held> {
+        let Self::Redlock(redlock) = self else {
+            bail!("the contender has only one ttl");
+        };
+        Ok(Held::Redlock(redlock.lock(key).ttl(ttl).await?))
     }
 
     /// Asks the nodes once, without waiting and without a second try. `None` if the lock is refused.
@@ -165,8 +183,12 @@ impl Contender {
 
     /// Waits until all releases have reached the nodes.
     pub(crate) async fn settle(&self) {
-        if let Self::Redlock(redlock) | Self::Readers(redlock) = self {
-            redlock.close(Duration::from_secs(20)).await;
+        match self {
+            Self::Redlock(redlock) | Self::Readers(redlock) => {
+                redlock.close(Duration::from_secs(20)).await;
+            }
+            Self::Bare(bare) => bare.settle().await,
+            Self::Rslock(_) | Self::Etcd(_) => {}
         }
     }
 }
@@ -187,4 +209,18 @@ pub(crate) async fn ours(urls: &[String], ttl: Duration) -> anyhow::Result<Redlo
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     bail!("the nodes do not answer")
+}
+
+/// Returns a manager for a cluster. It uses a factory, so that releases without the URL of a cluster can take part.
+fn ours_on_cluster(urls: Vec<String>) -> anyhow::Result<Redlock> {
+    let client = ClusterClient::builder(urls)
+        .retries(0)
+        .response_timeout(Duration::from_secs(1))
+        .build()?;
+    let node = RedisNode::from_cluster_factory("cluster", move || {
+        let client = client.clone();
+        async move { client.get_async_connection().await }
+    });
+    let builder = Redlock::builder().node(node).ttl(TTL).max_ttl(TTL);
+    Ok(builder.restart_guard(RestartGuard::Off).build()?)
 }

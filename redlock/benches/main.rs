@@ -1,84 +1,84 @@
-//! Compares the lock with the floor and with a published crate, on the same nodes in the same run.
+//! Compares the lock with `rslock` and with a bare lock, on the same nodes in the same run.
 //!
-//! `cargo bench -p redlock` starts five Redis servers, measures, and prints a table for each workload. The contenders
-//! take turns in every round. Each figure is the median of the rounds, and each ratio is the median of their ratios.
-//! `cargo bench -p redlock -- --help` lists the options.
+//! `cargo bench -p redlock` starts five Redis servers, and lets the contenders take turns in every round. It prints all
+//! figures, and then the tables of `docs/benchmarks.md`. `cargo bench -p redlock -- --help` lists the options.
 //!
-//! The run fails if this crate or the floor leaves a lock key on any node.
+//! The run fails if a contender other than `rslock` leaves a lock key on any node.
 
 mod args;
-mod child;
 mod contender;
-mod network;
+mod page;
 mod servers;
-mod sheet;
-mod table;
-mod times;
-mod usage;
+mod tests;
+mod worker;
 mod workload;
 
 use std::process::ExitCode;
+use std::time::Instant;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::Parser as _;
+use testkit::measure::{Sheet, run_tests};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::args::Args;
 use crate::servers::Servers;
-use crate::table::Report;
-use crate::workload::Bench;
+use crate::workload::{Bench, Report};
 
 fn main() -> anyhow::Result<ExitCode> {
-    // Only `cargo bench` passes this argument. Tools that list or run tests do not, and must not wait for minutes.
-    if !std::env::args().any(|arg| arg == "--bench" || arg == "--worker") {
-        eprintln!("measures only when started by `cargo bench -p redlock`");
-        return Ok(ExitCode::SUCCESS);
+    if !std::env::args().any(|arg| arg == "--bench") {
+        return Ok(run_tests(tests::ALL, cfg!(feature = "server-tests")));
     }
     let args = Args::parse();
     let runtime = runtime(args.current_thread)?;
     // Runs on a worker thread, like the tasks of an application. The thread in `block_on` is slower to wake.
-    runtime.block_on(async {
-        match &args.worker {
-            Some(orders) => tokio::spawn(child::work(orders.clone()))
-                .await?
-                .map(|()| ExitCode::SUCCESS),
-            None => tokio::spawn(measure(args)).await?,
-        }
-    })
+    let task = match args.worker.clone() {
+        Some(orders) => runtime.spawn(worker::work(orders)),
+        None => runtime.spawn(measure(args)),
+    };
+    runtime.block_on(task)??;
+    Ok(ExitCode::SUCCESS)
 }
 
 fn runtime(current_thread: bool) -> std::io::Result<Runtime> {
-    let mut builder = if current_thread {
-        Builder::new_current_thread()
-    } else {
-        Builder::new_multi_thread()
-    };
-    if !current_thread {
-        builder.worker_threads(2);
+    if current_thread {
+        return Builder::new_current_thread().enable_all().build();
     }
-    builder.enable_all().build()
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(2).enable_all().build()
 }
 
-async fn measure(args: Args) -> anyhow::Result<ExitCode> {
+/// Runs the chosen workloads. The others still run if one fails, and their figures are printed.
+async fn measure(args: Args) -> anyhow::Result<()> {
+    let mut sheet = Sheet::default();
+    let mut failed = Vec::new();
     let servers = Servers::start(args::NODES).await?;
-    let bench = Bench { args, servers };
-    let mut reports: Vec<Report> = Vec::new();
+    let mut bench = Bench {
+        args,
+        servers,
+        left_keys: 0.into(),
+    };
     for workload in bench.args.chosen() {
-        eprintln!("measuring {}: {}", workload.name(), workload.subject());
-        let report = workload::run(&bench, workload)
-            .await
-            .with_context(|| format!("workload {}", workload.name()))?;
-        println!("{report}");
-        reports.push(report);
+        let name = workload.name();
+        let started = Instant::now();
+        let mut report = Report::new(&name, &mut sheet);
+        match workload::run(&bench, workload, &mut report).await {
+            Ok(()) => eprintln!("measured {name} in {:.0?}", started.elapsed()),
+            Err(error) => {
+                eprintln!("{name} has failed: {error:#}");
+                failed.push(name);
+                // Replaces the nodes, because they may be paused or have keys.
+                bench.servers = Servers::start(args::NODES).await?;
+            }
+        }
     }
-    if let Some(path) = &bench.args.json {
-        std::fs::write(path, serde_json::to_vec_pretty(&reports)?)
+    println!("## All figures\n\n{sheet}\n{}", page::tables(&sheet));
+    if let Some(path) = &bench.args.chart {
+        std::fs::write(path, page::chart(&sheet)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
-    let failed = reports.iter().any(Report::failed);
-    Ok(if failed {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    })
+    ensure!(failed.is_empty(), "these workloads have failed: {failed:?}");
+    let left = bench.left_keys.into_inner();
+    ensure!(left == 0, "{left} lock keys were left on the nodes");
+    Ok(())
 }

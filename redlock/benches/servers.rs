@@ -5,9 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use redis::aio::MultiplexedConnection;
-use testkit::RedisServer;
-
-use crate::network::Network;
+use testkit::{Mode, Proxy, RedisServer};
 
 /// How long releases may take to arrive. This is shorter than the ttl, so that no key expires meanwhile.
 const DRAINED_WITHIN: Duration = Duration::from_secs(20);
@@ -20,6 +18,9 @@ pub(crate) struct Servers {
     // Not shared with any contender.
     connections: Vec<MultiplexedConnection>,
 }
+
+/// A proxy for each node. They close when this value is dropped.
+pub(crate) struct Network(Vec<Proxy>);
 
 /// The work of a node.
 #[derive(Clone, Copy, Default)]
@@ -57,24 +58,32 @@ impl Servers {
     }
 
     /// Puts a network with latency before the nodes.
-    pub(crate) fn at_distance(
-        &self,
-        round_trip: RangeInclusive<Duration>,
-    ) -> anyhow::Result<Network> {
-        let nodes: Vec<_> = self.servers.iter().map(RedisServer::addr).collect();
-        Network::start(&nodes, round_trip).context("no network")
+    pub(crate) async fn at_distance(&self, round_trip: RangeInclusive<Duration>) -> Network {
+        let (least, most) = round_trip.into_inner();
+        let mut proxies = Vec::new();
+        for server in &self.servers {
+            let proxy = Proxy::start(server.addr()).await;
+            proxy.set(Mode::RoundTrip { least, most });
+            proxies.push(proxy);
+        }
+        Network(proxies)
     }
 
     /// What a node has served since its start, on average over the nodes.
     pub(crate) async fn served(&self) -> anyhow::Result<Served> {
+        self.served_by(self.connections.len()).await
+    }
+
+    /// The same for the first `count` nodes.
+    pub(crate) async fn served_by(&self, count: usize) -> anyhow::Result<Served> {
         let mut sum = Served::default();
-        for connection in &self.connections {
+        for connection in &self.connections[..count] {
             let mut info = redis::cmd("INFO");
             info.arg("commandstats").arg("cpu");
             let info: String = info.query_async(&mut connection.clone()).await?;
             sum.add(&info);
         }
-        let nodes = self.connections.len() as f64;
+        let nodes = count as f64;
         Ok(Served {
             commands: sum.commands / nodes,
             processor: sum.processor / nodes,
@@ -83,7 +92,7 @@ impl Servers {
 
     /// Pauses a node (SIGSTOP).
     pub(crate) async fn pause(&self, node: usize) -> anyhow::Result<()> {
-        Ok(self.servers[node % self.servers.len()].pause().await?)
+        Ok(self.servers[node].pause().await?)
     }
 
     /// Resumes all nodes.
@@ -120,6 +129,14 @@ impl Servers {
                 .context("a node does not list its keys")?;
         }
         Ok(count)
+    }
+}
+
+impl Network {
+    /// The URLs of the nodes as seen through the network.
+    pub(crate) fn urls(&self) -> Vec<String> {
+        let url = |proxy: &Proxy| format!("redis://{}", proxy.addr());
+        self.0.iter().map(url).collect()
     }
 }
 

@@ -7,65 +7,80 @@ mod contended_tasks;
 pub(crate) mod contest;
 mod cycles;
 mod distant_nodes;
+pub(crate) mod free;
 mod free_lock;
 mod handover;
 mod hung_nodes;
 pub(crate) mod leases;
 mod many_leases;
+pub(crate) mod measures;
 mod processes;
 mod readers;
 mod recovery;
 mod scoped_lock;
 mod slots;
+mod tasks;
 mod throughput;
 mod uneven_nodes;
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+
+use testkit::measure::{Sheet, Turn};
 
 use crate::args::{Args, Workload};
 use crate::contender::{Contender, Kind};
 use crate::servers::Servers;
-use crate::table::Report;
 
 /// The settings and the nodes, shared by all workloads.
 pub(crate) struct Bench {
     pub(crate) args: Args,
     pub(crate) servers: Servers,
+    /// The lock keys that contenders other than `rslock` have left on the nodes.
+    pub(crate) left_keys: AtomicUsize,
+}
+
+/// The part of the sheet that belongs to one workload.
+pub(crate) struct Report<'a> {
+    workload: &'a str,
+    sheet: &'a mut Sheet,
 }
 
 /// Runs one workload.
-pub(crate) async fn run(bench: &Bench, workload: Workload) -> anyhow::Result<Report> {
-    let runtime = if bench.args.current_thread {
-        "current-thread runtime"
-    } else {
-        "2 workers"
-    };
-    let title = format!("{}: {} ({runtime})", workload.name(), workload.subject());
-    let mut report = Report::new(title);
+pub(crate) async fn run(
+    bench: &Bench,
+    workload: Workload,
+    report: &mut Report<'_>,
+) -> anyhow::Result<()> {
     match workload {
-        Workload::FreeLock => free_lock::run(bench, &mut report).await?,
-        Workload::Throughput => throughput::run(bench, &mut report).await?,
-        Workload::ContendedTasks => contended_tasks::run(bench, &mut report).await?,
-        Workload::ContendedProcesses => contended_processes::run(bench, &mut report).await?,
-        Workload::HungNodes => hung_nodes::run(bench, &mut report).await?,
-        Workload::ManyLeases => many_leases::run(bench, &mut report).await?,
-        Workload::DistantNodes => distant_nodes::run(bench, &mut report).await?,
-        Workload::Handover => handover::run(bench, &mut report).await?,
-        Workload::Readers => readers::run(bench, &mut report).await?,
-        Workload::Slots => slots::run(bench, &mut report).await?,
-        Workload::ScopedLock => scoped_lock::run(bench, &mut report).await?,
-        Workload::UnevenNodes => uneven_nodes::run(bench, &mut report).await?,
-        Workload::Cluster => cluster::run(bench, &mut report).await?,
-        Workload::Recovery => recovery::run(bench, &mut report).await?,
-        Workload::BesideReaders => beside_readers::run(bench, &mut report).await?,
+        Workload::FreeLock => free_lock::run(bench, report).await,
+        Workload::Throughput => throughput::run(bench, report).await,
+        Workload::Habits => throughput::run_habits(bench, report).await,
+        Workload::ContendedTasks => contended_tasks::run(bench, report).await,
+        Workload::ContendedProcesses => contended_processes::run(bench, report).await,
+        Workload::HungNodes => hung_nodes::run(bench, report).await,
+        Workload::ManyLeases => many_leases::run(bench, report).await,
+        Workload::DistantNodes => distant_nodes::run(bench, report).await,
+        Workload::Handover => handover::run(bench, report).await,
+        Workload::Readers => readers::run(bench, report).await,
+        Workload::Slots => slots::run(bench, report).await,
+        Workload::ScopedLock => scoped_lock::run(bench, report).await,
+        Workload::UnevenNodes => uneven_nodes::run(bench, report).await,
+        Workload::Cluster => cluster::run(bench, report).await,
+        Workload::Recovery => recovery::run(bench, report).await,
+        Workload::BesideReaders => beside_readers::run(bench, report).await,
     }
-    if workload != Workload::ManyLeases {
-        let (rounds, seconds) = (bench.args.rounds, bench.args.seconds.as_secs_f64());
-        report.notes.push(format!(
-            "medians over {rounds} interleaved rounds, {seconds} s a turn"
-        ));
+}
+
+impl<'a> Report<'a> {
+    pub(crate) fn new(workload: &'a str, sheet: &'a mut Sheet) -> Self {
+        Self { workload, sheet }
     }
-    Ok(report)
+
+    /// Adds the next round of a contender in a variant of the workload.
+    fn add(&mut self, variant: &str, kind: Kind, turn: Turn) {
+        let scene = format!("{}: {variant}", self.workload);
+        self.sheet.add(&scene, kind.name(), turn);
+    }
 }
 
 impl Bench {
@@ -74,17 +89,20 @@ impl Bench {
         connect(kinds, &self.servers.urls(), false).await
     }
 
-    /// Counts the lock keys that are on the nodes now.
-    async fn count_left(&self, kind: Kind, report: &mut Report) -> anyhow::Result<()> {
-        *report.orphans.entry(kind).or_default() += self.servers.lock_keys().await?;
+    /// Ends a turn: counts the lock keys that stay on the nodes, and empties the nodes.
+    async fn clear(&self, kind: Kind) -> anyhow::Result<()> {
+        self.count_left(kind, self.servers.drained().await?);
         Ok(())
     }
 
-    /// Ends a turn: counts the lock keys that stay on the nodes, and empties the nodes.
-    async fn clear(&self, kind: Kind, report: &mut Report) -> anyhow::Result<()> {
-        let left = self.servers.drained().await?;
-        *report.orphans.entry(kind).or_default() += left;
-        Ok(())
+    /// Reports lock keys that a contender has left behind.
+    fn count_left(&self, kind: Kind, keys: usize) {
+        if keys > 0 {
+            eprintln!("{} has left {keys} lock keys on the nodes", kind.name());
+        }
+        if kind != Kind::Rslock {
+            self.left_keys.fetch_add(keys, Ordering::Relaxed);
+        }
     }
 }
 

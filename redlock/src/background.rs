@@ -33,9 +33,9 @@ pub(crate) fn spawn(
     clock: Clock,
     task: impl Future<Output = ()> + Send + 'static,
 ) -> Option<AbortHandle> {
-    let refused = |error: &io::Error| tracing::error!(%error, "no thread can be started for lock connections");
+    let log_error = |error: &io::Error| tracing::error!(%error, "no thread can be started for lock connections");
     let runtime = match clock {
-        Clock::System => runtime().inspect_err(refused).ok()?,
+        Clock::System => runtime().inspect_err(log_error).ok()?,
         Clock::Tokio { .. } => Handle::try_current().ok()?,
     };
     Some(runtime.spawn(task).abort_handle())
@@ -52,7 +52,9 @@ pub(crate) async fn with_timers<F: Future>(future: F) -> F::Output {
 /// Calls `poll` in the caller's tokio runtime. If the caller has none, the background thread drives the timers that
 /// `poll` creates.
 pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
-    if Handle::try_current().is_ok() {
+    // Use the caller's runtime if it has one. Check the task id first, because that is cheaper than
+    // cloning the runtime's handle.
+    if tokio::task::try_id().is_some() || Handle::try_current().is_ok() {
         return poll();
     }
     let runtime = runtime();
@@ -63,7 +65,7 @@ pub(crate) fn in_runtime<T>(poll: impl FnOnce() -> T) -> T {
 /// Runs `log` where it may block: a full pipe behind the log must not stop the renewal of leases.
 pub(crate) fn log(log: impl FnOnce() + Send + 'static) {
     match logger() {
-        // Lost if `LOG_LINES` wait already.
+        // Drop the line if the logger's queue is full, because this thread must not block.
         Some(logger) => drop(logger.try_send(Box::new(log))),
         None => log(),
     }
@@ -75,7 +77,8 @@ pub(crate) fn is_current() -> bool {
 }
 
 fn logger() -> Option<mpsc::SyncSender<LogLine>> {
-    // A manager in a `thread_local!` may be dropped after this variable.
+    // Use `try_with`, because a manager in another `thread_local!` may be dropped after `LOGGER` is
+    // destroyed.
     LOGGER.try_with(|logger| logger.get().cloned()).ok()?
 }
 

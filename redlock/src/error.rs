@@ -6,7 +6,7 @@ mod node;
 use std::time::Duration;
 
 pub use self::config::ConfigError;
-pub use self::node::{Cause, NodeError, NodeFailure};
+pub use self::node::{Cause, NodeError, NodeFailure, join_failures};
 use crate::protocol::limits::TtlProblem;
 use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS};
 
@@ -29,10 +29,10 @@ pub enum LockError {
         /// Whether keys that never expire leave no quorum. Such a key is no lease, and may be data
         /// of an application, so the message does not show it.
         never_expires: bool,
-        /// Whether a reader was refused because 256 processes read already.
+        /// Whether a reader was rejected because 256 processes read already.
         too_many_readers: bool,
     },
-    /// No quorum of nodes granted the lock, because nodes did not answer or do not vote.
+    /// No quorum of nodes granted the lock, because nodes did not respond or do not vote.
     #[error("no quorum of lock nodes granted `{resource}`: {}", list(nodes))]
     #[non_exhaustive]
     Unavailable {
@@ -121,8 +121,8 @@ pub enum ExtendError {
     /// The lease is over and cannot come back.
     #[error("the lease is lost: {0}")]
     Lost(LossReason),
-    /// No quorum of nodes answered in time. The lease stays as it was; a retry may succeed.
-    #[error("no quorum of lock nodes answered: {}", list(nodes))]
+    /// No quorum of nodes responded in time. The lease stays as it was; a retry may succeed.
+    #[error("no quorum of lock nodes responded: {}", list(nodes))]
     #[non_exhaustive]
     Unavailable {
         /// Each node that failed, with its own cause.
@@ -247,6 +247,23 @@ impl RunError {
     }
 }
 
+/// Lets one error type serve a function that locks and releases:
+///
+/// ```
+/// async fn pay(redlock: &redlock::Redlock) -> Result<(), redlock::RunError> {
+///     let guard = redlock.try_lock("order:42").await?;
+///     guard.release().await?;
+///     Ok(())
+/// }
+/// ```
+impl From<ReleaseError> for RunError {
+    fn from(error: ReleaseError) -> Self {
+        match error {
+            ReleaseError::Expired(reason) => Self::Lost(reason),
+        }
+    }
+}
+
 impl From<InvalidName> for LockError {
     fn from(InvalidName { name, reason }: InvalidName) -> Self {
         Self::InvalidResource {
@@ -289,9 +306,5 @@ fn shown(time: Duration) -> String {
 }
 
 pub(crate) fn list(nodes: &[NodeFailure]) -> String {
-    nodes
-        .iter()
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join("; ")
+    join_failures(nodes)
 }

@@ -1,4 +1,5 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::OnceLock;
 
 use parking_lot::Mutex;
 
@@ -9,14 +10,16 @@ const SLOTS: usize = 4096;
 /// for optimisations.
 pub(crate) struct KeyCache<V> {
     /// Each slot has the hash of its key, because a value must not spread to other keys: one very large token would
-    /// make their proposals too large. Empty until it is first used.
-    slots: Mutex<Vec<Option<(u64, V)>>>,
+    /// make their proposals too large. Made for the first value, so an unused cache costs neither a hash nor a lock.
+    slots: OnceLock<Mutex<Slots<V>>>,
 }
+
+type Slots<V> = Vec<Option<(u64, V)>>;
 
 impl<V> Default for KeyCache<V> {
     fn default() -> Self {
         Self {
-            slots: Mutex::new(Vec::new()),
+            slots: OnceLock::new(),
         }
     }
 }
@@ -24,24 +27,24 @@ impl<V> Default for KeyCache<V> {
 impl<V: Copy> KeyCache<V> {
     /// The value for `key`, if it is still there.
     pub(crate) fn get(&self, key: &(impl Hash + ?Sized)) -> Option<V> {
+        let slots = self.slots.get()?;
         let hash = hash(key);
-        let slots = self.slots.lock();
-        let (found, value) = (*slots.get(slot(hash))?)?;
+        let (found, value) = slots.lock()[slot(hash)]?;
         (found == hash).then_some(value)
     }
 
-    /// Replaces the value for `key` with the result of `update`. `None` changes nothing.
+    /// Replaces the value for `key` with the result of `update`, which may be called twice. `None` changes nothing.
     pub(crate) fn update(
         &self,
         key: &(impl Hash + ?Sized),
-        update: impl FnOnce(Option<V>) -> Option<V>,
+        update: impl Fn(Option<V>) -> Option<V>,
     ) {
-        let hash = hash(key);
-        let mut slots = self.slots.lock();
-        if slots.is_empty() {
-            slots.resize(SLOTS, None);
+        if self.slots.get().is_none() && update(None).is_none() {
+            return;
         }
-        let slot = &mut slots[slot(hash)];
+        let hash = hash(key);
+        let slots = self.slots.get_or_init(|| Mutex::new(vec![None; SLOTS]));
+        let slot = &mut slots.lock()[slot(hash)];
         let old = slot.filter(|(found, _)| *found == hash);
         if let Some(value) = update(old.map(|(_, value)| value)) {
             *slot = Some((hash, value));
@@ -70,7 +73,7 @@ mod tests {
         }
         assert_eq!(cache.get("99999"), Some(99_999));
         assert_eq!(cache.get("0"), None, "a later key has its slot");
-        assert_eq!(cache.slots.lock().len(), SLOTS);
+        assert_eq!(cache.slots.get().unwrap().lock().len(), SLOTS);
     }
 
     #[test]

@@ -180,7 +180,8 @@ impl Lease {
         background::with_timers(async move {
             loop {
                 let mut over = std::pin::pin!(lease.inner.over.notified());
-                // Registers before the check, so that a loss in between is not missed.
+                // Register for the notification before checking the state, so that a loss in
+                // between is not missed.
                 over.as_mut().enable();
                 if let Some(reason) = lease.loss() {
                     return reason;
@@ -194,8 +195,9 @@ impl Lease {
     ///
     /// # Errors
     ///
-    /// [`ExtendError::Lost`] if the lease is over, or no quorum can hold it. [`ExtendError::Unavailable`] if no quorum
-    /// answered: the lease stays as it was. [`ExtendError::InvalidTtl`] without I/O.
+    /// [`ExtendError::Lost`] if the lease is over, or no quorum can hold it.
+    /// [`ExtendError::Unavailable`] if no quorum responded: the lease stays as it was.
+    /// [`ExtendError::InvalidTtl`] without I/O.
     ///
     /// # Cancel safety
     ///
@@ -247,7 +249,10 @@ impl Lease {
 
     /// Why the lease is over, if it is. The first call after the deadline ends it.
     pub(crate) fn loss(&self) -> Option<LossReason> {
-        let now = self.inner.nodes.clock.now();
+        self.loss_at(self.inner.nodes.clock.now())
+    }
+
+    fn loss_at(&self, now: Moment) -> Option<LossReason> {
         let state = self.inner.state.lock();
         if state.loss.is_none() && now >= state.end() {
             let is_held_out = state
@@ -266,9 +271,9 @@ impl Lease {
     }
 
     /// Ends the lease for its guard. The error is why it was over before. After this returns, no extension or heal is sent.
-    pub(crate) fn release(&self) -> Result<(), LossReason> {
-        // The first call after the deadline ends the lease.
-        self.loss();
+    pub(crate) fn release(&self, now: Moment) -> Result<(), LossReason> {
+        // Mark the lease as lost if its deadline has passed, so that the release reports the loss.
+        self.loss_at(now);
         let _sending = self.inner.sending.lock();
         let reason = self.end(self.inner.state.lock(), LossReason::Released);
         self.inner.renewals.forget(self);
@@ -287,6 +292,9 @@ impl Lease {
             nodes,
             ..
         } = &*self.inner;
+        if at_least.is_zero() {
+            return Duration::ZERO;
+        }
         grant.start.after(*at_least).since(nodes.clock.now())
     }
 

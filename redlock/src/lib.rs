@@ -28,9 +28,9 @@
 //! renewal needs a quorum of all N nodes that still hold the value. A lease that is not renewed in time is lost:
 //! [`Lease::lost`] resolves, and [`LockRequest::run`] cancels the work.
 //!
-//! Every lease has a *fencing token* ([`Lease::fence`]), larger than that of every earlier lease of the resource. Only
-//! the token stops a holder that was paused for longer than its lease: the protected data stores the largest token it
-//! has seen, and refuses smaller ones.
+//! Every lease has a *fencing token* ([`Lease::fence`]), larger than that of every earlier lease of
+//! the resource. Only the token stops a holder that was paused for longer than its lease: the
+//! protected data stores the largest token it has seen, and rejects smaller ones.
 //!
 //! A restarted node may have forgotten a valid lease. It does not vote until the longest lease is over: see
 //! [`RestartGuard`]. So fresh nodes grant no lock for about 11 s by default: `lock` waits, and `try_lock` returns an
@@ -40,20 +40,23 @@
 //!
 //! # Start here
 //!
-//! The [`guide`] leads from the first lock to production.
+//! The [`guide`] shows how to use locks in a program, and [`operating`] how to run their servers.
 //!
 //! [`Redlock::builder`] configures, [`Redlock::lock`] and [`Redlock::try_lock`] acquire. Locks are compatible with
 //! Redlock clients in other languages: their locks block ours, and ours theirs. See [`Builder::key_prefix`]. Programs
 //! without async use [`LockRequest::blocking`]. [`Redlock::lock_any`] admits several clients at a time.
 //! [`Redlock::watch`] follows a leader, and [`Redlock::list`] shows the locks that are held.
 //!
-//! Crate features: `redis` (default) for real servers, `tls` for `rediss://` URLs, `sim` for in-process nodes,
+//! Crate features: `redis` (default) for real servers, `cluster` and `sentinel` for their URLs, `tls` for `rediss://`
+//! URLs, `tls-no-provider` for the same with your own crypto provider, `sim` for in-process nodes,
 //! `metrics` for counters and histograms (names in the module `metrics`), `cli` for the `redlock` command.
 
-// Each kind of node uses parts that the other does not need.
+// Allow dead code unless both features are on, because real and simulated nodes each use parts that
+// the other kind does not need.
 #![cfg_attr(not(all(feature = "redis", feature = "sim")), allow(dead_code))]
 
-// Files import only from their own layer or lower: manager, lock, shared, queue, lease, round, node, error, protocol.
+// Import only from the same layer or a lower one. From top to bottom, the layers are: manager,
+// lock, shared, queue, lease, round, node, error, protocol.
 mod background;
 mod clock;
 mod error;
@@ -74,27 +77,40 @@ mod rng;
 mod round;
 mod shared;
 
-// Only rustdoc reads these pages, so editing one does not rebuild the crate.
+// Include the manual's pages only under `cfg(doc)`, so that editing a page does not rebuild the
+// crate.
 /// What a lock promises, and why.
 ///
 /// [command]: crate::command
+/// [operating]: crate::operating
 /// [reference]: crate::reference
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/safety.md"))]
 pub mod safety {}
 
-/// From the first lock to production.
+/// How to use locks in a program.
 ///
-// The first definition of a link counts, so these replace the page's links to files.
+// Define the links before the page is included. The first definition of a link wins, so these
+// replace the page's links to Markdown files.
 /// [command]: crate::command
+/// [operating]: crate::operating
 /// [reference]: crate::reference
-/// [safety]: crate::safety
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/guide.md"))]
 pub mod guide {}
 
+/// How to set up and change the servers.
+///
+/// [guide]: crate::guide
+/// [reference]: crate::reference
+/// [safety]: crate::safety
+///
+#[cfg_attr(doc, doc = include_str!("../docs/operating.md"))]
+pub mod operating {}
+
 /// The `redlock` command: recipes, and the rules for jobs.
 ///
+/// [operating]: crate::operating
 /// [reference]: crate::reference
 /// [safety]: crate::safety
 ///
@@ -104,6 +120,7 @@ pub mod command {}
 /// Options, flags and exit statuses, keys on the nodes, and metrics.
 ///
 /// [command]: crate::command
+/// [operating]: crate::operating#the-restart-guard
 ///
 #[cfg_attr(doc, doc = include_str!("../docs/reference.md"))]
 pub mod reference {}

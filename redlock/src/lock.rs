@@ -6,9 +6,11 @@ mod attempt;
 mod errors;
 pub(crate) mod guard;
 mod mark;
+mod outcome;
 mod terms;
 mod waiting;
 
+use std::borrow::Cow;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,8 +20,10 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tracing::Instrument as _;
+use tracing::field::debug;
 
 pub use self::guard::Guard;
+use self::outcome::Report;
 pub(crate) use self::terms::Patience;
 use self::terms::Terms;
 use crate::background;
@@ -56,7 +60,8 @@ use crate::shared::Shared;
 #[must_use = "nothing is locked until the request is awaited"]
 pub struct LockRequest {
     shared: Arc<Shared>,
-    wanted: Wanted,
+    /// The first poll moves the names into `acquiring`.
+    wanted: Option<Wanted>,
     terms: Terms,
     /// The acquisition, from the first poll on.
     acquiring: Option<BoxFuture<'static, Result<Guard, LockError>>>,
@@ -75,7 +80,7 @@ impl LockRequest {
     pub(crate) fn new(shared: &Arc<Shared>, wanted: Wanted, patience: Patience) -> Self {
         Self {
             shared: Arc::clone(shared),
-            wanted,
+            wanted: Some(wanted),
             terms: Terms::new(&shared.nodes.limits, patience),
             acquiring: None,
         }
@@ -106,7 +111,8 @@ impl LockRequest {
     }
 
     /// Limits how long the lock may be held, renewals included. Then the lease is lost, with [`MaxHold`](crate::LossReason::MaxHold).
-    /// Default: no limit.
+    /// Its keys stay until the guard is dropped or they expire, so after a stuck holder other clients get the lock up to
+    /// one ttl later. Default: the builder's.
     pub fn max_hold(mut self, max_hold: Duration) -> Self {
         self.terms.options.max_hold = Some(max_hold);
         self
@@ -141,8 +147,9 @@ impl LockRequest {
     }
 
     /// Asks for a token above `stored`, the largest that the protected data has seen. At most
-    /// [`MAX_FENCE_FLOOR`](crate::MAX_FENCE_FLOOR). Needed only if the data refuses a new token: a client's clock once
-    /// ran ahead, and the nodes have lost their counters since. The `i64` of an SQL column converts into a token:
+    /// [`MAX_FENCE_FLOOR`](crate::MAX_FENCE_FLOOR). Needed only if the data rejects a new token: a
+    /// client's clock once ran ahead, and the nodes have lost their counters since. The `i64` of an
+    /// SQL column converts into a token:
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -256,8 +263,9 @@ impl LockRequest {
                     .names()
                     .map(|node| NodeFailure::new(node, &error))
                     .collect();
+                let label = self.wanted.as_ref().map(Wanted::label);
                 Err(LockError::Unavailable {
-                    resource: self.wanted.label(),
+                    resource: label.unwrap_or_default().into_owned(),
                     nodes,
                     is_lasting: false,
                 })
@@ -276,7 +284,10 @@ impl Future for LockRequest {
             terms,
             acquiring,
         } = self.get_mut();
-        let start = || acquire(Arc::clone(shared), wanted.clone(), terms.clone()).boxed();
+        let start = || {
+            let wanted = wanted.take().expect("only the first poll takes the names");
+            acquire(Arc::clone(shared), wanted, terms.clone()).boxed()
+        };
         background::in_runtime(|| acquiring.get_or_insert_with(start).poll_unpin(cx))
     }
 }
@@ -291,27 +302,37 @@ impl fmt::Debug for LockRequest {
 
 impl Wanted {
     /// Returns the names as errors and logs show them.
-    fn label(&self) -> String {
+    fn label(&self) -> Cow<'_, str> {
         match self {
-            Self::All(resource) => resource.to_string(),
-            Self::Any(names) => shorten(&names.join(" or ")),
+            Self::All(resource) => resource.label(),
+            Self::Any(names) => shorten(&names.join(" or ")).into(),
         }
     }
 }
 
 async fn acquire(shared: Arc<Shared>, wanted: Wanted, terms: Terms) -> Result<Guard, LockError> {
-    let terms = terms.checked(&shared.nodes.limits)?;
     let label = wanted.label();
-    let span = tracing::debug_span!("lock", resource = label, ttl = ?terms.options.ttl);
+    let terms = terms.checked(&shared.nodes.limits);
+    let ttl = terms.as_ref().ok().map(|terms| debug(terms.options.ttl));
+    let span = tracing::debug_span!("lock", resource = &*label, ttl);
+    let report = Report::new(span.clone());
     let start = shared.nodes.clock.now();
     let acquiring = async {
+        let terms = terms.as_ref().map_err(LockError::clone)?;
         match &wanted {
-            Wanted::All(resource) => acquire::acquire(&shared, resource, &label, &terms).await,
-            Wanted::Any(names) => any::acquire(&shared, names, &label, &terms).await,
+            Wanted::All(resource) => {
+                acquire::acquire(&shared, resource, &label, terms, start).await
+            }
+            // Box this rare case, so that it does not enlarge the future of every request.
+            Wanted::Any(names) => {
+                Box::pin(any::acquire(&shared, names, &label, terms, start)).await
+            }
         }
     };
-    let guard = acquiring.instrument(span).await?;
-    let waited = shared.nodes.clock.now().since(start);
-    metrics::time("redlock_wait_seconds", None, waited);
-    Ok(guard)
+    let result = acquiring.instrument(span).await;
+    report.finish(&result);
+    if result.is_ok() {
+        metrics::time_since("redlock_wait_seconds", shared.nodes.clock, start);
+    }
+    result
 }

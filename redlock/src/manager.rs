@@ -30,9 +30,10 @@ const LOOK: Duration = Duration::from_millis(1);
 ///
 /// Locks are not reentrant: a task that locks a name twice waits for itself.
 ///
-/// Connections and renewals run on a background thread, so a guard is renewed while its caller blocks. Dropping the
-/// last handle waits until connected nodes have answered all releases, at most the node timeout: a program that drops
-/// its guard and returns from `main` leaves no key. After a `fork`, the child must build its own manager.
+/// Connections and renewals run on a background thread, so a guard is renewed while its caller
+/// blocks. Dropping the last handle waits until connected nodes have responded to all releases, at
+/// most the node timeout: a program that drops its guard and returns from `main` leaves no key.
+/// After a `fork`, the child must build its own manager.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -50,6 +51,8 @@ pub struct Redlock {
     shared: Arc<Shared>,
     /// The configured `max_ttl`. An observer's limits have zero in its place.
     max_ttl: Duration,
+    /// The `max_hold` of requests that do not set their own.
+    max_hold: Option<Duration>,
 }
 
 impl Redlock {
@@ -72,8 +75,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        LockRequest::new(
-            &self.shared,
+        self.request(
             Wanted::All(resource.into()),
             Patience::Wait(self.shared.wait),
         )
@@ -95,7 +97,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock(&self, resource: impl Into<Resource>) -> LockRequest {
-        LockRequest::new(&self.shared, Wanted::All(resource.into()), Patience::Once)
+        self.request(Wanted::All(resource.into()), Patience::Once)
     }
 
     /// Requests a shared lock: many readers hold it together, or one writer holds it with [`lock`](Self::lock). It has the
@@ -175,7 +177,7 @@ impl Redlock {
     /// ```
     pub async fn ready(&self, timeout: Duration) -> bool {
         let nodes = &self.shared.nodes;
-        // Connections come up with the first request.
+        // Send `INFO` to every node, because a connection opens only with its first request.
         nodes.ask(|_| {
             Some(Request::Info {
                 max_ttl: Some(nodes.limits.max_ttl),
@@ -186,14 +188,20 @@ impl Redlock {
 
     /// Returns each node's name, and the reason if it does not vote on new locks now. The order is that of the
     /// configuration. Sends no request.
+    ///
+    /// Call [`ready`](Self::ready) first. Connections open with the first request, and a node shows no reason until an
+    /// attempt to connect has ended, even if its server is dead.
     pub fn node_status(&self) -> Vec<(String, Option<Cause>)> {
         self.shared.nodes.ineligible().collect()
     }
 
     /// Returns the nodes that do not vote on new locks now, each with its cause and what to change.
     /// Sends no request.
+    ///
+    /// Call [`ready`](Self::ready) first, as for [`node_status`](Self::node_status): the list is empty before the first
+    /// request.
     pub fn node_failures(&self) -> Vec<NodeFailure> {
-        self.shared.nodes.refusals().flatten().collect()
+        self.shared.nodes.rejections().flatten().collect()
     }
 
     /// Returns the leases that this manager holds now, at most `most` of them, in any order. Sends no request.
@@ -226,14 +234,34 @@ impl Redlock {
         held.collect()
     }
 
-    /// Waits until every reachable node has answered all releases, at most `timeout`. True if these nodes are a quorum.
-    /// Call this at the end of an async `main` if the manager is in a `static`, which is never dropped.
+    /// Waits until every reachable node has responded to all releases, at most `timeout`. True if
+    /// these nodes are a quorum. Call this at the end of an async `main` if the manager is in a
+    /// `static`, which is never dropped.
+    ///
+    /// It releases no guard. If locks are still held, it logs a warning with their number, and the result is the same.
+    /// Their keys outlive the process by up to one ttl, so first end the tasks that have guards.
     ///
     /// # Cancel safety
     ///
     /// Cancel-safe: it only waits.
     pub async fn close(&self, timeout: Duration) -> bool {
-        wait_until(timeout, || self.shared.nodes.has_released()).await
+        let has_released = wait_until(timeout, || self.shared.nodes.has_released()).await;
+        let guards = self.leases(usize::MAX).len();
+        if guards > 0 {
+            tracing::warn!(
+                guards,
+                "`close` releases no guard: drop the guards first, or their keys stay for a ttl"
+            );
+        }
+        has_released
+    }
+
+    fn request(&self, wanted: Wanted, patience: Patience) -> LockRequest {
+        let request = LockRequest::new(&self.shared, wanted, patience);
+        match self.max_hold {
+            Some(max_hold) => request.max_hold(max_hold),
+            None => request,
+        }
     }
 }
 

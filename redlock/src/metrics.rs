@@ -10,6 +10,8 @@ mod descriptions;
 
 use std::time::Duration;
 
+use crate::clock::{Clock, Moment};
+
 /// Gives the recorder the help text of each metric.
 pub(crate) fn describe() {
     #[cfg(feature = "metrics")]
@@ -27,6 +29,12 @@ pub(crate) fn count(
         let labels: Vec<_> = label.iter().map(::metrics::Label::from).collect();
         ::metrics::counter!(name, labels).increment(number as u64);
     }
+}
+
+/// Records the time since `start` in a histogram. Reads the clock only if there are metrics.
+pub(crate) fn time_since(name: &'static str, clock: Clock, start: Moment) {
+    #[cfg(feature = "metrics")]
+    time(name, None, clock.now().since(start));
 }
 
 /// Records a time in a histogram, which may be that of one node.

@@ -1,4 +1,4 @@
-//! Lock nodes: the trait, its requests and answers, and the nodes that come with this crate.
+//! Lock nodes: the trait, its requests and responses, and the nodes that come with this crate.
 
 mod connection;
 mod eligibility;
@@ -19,19 +19,21 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 pub use self::eligibility::Peers;
-pub(crate) use self::info::UNVERIFIED;
 pub use self::info::{NodeInfo, Role};
-#[cfg(feature = "tls")]
+pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
+#[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
 #[cfg(feature = "redis")]
 #[doc(hidden)]
-pub use self::redis::{mask_urls, script, split_urls};
+pub use self::redis::{has_tls, mask_urls, script, split_urls};
 pub use self::request::{KeyState, Reply, Request};
-pub(crate) use self::responder::{Answered, Condition};
+pub(crate) use self::responder::{Recipient, Response};
 pub use self::responder::{Responder, Subscriber};
 use crate::error::Cause;
 pub use crate::error::NodeError;
+#[doc(hidden)]
+pub use crate::error::join_failures;
 pub use crate::protocol::resource::Claim;
 
 /// One independent lock server.
@@ -41,24 +43,25 @@ pub use crate::protocol::resource::Claim;
 ///
 /// The contract, checked by [`suite::conformance`]:
 ///
-/// - `send` returns at once and never blocks. The answer comes through the responder, once.
+/// - `send` returns at once and never blocks. The response comes through the responder, once.
 /// - Requests with a common key take effect in the order in which they were sent, or not at all.
-///   Only a release that has failed may be repeated later.
+///   Only a release that has failed may be retried later.
 /// - A request that has left the process is never cancelled.
-/// - A request to a node that is known to be down is answered with an error, without waiting for the node.
-/// - The backlog is bounded: past it everything but a release is refused with [`Cause::Backlog`].
+/// - A request to a node that is known to be down fails, without waiting for the node.
+/// - The backlog is bounded: past it everything but a release is rejected with [`Cause::Backlog`].
 pub trait Node: fmt::Debug + Send + Sync + 'static {
     /// Returns the name that errors, inspections and logs use. It is unique within a manager.
     fn name(&self) -> &str;
 
     /// Tells the node about its peers, before its first request.
     ///
-    /// From then on the node refuses new locks by itself: during [`Peers::quarantine`] after a restart
-    /// ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if it is the same server as another
-    /// node ([`Cause::SameServer`]). A node that wraps another one must forward this call.
+    /// From then on the node rejects new locks by itself: during [`Peers::quarantine`] after a
+    /// restart ([`Cause::Quarantined`]), while it is a replica ([`Cause::Replica`]), and if it is
+    /// the same server as another node ([`Cause::SameServer`]). A node that wraps another one must
+    /// forward this call.
     fn join(&self, peers: &Peers);
 
-    /// Queues `request`. Its answer goes to `responder`.
+    /// Queues `request`. Its response goes to `responder`.
     fn send(&self, request: Request, responder: Responder);
 
     /// Notifies `subscriber` of each release of one of `keys`, until the returned value is dropped. Notices are
@@ -104,9 +107,10 @@ pub struct NodeStatus {
     /// The last time that the handle connected, found its script missing, or loaded it. A round that began earlier
     /// waits longer for this node.
     pub handshake_at: Option<tokio::time::Instant>,
-    /// How many releases the node has not answered yet.
+    /// How many releases the node has not responded to yet.
     pub undelivered: usize,
-    /// How many of those the node has refused. The handle sends them again until their keys expire.
+    /// How many of those the node has rejected. The handle sends them again until their keys
+    /// expire.
     pub postponed: usize,
     /// Whether the node publishes releases. Without a quorum of such nodes, waiting processes take turns by pausing.
     pub publishes: bool,
@@ -114,16 +118,16 @@ pub struct NodeStatus {
     pub hides_restarts: bool,
     /// Whether the handle accepts any TLS certificate from the server.
     pub is_unverified: bool,
-    /// How long the latest answer took. The default node timeout follows it.
+    /// How long the latest response took. The default node timeout follows it.
     pub(crate) response_time: Duration,
 }
 
 impl NodeStatus {
-    /// Returns the status of a node that refuses new locks with `refusal`, or votes.
-    fn of(refusal: Option<&NodeError>) -> Self {
+    /// Returns the status of a node that rejects new locks with `rejection`, or votes.
+    fn of(rejection: Option<&NodeError>) -> Self {
         Self {
-            ineligible: refusal.map(|refusal| refusal.cause().clone()),
-            detail: refusal.map_or("", NodeError::detail).to_owned(),
+            ineligible: rejection.map(|rejection| rejection.cause().clone()),
+            detail: rejection.map_or("", NodeError::detail).to_owned(),
             ..Self::default()
         }
     }
@@ -135,7 +139,7 @@ pub enum ConnectionState {
     /// The node is connected, or needs no connection.
     #[default]
     Up,
-    /// The handle is connecting: an answer may take longer.
+    /// The handle is connecting: a response may take longer.
     Connecting,
     /// The last attempt to connect failed. Requests fail at once.
     Down,

@@ -6,18 +6,21 @@
 mod backoff;
 mod fairness;
 mod first_readers;
+mod head_start;
 mod pauses;
 mod retry;
 mod ticket;
 mod tickets;
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-pub(crate) use self::backoff::Refusal;
+pub(crate) use self::backoff::Rejection;
 use self::fairness::Fairness;
 pub(crate) use self::first_readers::FirstReaders;
 use self::pauses::Pauses;
@@ -30,6 +33,9 @@ use crate::lease::Lease;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
 
+/// The longest wait of an attempt for its permit.
+const PERMIT_WAIT: Duration = Duration::from_secs(1);
+
 /// The lock keys of a resource.
 pub(crate) type Keys = Arc<[String]>;
 
@@ -39,6 +45,17 @@ pub(crate) struct WaitQueue {
     fairness: Fairness,
     pauses: Pauses,
     queues: Mutex<HashMap<Keys, Queue>>,
+    /// Whether `lock_any` was ever used. Its tasks wait for each release in flight, so every release is awaited from then on.
+    has_lock_any: AtomicBool,
+}
+
+/// A release that is sent to the nodes.
+#[derive(Clone, Copy)]
+pub(crate) enum Release {
+    /// The queue stays until the response, because tasks may wait for it.
+    Awaited,
+    /// No task would wait for the response, so the queue is gone. The usual case.
+    Unawaited { held_for: Duration },
 }
 
 /// The queue of one resource. Small, because every held lease has one.
@@ -46,6 +63,8 @@ pub(crate) struct WaitQueue {
 struct Queue {
     /// The lease of this process, until its guard has ended.
     holder: Option<Lease>,
+    /// When the [head start](head_start) of a task ends at the latest, while it has one.
+    head_start: Option<Moment>,
     /// `None` if no task waits and no release is on its way.
     waiting: Option<Box<Waiting>>,
 }
@@ -78,6 +97,7 @@ impl WaitQueue {
             fairness: Fairness::default(),
             pauses: Pauses::default(),
             queues: Mutex::default(),
+            has_lock_any: AtomicBool::new(false),
         })
     }
 
@@ -93,48 +113,64 @@ impl WaitQueue {
         self.queues.lock().get(keys)?.holder.clone()
     }
 
-    /// Hands the released `lease` over to the first waiting task, with the next token, if it `was_valid`. False if that
-    /// is not possible: the caller must release it on the nodes.
-    pub(crate) fn hand_over(&self, lease: &Lease, was_valid: bool) -> bool {
-        let now = self.nodes.clock.now();
-        let waiter = self.with(lease.claim().keys(), |queue| {
+    /// Hands the released `lease` over to the first waiting task, with the next token, if it `was_valid`. If that is
+    /// not possible, the caller must release the lease on the nodes, and report that to [`released`](Self::released).
+    pub(crate) fn hand_over(&self, lease: &Lease, was_valid: bool, now: Moment) -> Option<Release> {
+        let keys = lease.claim().keys();
+        let held_for = now.since(lease.claimed_at());
+        let mut is_awaited = true;
+        let waiter = self.with(keys, |queue| {
             queue.holder.take_if(|holder| holder.has_claim_of(lease))?;
-            let next = if was_valid {
-                queue.grant_next(lease, now)
-            } else {
-                None
-            };
-            if next.is_none() {
-                // Noted even if no task waits. A task that arrives before the response to the release
-                // must wait for it, to learn whether other processes go first.
+            if was_valid && let Some(next) = queue.grant_next(lease, now) {
+                return Some(next);
+            }
+            // No local task takes the lease over, so it will be released on the nodes. Their
+            // response says how many other processes wait, and those go first. Keep the queue until
+            // that response arrives, if a task of this process may want the lock meanwhile.
+            is_awaited = !queue.is_unused()
+                || lease.claim().is_shared()
+                || self.has_lock_any.load(Ordering::Relaxed)
+                || self.fairness.may_be_wanted(keys, held_for, now);
+            if is_awaited {
                 let waiting = queue.waiting.get_or_insert_default();
                 waiting.released = Some(Arc::clone(lease.claim()));
                 waiting.releasing_since = Some(now);
-                waiting.held_for = now.since(lease.claimed_at());
+                waiting.held_for = held_for;
                 waiting.retry = Retry::default();
             }
-            next
+            None
         });
         if let Some(waiter) = waiter {
             waiter.wake.notify_one();
-            return true;
+            return None;
         }
-        // Readers need no pause: a waiting writer keeps new ones out with its mark.
+        // If the nodes publish no release notices, other processes can only poll for the lock.
+        // Record a writer's release, so that this process pauses and gives them a turn. Readers
+        // need no pause, because a waiting writer keeps new readers out.
         if !lease.claim().is_shared() && !self.nodes.publish() {
-            self.pauses
-                .released(lease.claim().keys(), lease.claimed_at(), now);
+            self.pauses.released(keys, lease.claimed_at(), now);
         }
-        false
+        Some(if is_awaited {
+            Release::Awaited
+        } else {
+            Release::Unawaited { held_for }
+        })
     }
 
-    /// Notes that a quorum has answered the release of `keys`, or no longer can. `listeners` other processes wait.
-    pub(crate) fn released(&self, keys: &Keys, listeners: usize) {
+    /// Notes that a quorum has responded to the `release` of `keys`, or no longer can. `listeners`
+    /// other processes wait.
+    pub(crate) fn released(&self, keys: &Keys, release: Release, listeners: usize) {
         let now = self.nodes.clock.now();
+        if let Release::Unawaited { held_for } = release {
+            return self.fairness.released(keys, listeners, held_for, now);
+        }
         let first = self.with(keys, |queue| {
             let waiting = queue.waiting.as_mut()?;
             if waiting.releasing_since.take().is_none() {
-                // Readers of this process can have several claims, and `hand_over` notes only the
-                // newest. An older claim has ended here, and it may have been the last.
+                // No release was recorded as in flight. Readers of this process can hold the lock
+                // under several claims, and `hand_over` records only the release of the newest. So
+                // an older claim was released, which may have freed the lock. Let the first waiter
+                // ask at once.
                 waiting.retry.prospect = Prospect::Free;
             }
             self.fairness
@@ -163,7 +199,8 @@ impl WaitQueue {
             if same != self.nodes.quorum() || is_own {
                 return None;
             }
-            // All releases by readers have the same value, so the next release must be counted from zero.
+            // Reset the recorded notices. All releases by readers have the same value, so the
+            // notices of the next release must be counted from zero.
             for notice in waiting.notices.values_mut() {
                 *notice = Some(Vec::new());
             }
@@ -186,18 +223,28 @@ impl WaitQueue {
         wake(first);
     }
 
+    /// Returns when an attempt that begins `now` is over at the latest. Its task counts as polled until then.
+    fn end_of_attempt(&self, now: Moment) -> Moment {
+        let rounds = self.nodes.limits.node_timeout.saturating_mul(2);
+        now.after(rounds.saturating_add(PERMIT_WAIT))
+    }
+
     /// Runs `change` on the queue for `keys`, and removes the queue if it is unused afterwards.
     ///
     /// NOTE: `change` must not wake a waiter or call a node. Both can run code that locks the queues again.
     fn with<R>(&self, keys: &Keys, change: impl FnOnce(&mut Queue) -> R) -> R {
         let mut queues = self.queues.lock();
-        let queue = queues.entry(Arc::clone(keys)).or_default();
+        let mut entry = match queues.entry(Arc::clone(keys)) {
+            Entry::Occupied(entry) => entry,
+            Entry::Vacant(entry) => entry.insert_entry(Queue::default()),
+        };
+        let queue = entry.get_mut();
         let result = change(queue);
         queue
             .waiting
             .take_if(|waiting| waiting.waiters.is_empty() && waiting.releasing_since.is_none());
-        if queue.holder.is_none() && queue.waiting.is_none() {
-            queues.remove(keys);
+        if queue.is_unused() {
+            entry.remove();
         }
         result
     }
@@ -209,6 +256,10 @@ impl WaitQueue {
 }
 
 impl Queue {
+    fn is_unused(&self) -> bool {
+        self.holder.is_none() && self.head_start.is_none() && self.waiting.is_none()
+    }
+
     /// Gives the first waiting task the successor of `lease`. `None` if that task must ask the nodes.
     fn grant_next(&mut self, lease: &Lease, now: Moment) -> Option<Arc<Waiter>> {
         let first = self.waiting.as_ref()?.first(now)?;

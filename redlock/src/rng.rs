@@ -31,7 +31,8 @@ impl Rng {
     /// 20 bytes that no other attempt has.
     pub(crate) fn bytes(&self) -> [u8; 20] {
         let mut bytes = [0; 20];
-        // Without the system's generator the thread's own will do: it was seeded by the system.
+        // Fall back to the thread's generator if the system's generator fails. That is good enough,
+        // because the system has seeded it.
         if !matches!(self, Self::System) || SysRng.try_fill_bytes(&mut bytes).is_err() {
             self.draw(|rng| rng.fill_bytes(&mut bytes));
         }

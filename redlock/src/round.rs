@@ -1,20 +1,22 @@
-//! A round: one request to every node, decided as soon as the answers allow it.
+//! A round: one request to every node, decided as soon as the responses allow it.
 //!
-//! A round is one shared counter, not a future for each node. The waiting task is woken once, at the decision. Later
-//! answers are still recorded.
+//! A round is one shared counter, not a future for each node. The waiting task is woken once, at
+//! the decision. Later responses are still recorded.
 
 pub(crate) mod nodes;
 
+use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use smallvec::{SmallVec, smallvec};
 
 use self::nodes::Nodes;
 use crate::error::{Cause, NodeError, NodeFailure};
 use crate::failpoint::planted;
-use crate::node::{Answered, Reply};
+use crate::node::{Recipient, Reply, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::quorum::{Outcome, Tally, quorum};
 use crate::protocol::resource::holder;
@@ -24,29 +26,37 @@ use crate::protocol::resource::holder;
 pub(crate) enum Until {
     /// A quorum has agreed, or can no longer be reached.
     Decided,
-    /// The round is decided, and it is known whether refusals alone prevent a quorum. Only then is
-    /// the lease lost, so a round that asks for a held lease waits for this.
+    /// The round is decided, and it is known whether rejections alone prevent a quorum. Only then
+    /// is the lease lost, so a round that asks for a held lease waits for this.
     Explained,
-    /// Every node has answered.
+    /// Every node has responded.
     Complete,
 }
+
+/// The response of each node, once it has arrived. With a single node, the list needs no
+/// allocation.
+type Responses = SmallVec<[Option<Response>; 1]>;
 
 /// Called once, when a round is decided, even if no task waits. The argument is the number of other subscribers to a
 /// release.
 pub(crate) type OnDecided = Box<dyn FnOnce(usize) + Send>;
 
-/// One request to every node, and the answers so far.
+/// Tells whether a request must still be sent to the node with the given number.
+type Condition = Box<dyn Fn(usize) -> bool + Send + Sync>;
+
+/// One request to every node, and the responses so far.
 pub(crate) struct Round {
     state: Mutex<State>,
-    /// Wakes the waiting task at the decision, and at each later answer.
-    wake: Notify,
     is_withdrawn: AtomicBool,
+    condition: Option<Condition>,
 }
 
 struct State {
-    answers: Vec<Option<Answered>>,
+    responses: Responses,
     tally: Tally,
     on_decided: Option<OnDecided>,
+    /// The one task that waits for this round, and what it waits for.
+    waiter: Option<(Until, Waker)>,
 }
 
 impl State {
@@ -56,41 +66,49 @@ impl State {
             Until::Explained => {
                 self.has_reached(Until::Decided) && !self.tally.may_become_refuted()
             }
-            Until::Complete => self.tally.answered() == self.answers.len(),
+            Until::Complete => self.tally.answered() == self.responses.len(),
         }
     }
 
     /// Returns how many other processes subscribe to the released lock: the largest number of any node.
     fn listeners(&self) -> usize {
-        let listeners = |answer: &Option<Answered>| match answer {
+        let listeners = |response: &Option<Response>| match response {
             Some(Ok(Reply::Released { listeners })) => *listeners,
             _ => 0,
         };
-        self.answers.iter().map(listeners).max().unwrap_or_default()
+        self.responses
+            .iter()
+            .map(listeners)
+            .max()
+            .unwrap_or_default()
     }
 }
 
 impl Round {
     fn new(nodes: usize, on_decided: Option<OnDecided>) -> Self {
         let state = State {
-            answers: vec![None; nodes],
+            responses: smallvec![None; nodes],
             tally: Tally::new(nodes),
             on_decided,
+            waiter: None,
         };
         Self {
             state: Mutex::new(state),
-            wake: Notify::new(),
             is_withdrawn: AtomicBool::new(false),
+            condition: None,
         }
     }
 
     /// Waits for `until`, at most `limit`. True if it was reached.
     async fn reaches(&self, until: Until, limit: Duration) -> bool {
-        let reached = async {
-            while !self.state.lock().has_reached(until) {
-                self.wake.notified().await;
+        let reached = poll_fn(|cx| {
+            let mut state = self.state.lock();
+            if state.has_reached(until) {
+                return Poll::Ready(());
             }
-        };
+            state.waiter = Some((until, cx.waker().clone()));
+            Poll::Pending
+        });
         tokio::time::timeout(limit, reached).await.is_ok()
     }
 
@@ -99,19 +117,19 @@ impl Round {
         let state = self.state.lock();
         Verdict {
             tally: state.tally,
-            answers: state.answers.clone(),
+            responses: state.responses.clone(),
             limit,
         }
     }
 
-    /// Returns the answer of node number `node`, if it has arrived.
-    pub(crate) fn answer(&self, node: usize) -> Option<Answered> {
-        self.state.lock().answers[node].clone()
+    /// Returns the response of node number `node`, if it has arrived.
+    pub(crate) fn response(&self, node: usize) -> Option<Response> {
+        self.state.lock().responses[node].clone()
     }
 
     /// Whether an acquire may have set a key on node number `node`.
     pub(crate) fn may_hold(&self, node: usize) -> bool {
-        match &self.state.lock().answers[node] {
+        match &self.state.lock().responses[node] {
             Some(Ok(Reply::Held { .. })) => false,
             Some(Ok(_)) => true,
             Some(Err(error)) => error.sent(),
@@ -123,37 +141,51 @@ impl Round {
         self.is_withdrawn.store(true, Ordering::Relaxed);
     }
 
-    fn is_withdrawn(&self) -> bool {
-        self.is_withdrawn.load(Ordering::Relaxed)
+    /// Whether rejections alone have prevented a quorum.
+    pub(crate) fn is_refuted(&self) -> bool {
+        self.state.lock().tally.refuted()
+    }
+}
+
+impl Recipient for Round {
+    fn needs(&self, node: usize) -> bool {
+        !self.is_withdrawn.load(Ordering::Relaxed)
+            && self.condition.as_ref().is_none_or(|holds| holds(node))
     }
 
-    fn collect(&self, node: usize, answer: Answered) {
+    fn receive(&self, node: usize, response: Response) {
         let mut state = self.state.lock();
-        match &answer {
+        match &response {
             Ok(Reply::Held { .. } | Reply::NotHeld) => state.tally.no(),
             Ok(_) => state.tally.yes(),
             Err(_) => state.tally.failed(),
         }
-        state.answers[node] = Some(answer);
+        state.responses[node] = Some(response);
         if !state.has_reached(Until::Decided) {
             return;
         }
         let on_decided = state.on_decided.take();
         let listeners = state.listeners();
-        // Both run other code, which may lock this round.
+        let is_awaited = |(until, _): &(Until, Waker)| state.has_reached(*until);
+        let is_due = state.waiter.as_ref().is_some_and(is_awaited);
+        let waiter = state.waiter.take_if(|_| is_due);
+        // Unlock before calling the callback and the waker, because their code may lock this round
+        // again.
         drop(state);
         if let Some(on_decided) = on_decided {
             on_decided(listeners);
         }
-        self.wake.notify_one();
+        if let Some((_, waker)) = waiter {
+            waker.wake();
+        }
     }
 }
 
 /// A snapshot of a round, taken when it was decided or timed out.
 pub(crate) struct Verdict {
     pub(crate) tally: Tally,
-    pub(crate) answers: Vec<Option<Answered>>,
-    /// How long the nodes had to answer.
+    pub(crate) responses: Responses,
+    /// How long the nodes had to respond.
     limit: Duration,
 }
 
@@ -164,7 +196,7 @@ impl Verdict {
         let lost = NodeError::new(Cause::Protocol, "the node has lost the lock");
         let data = NodeError::new(Cause::WrongType, "the key never expires, so it is no lease");
         let has_waited = self.tally.outcome() == Outcome::Pending || self.has_some_data();
-        let failure = |(name, answer): (&str, &Option<Answered>)| match answer {
+        let failure = |(name, response): (&str, &Option<Response>)| match response {
             Some(Ok(Reply::NotHeld)) => Some(NodeFailure::new(name, &lost)),
             Some(Ok(Reply::Held {
                 remaining: None, ..
@@ -176,27 +208,33 @@ impl Verdict {
         };
         nodes
             .names()
-            .zip(&self.answers)
+            .zip(&self.responses)
             .filter_map(failure)
             .collect()
     }
 
-    /// Each node's name and reply. A node without an answer has failed.
+    /// Each node's name and reply. A node without a response has failed.
     pub(crate) fn replies(
         self,
         nodes: &Nodes,
     ) -> impl Iterator<Item = (&str, Result<Reply, NodeFailure>)> {
-        nodes.names().zip(self.answers).map(move |(node, answer)| {
-            let answer = answer.unwrap_or_else(|| Err(nodes.timeout_error(self.limit)));
-            (node, answer.map_err(|error| NodeFailure::new(node, &error)))
-        })
+        nodes
+            .names()
+            .zip(self.responses)
+            .map(move |(node, response)| {
+                let response = response.unwrap_or_else(|| Err(nodes.timeout_error(self.limit)));
+                (
+                    node,
+                    response.map_err(|error| NodeFailure::new(node, &error)),
+                )
+            })
     }
 
     fn errors(&self) -> impl Iterator<Item = &NodeError> {
-        self.answers
+        self.responses
             .iter()
             .flatten()
-            .filter_map(|answer| answer.as_ref().err())
+            .filter_map(|response| response.as_ref().err())
     }
 
     /// Whether two nodes are the same server, which would vote twice.
@@ -212,7 +250,7 @@ impl Verdict {
 
     /// Whether so many nodes failed for a lasting reason that no retry can reach a quorum.
     pub(crate) fn is_hopeless(&self) -> bool {
-        let nodes = self.answers.len();
+        let nodes = self.responses.len();
         self.lasting() > nodes - quorum(nodes)
     }
 
@@ -223,7 +261,7 @@ impl Verdict {
 
     /// Whether keys that never expire leave no quorum by themselves.
     pub(crate) fn is_blocked_by_data(&self) -> bool {
-        let nodes = self.answers.len();
+        let nodes = self.responses.len();
         self.data() > nodes - quorum(nodes)
     }
 
@@ -235,13 +273,13 @@ impl Verdict {
     /// Whether keys that never expire leave a quorum only with nodes that have failed or are
     /// silent. The end of a lease does not help then, but the return of a node does.
     pub(crate) fn lacks_nodes_beside_data(&self) -> bool {
-        let replies = self.answers.iter().flatten().flatten().count();
-        self.has_some_data() && replies - self.data() < quorum(self.answers.len())
+        let replies = self.responses.iter().flatten().flatten().count();
+        self.has_some_data() && replies - self.data() < quorum(self.responses.len())
     }
 
     /// The tokens of the nodes that granted.
     pub(crate) fn tokens(&self) -> impl Iterator<Item = FencingToken> + Clone {
-        self.answers.iter().filter_map(|answer| match answer {
+        self.responses.iter().filter_map(|response| match response {
             Some(Ok(Reply::Granted { token })) => Some(*token),
             _ => None,
         })
@@ -249,7 +287,7 @@ impl Verdict {
 
     /// The leases of other clients: on each node the holder, and the remaining time if it ends.
     pub(crate) fn held(&self) -> impl Iterator<Item = (&[u8], Option<Duration>)> {
-        self.answers.iter().filter_map(|answer| match answer {
+        self.responses.iter().filter_map(|response| match response {
             Some(Ok(Reply::Held { value, remaining })) => Some((holder(value), *remaining)),
             _ => None,
         })

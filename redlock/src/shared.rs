@@ -15,8 +15,8 @@ use crate::queue::{FirstReaders, Keys, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
 
-/// Most attempts at a time. With more, a burst of attempts delays all answers past their timeouts: 1,024 on two cores
-/// sometimes did.
+/// Most attempts at a time. With more, a burst of attempts delays all responses past their
+/// timeouts: 1,024 on two cores sometimes did.
 const ATTEMPTS: usize = 256;
 
 /// Longest wait for a permit. A future that has one may never be polled again, so an attempt then runs without.
@@ -32,7 +32,7 @@ pub(crate) struct Shared {
     pub(crate) owner: String,
     /// How long `lock` waits by default; `None` waits forever.
     pub(crate) wait: Option<Duration>,
-    /// The largest tokens seen by this process. Nodes agree on a proposal above them in one round trip.
+    /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above them in one round trip.
     tokens: KeyCache<FencingToken>,
     attempts: Semaphore,
 }
@@ -56,6 +56,12 @@ impl Shared {
     /// Waits for a permit for one attempt, at most `left` and at most a second. Returns `None` after that: the attempt
     /// then runs without a permit.
     pub(crate) async fn permit(&self, left: Option<Duration>) -> Option<SemaphorePermit<'_>> {
+        if let Ok(permit) = self.attempts.try_acquire() {
+            // Yield to tokio if this task's budget is used up. Otherwise a loop of attempts on
+            // nodes that respond at once would starve other tasks.
+            tokio::task::coop::consume_budget().await;
+            return Some(permit);
+        }
         let most = left.map_or(PERMIT, |left| left.min(PERMIT));
         tokio::time::timeout(most, self.attempts.acquire())
             .await
@@ -86,7 +92,12 @@ impl Shared {
             .unwrap_or(first)
     }
 
+    /// Notes a granted `token`, unless the time of day has passed it. Then the next proposal is larger
+    /// anyway. If the clock is set back, the counters on the nodes still raise it.
     pub(crate) fn remember(&self, keys: &[String], token: FencingToken) {
+        if token.get() < self.nodes.clock.unix_micros() {
+            return;
+        }
         keys.iter()
             .for_each(|key| self.tokens.update(key, |seen| seen.max(Some(token))));
     }
@@ -113,7 +124,7 @@ impl Shared {
 }
 
 impl Drop for Shared {
-    /// Waits for the answers to releases, so that a program that ends now leaves no key.
+    /// Waits for the responses to releases, so that a program that ends now leaves no key.
     fn drop(&mut self) {
         self.renewals.close();
         self.nodes.flush();

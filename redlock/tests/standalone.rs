@@ -3,9 +3,11 @@
 mod cli;
 mod diagnostics;
 mod documents;
+mod features;
 mod former_names;
 mod leases;
 mod locking;
 mod nodes;
 mod releases;
 mod settings;
+mod urls;

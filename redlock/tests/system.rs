@@ -3,5 +3,6 @@
 mod cli;
 mod faketime;
 mod nodes;
+mod own_provider;
 mod python;
 mod redis_6_2;

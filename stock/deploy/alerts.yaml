@@ -20,7 +20,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} reaches the database, but cannot write to it"
+          summary: "{{ $labels.instance }} cannot write to the database: it is read-only, locked, or finishes no commit without its replica"
       - alert: StockDatabaseHostDown
         # An instance without any host is left to StockDatabaseDown.
         expr: min by (host) (stock_database_up == 0 and on (instance) stock_database_up == 1)
@@ -42,11 +42,15 @@ groups:
         annotations:
           summary: "The lock node {{ $labels.node }} does not vote"
       - alert: StockRequestsFail
-        expr: sum(rate(stock_http_requests_total{status=~"5.."}[5m])) > 0.01 * sum(rate(stock_http_requests_total[5m]))
+        # Changes also count by themselves, because the reads of product pages can outnumber them by far.
+        expr: >-
+          sum(rate(stock_http_requests_total{status=~"5.."}[5m])) > 0.01 * sum(rate(stock_http_requests_total[5m]))
+          or sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*", status=~"5.."}[5m]))
+          > 0.01 * sum(rate(stock_http_requests_total{method=~"POST|PUT", route=~"/v1/.*"}[5m]))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "More than one request in a hundred fails"
+          summary: "More than one request in a hundred fails, or more than one change in a hundred"
       - alert: StockSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(stock_http_request_seconds_bucket{method="POST"}[5m]))) > 0.5
         for: 10m

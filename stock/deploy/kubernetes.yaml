@@ -40,7 +40,7 @@ spec:
       containers:
         - name: stock
           # Build it with the Dockerfile of the project, and push it to a registry of yours.
-          image: stock:0.1.2
+          image: stock:0.1.3
           envFrom:
             - configMapRef: { name: stock }
             - secretRef: { name: stock }
@@ -85,6 +85,11 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: { drop: [ALL] }
+          # `stock import -` keeps a copy of its input there.
+          volumeMounts:
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
 ---
 apiVersion: v1
 kind: Service
@@ -142,7 +147,8 @@ spec:
           ports:
             - { name: redis, containerPort: 6379 }
           # A node is ready when it votes. So neither an update nor the drain of a machine takes the next node before that.
-          # Redis counts whole seconds, which adds two to the quarantine.
+          # Redis counts whole seconds, which adds two to the quarantine. With a STOCK_LOCK_TTL above 10, wait for that
+          # time and four seconds.
           readinessProbe:
             exec:
               command:

@@ -25,8 +25,10 @@ mod local;
 mod pending;
 mod redis;
 mod redis_task;
+mod several;
 mod shared;
 mod single_flight;
+mod warm;
 
 use std::time::Duration;
 

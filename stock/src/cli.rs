@@ -1,6 +1,6 @@
 //! The command `stock`.
 
-// `println!` panics on a closed pipe. See `output`.
+// Forbid `println!` and `eprintln!`, because they panic on a closed pipe. Commands print through the module `output`.
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
 mod admin;
@@ -25,6 +25,7 @@ use std::process::ExitCode;
 
 use clap::{ArgMatches, Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
+use crate::error_chain::chain;
 use crate::settings::{
     ServiceSettings, Settings, SettingsError, Tokens, without_unusable_variables,
 };
@@ -128,7 +129,7 @@ impl Command {
             Self::Cache(cache) => cache.settings().clone(),
             Self::Locks(locks) => locks.settings().clone(),
             Self::Logs(logs) => logs.settings().clone(),
-            // The flags of these commands are no settings.
+            // Take the settings from the environment alone, because the demo has no flags for them.
             Self::Demo(_) => Settings::from_env().unwrap_or_else(|error| misused(&error)),
         }
     }
@@ -158,7 +159,7 @@ pub async fn main() -> ExitCode {
     match run(cli.command, &matches).await {
         Ok(status) => status,
         Err(error) => {
-            logging::report(&format_error_chain(&error));
+            logging::report(&chain(&*error));
             if error.is::<SettingsError>() {
                 return ExitCode::from(USAGE);
             }
@@ -178,21 +179,9 @@ fn configuration_file() -> Option<&'static str> {
     file.map(|_| "STOCK_CONFIG")
 }
 
-/// Formats an error and its causes. Skips a repeated cause, because errors of sqlx have their cause in their message.
-fn format_error_chain(error: &anyhow::Error) -> String {
-    let causes = error.chain().skip(1).map(ToString::to_string);
-    causes.fold(error.to_string(), |text, cause| {
-        if text.ends_with(&cause) {
-            text
-        } else {
-            format!("{text}: {cause}")
-        }
-    })
-}
-
 /// Prints the error as clap does, and ends the process. Hides arguments that may be tokens, or URLs with a password.
 fn misused(error: &clap::Error) -> ! {
-    if let Some(message) = line_ends::explain_refused_value(&Cli::command(), error) {
+    if let Some(message) = line_ends::explain_rejected_value(&Cli::command(), error) {
         logging::report(&message);
         std::process::exit(USAGE.into());
     }
@@ -230,6 +219,9 @@ async fn run(command: Command, matches: &ArgMatches) -> anyhow::Result<ExitCode>
         _ => LOG,
     };
     logging::start(&settings, filter)?;
+    if matches!(command, Command::Serve(_)) {
+        tracing::info!(version = env!("CARGO_PKG_VERSION"), "starting");
+    }
     line_ends::warn();
     match command {
         Command::Serve(serve) => return serve::serve(&serve.settings).await,

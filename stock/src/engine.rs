@@ -3,6 +3,7 @@
 //! - `commit_loop`: the waiting jobs, and the task that puts them into shared transactions
 //! - `leases`: which record has a lease
 //! - `stuck_rows`: rows that frozen processes keep locked
+//! - `stuck_keys`: unique keys that frozen processes have inserted
 //! - `transaction`: one transaction, and its retries
 //! - `lost_commit`: the outcome of a COMMIT without a response
 //! - `waits`: what a request has waited for
@@ -11,7 +12,7 @@
 //!
 //! ```text
 //! repository/whole_order.rs   the order has holds in rows that the job has not named     8 attempts
-//! └─ commit_loop.rs           a row was stuck, or a lease was lost (3 times at most)     until the job's deadline
+//! └─ commit_loop.rs           a row or a key was stuck, or a lease was lost (3 times)    until the job's deadline
 //!    └─ transaction/retry.rs  the database rolled the transaction back                   2 attempts, then in halves; 5 for one job
 //! ```
 
@@ -20,6 +21,7 @@ pub mod error;
 mod job;
 mod leases;
 mod lost_commit;
+mod stuck_keys;
 mod stuck_rows;
 mod transaction;
 mod verdict;
@@ -33,11 +35,10 @@ use redlock::Redlock;
 use self::commit_loop::Queue;
 pub(crate) use self::job::{Forwarded, Job};
 pub(crate) use self::leases::Queuing;
-use self::transaction::{Outcome, Runner};
+use self::transaction::{Leases, Outcome, Runner};
 pub(crate) use self::verdict::{Failure, Verdict};
 pub(crate) use self::waits::{Timeline, Wait, Waits};
 use crate::metrics::Meters;
-use crate::store::conflict::Cause;
 use crate::store::{LockWait, Store};
 
 /// How long a job waits in the commit loop unless [`Engine::wait`] says otherwise.
@@ -68,8 +69,7 @@ impl Engine {
             Transactions::OnePerJob => "row-lock",
             Transactions::Shared { .. } => "redlock",
         };
-        let meters = Meters::new(label);
-        let runner = Arc::new(Runner { store, meters });
+        let runner = Arc::new(Runner::new(store, Meters::new(label)));
         let queue = match transactions {
             Transactions::OnePerJob => None,
             Transactions::Shared { locks } => Some(Queue::start(runner.clone(), locks)),
@@ -96,9 +96,20 @@ impl Engine {
         job.request.check()?;
         match &self.queue {
             Some(queue) => queue.submit(job, self.wait).await,
-            None => {
-                let mut verdicts = Box::pin(self.run_now(&[job], LockWait::Long)).await;
-                verdicts.swap_remove(0)
+            None => Box::pin(self.run_alone(&job)).await,
+        }
+    }
+
+    /// Runs a job in a transaction of its own. While one of its keys is taken, the job waits without locking its rows.
+    async fn run_alone(&self, job: &Job) -> Verdict {
+        let leases = Leases::new();
+        loop {
+            let mut outcomes = self.runner.run([job], LockWait::Long, &leases).await;
+            match outcomes.swap_remove(0) {
+                Outcome::KeyTaken if job.arrived.elapsed() < self.wait => {
+                    tokio::time::sleep(stuck_keys::RETRY_DELAY).await;
+                }
+                outcome => return outcome.without_retry(),
             }
         }
     }
@@ -114,16 +125,8 @@ impl Engine {
         } else {
             LockWait::Short
         };
-        self.run_now(&jobs, lock_wait).await
-    }
-
-    async fn run_now(&self, jobs: &[Job], lock_wait: LockWait) -> Vec<Verdict> {
-        let outcomes = self.runner.run(jobs, lock_wait, &Default::default()).await;
-        let verdicts = outcomes.into_iter().map(|outcome| match outcome {
-            Outcome::Decided(verdict) => verdict,
-            Outcome::RowsLocked(_) | Outcome::NeedsLease { .. } => Err(Cause::RowsLocked.into()),
-        });
-        verdicts.collect()
+        let outcomes = self.runner.run(&jobs, lock_wait, &Leases::new()).await;
+        outcomes.into_iter().map(Outcome::without_retry).collect()
     }
 
     /// Finishes the waiting jobs, and releases all leases. The commit loop rejects later jobs.

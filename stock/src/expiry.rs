@@ -3,7 +3,7 @@
 //! One instance at a time does so, under a named lock of the database, so this works without lock nodes. The lock only
 //! saves work.
 //!
-//! The holds of an order that have the same time, as those of one lock do, expire together in one request. It is refused
+//! The holds of an order that have the same time, as those of one lock do, expire together in one request. It is rejected
 //! if one of them has changed since it was listed. So a hold cannot expire twice, and not after it was paid or prolonged.
 //!
 //! Clients come first: the holds of a record share a transaction, few such transactions run at a
@@ -22,6 +22,7 @@ use crate::domain::hold::Hold;
 use crate::domain::operation::StockKey;
 use crate::domain::request::MAX_CHANGES;
 use crate::engine::{Failure, Job, Verdict};
+use crate::error_chain::chain;
 use crate::repository::{RepositoryError, StockRepository};
 use crate::store::{PageSize, StoreError};
 
@@ -67,7 +68,7 @@ impl HoldExpiry {
     ///
     /// Cancel-safe. Another instance then gets the lock.
     pub async fn run(&self) -> Infallible {
-        // A long outage of the database is logged only once.
+        // Remember whether the last pass failed, so that a long database outage is logged only once.
         let mut is_failing = false;
         loop {
             let (name, error) = match self.pass_under_lock().await {
@@ -79,7 +80,7 @@ impl HoldExpiry {
             counter!("stock_sweeps_total", "outcome" => name).increment(1);
             if let Some(error) = error.filter(|_| !is_failing) {
                 tracing::warn!(
-                    error = &error as &dyn std::error::Error,
+                    error = %chain(&error),
                     "expired holds cannot be unlocked"
                 );
                 is_failing = true;
@@ -95,7 +96,7 @@ impl HoldExpiry {
     ///
     /// # Errors
     ///
-    /// [`StoreError`] if the database cannot list the expired holds, or does not answer about the lock.
+    /// [`StoreError`] if the database cannot list the expired holds, or does not respond to the request for the lock.
     ///
     /// # Cancel safety
     ///
@@ -126,7 +127,8 @@ impl HoldExpiry {
                 self.unlock(holds, &mut pass).await;
                 return Ok(pass);
             }
-            // The next page may have more holds with the last time.
+            // Carry the holds with the latest expiry time over to the next page. That page may have more holds of the
+            // same order, and they must expire together.
             let last = holds.last().and_then(Hold::ends_at);
             let complete = holds.partition_point(|hold| hold.ends_at() < last);
             let rest = holds.split_off(complete);
@@ -202,7 +204,7 @@ impl Pass {
             Err(error) if !changed.contains(&error.code()) => {
                 count(&mut self.report.failed, job, "failed");
                 if self.failed_records.insert(job.keys.clone()) {
-                    tracing::debug!(%error, keys = ?job.keys, "cannot unlock expired holds");
+                    tracing::debug!(error = %chain(&error), keys = ?job.keys, "cannot unlock expired holds");
                 }
                 self.error.get_or_insert(error);
             }

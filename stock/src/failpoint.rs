@@ -29,7 +29,7 @@ pub(crate) fn plant() {
         .split(',')
         .filter(|bug| !bug.is_empty())
     {
-        // This action is always valid.
+        // Ignore the result, because `fail::cfg` fails only for an invalid action, and "return" is valid.
         let _ = fail::cfg(bug, "return");
     }
 }
@@ -37,13 +37,13 @@ pub(crate) fn plant() {
 /// A planted bug: leaks memory, a task or a connection for each request.
 pub(crate) fn leak() {
     if planted("service-leaks-memory") {
-        // The bytes are written, because untouched memory would take no space.
+        // Fill the memory with ones, because the system does not count pages that were never written.
         std::mem::forget(vec![1_u8; 64 << 10]);
     }
     if planted("service-leaks-tasks") {
         tokio::spawn(std::future::pending::<()>());
     }
-    // Rare enough that the process survives for a while.
+    // Leak only on every 16th request, so that the process does not run out of file descriptors at once.
     if planted("service-leaks-connections") && rand::random_ratio(1, 16) {
         std::mem::forget(std::io::pipe());
     }

@@ -7,7 +7,7 @@ mod export;
 mod import;
 mod read;
 
-pub(crate) use self::error::{Problem, argument, shown};
+pub(crate) use self::error::{Problem, Topic, argument, shown};
 pub(crate) use self::export::export;
 pub(crate) use self::import::{Import, Outcome, Report, Survey};
 pub(crate) use self::read::file::StockFile;

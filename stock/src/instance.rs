@@ -33,7 +33,7 @@ pub(crate) use self::config::{Config, LockSource};
 use self::repository::Uncached;
 use self::requirements::prepare;
 use self::router::Router;
-use self::warm_up::warm_up;
+pub(crate) use self::warm_up::warm_up;
 use crate::cache::{self, Cached};
 use crate::failpoint;
 use crate::repository::{Resident, StockRepository};
@@ -59,7 +59,7 @@ impl Instance {
     /// # Errors
     ///
     /// [`SettingsError`](crate::settings::SettingsError) for settings that contradict each other, and for other lock
-    /// nodes than those of the other instances. Otherwise the error names the server that does not answer, and the
+    /// nodes than those of the other instances. Otherwise the error names the server that does not respond, and the
     /// cause. All parts are closed again.
     pub async fn open(settings: &Settings, mode: Mode) -> anyhow::Result<Self> {
         Self::open_with(&Config::of(settings, mode)?).await
@@ -88,7 +88,9 @@ impl Instance {
     }
 
     async fn over(config: &Config, store: Arc<Store>, locks: Locks) -> anyhow::Result<Self> {
-        // The service waits until only one host takes writes. A command fails at once.
+        // The store has no identity while two database hosts accept writes, because it then uses neither. A
+        // long-running service can wait until only one does, so it postpones the startup checks in `prepare`. A one-off
+        // command runs them now, and fails at once.
         let is_postponed = config.has_background_jobs && store.identity().is_none();
         if !is_postponed {
             prepare(config, &store).await?;
@@ -101,14 +103,16 @@ impl Instance {
             ..cache::Settings::default()
         };
         let router = Arc::new(Router::new(uncached.repository()));
-        // Resident records are in Redis already, so they are neither cached nor forwarded.
+        // The `Resident` repository serves its records from Redis already. Use it directly, without the cache and
+        // without the router that forwards requests to other instances.
         let cache = (config.repository != RepositoryKind::Resident)
             .then(|| Cached::new(router.clone(), &cache_settings));
         let repository = cache
             .clone()
             .map_or_else(|| uncached.repository(), |cache| Arc::new(cache) as Arc<_>);
         if let Some(cache) = cache.clone().filter(|_| !config.cache_warm.is_empty()) {
-            tokio::spawn(warm_up(cache, config.cache_warm.clone()));
+            let keys = config.cache_warm.clone();
+            tokio::spawn(async move { warm_up(&cache, cache.warm(&keys)).await });
         }
         let background = config.has_background_jobs.then(|| {
             let jobs = Jobs {
@@ -181,9 +185,9 @@ impl Instance {
         &self.router
     }
 
-    /// Shuts the instance down: finishes and answers requests, writes orders of resident records to the database,
+    /// Shuts the instance down: finishes requests and responds to them, writes orders of resident records to the database,
     /// releases leases, and closes connections. Each step may take until `within` is over. Returns false if a step took
-    /// longer. Answered changes are safe in any case.
+    /// longer. Acknowledged changes are safe in any case.
     ///
     /// # Cancel safety
     ///
@@ -205,7 +209,8 @@ impl Instance {
         };
         step("repository", self.uncached.close(left()).await);
         if let Some(cache) = &self.cache {
-            // An unreachable Redis must not delay the shutdown. Its old records expire.
+            // Wait at most a second for the cache, so that an unreachable Redis does not delay the shutdown. The
+            // outdated records in Redis expire by themselves.
             let patience = left().min(Duration::from_secs(1));
             if !cache.flush(patience).await {
                 tracing::info!("some records were not written to the cache in Redis");

@@ -1,7 +1,7 @@
 //! [`Inventory`], the front door of the library. The HTTP service and the commands use it too.
 //!
 //! Reading order: `builder` (opening), `name` and `skus` (which record is meant), `create`, `rename`, `order`, `goods` and
-//! `requests` (changing records), `reads`, `lists`, `changes` (the feed), `error`.
+//! `requests` (changing records), `reads`, `levels`, `lists`, `changes` (the feed), `error`.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -15,6 +15,7 @@ mod create;
 mod elsewhere;
 mod error;
 mod goods;
+mod levels;
 mod line;
 mod lists;
 mod name;
@@ -26,6 +27,7 @@ mod regroup;
 mod rename;
 mod requests;
 mod skus;
+mod warm_up;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +94,7 @@ impl Inventory {
     }
 
     /// Finishes requests in flight, releases leases and closes the connections, for all clones. Returns false if that
-    /// took longer than 20 seconds. Answered changes are safe in any case.
+    /// took longer than 20 seconds. Acknowledged changes are safe in any case.
     pub async fn close(&self) -> bool {
         self.instance.close(CLOSE_TIMEOUT).await
     }

@@ -12,10 +12,14 @@
 //! let inventory = Inventory::builder("sqlite:shop.db").open().await?;
 //! inventory.create("TEE-M", 10).await?;
 //!
-//! // Two shirts are locked for 15 minutes, and then paid. A retry with the same id counts once.
-//! let minutes = Duration::from_secs(15 * 60);
-//! inventory.order("42").lock([("TEE-M", 2)]).expires_in(minutes).request_id("42-lock").await?;
-//! inventory.order("42").reserve().request_id("42-paid").await?;
+//! // Two shirts are locked for 15 minutes. A retry with the same request id counts once.
+//! let order = inventory.order("42");
+//! let lines = [("TEE-M", 2)];
+//! let cart = order.lock(lines).replace().expires_in(Duration::from_secs(15 * 60));
+//! cart.request_id("42-cart-1").await?;
+//!
+//! // The payment names its lines, so it also works after the cart has expired.
+//! order.reserve().lines(lines).reference("pay-1").request_id("42-paid").await?;
 //! assert_eq!(inventory.get("TEE-M").await?.available(), 8);
 //! # Ok(())
 //! # }
@@ -57,12 +61,15 @@
 )]
 
 pub mod cache;
-// In a separate crate, the program would contain most of the library again, and take a minute to build.
+// The code of the `stock` binary lives in this library. In a separate crate, it would compile most of the library's
+// code again, and take a minute to build.
 #[cfg(feature = "service")]
 #[doc(hidden)]
 pub mod cli;
+mod compat;
 pub mod domain;
 mod engine;
+mod error_chain;
 pub mod expiry;
 mod failpoint;
 #[cfg(feature = "service")]

@@ -9,7 +9,7 @@ mod figures;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use metrics::{Counter, Gauge, Histogram, counter, histogram};
+use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
 pub use self::figures::Figures;
@@ -66,6 +66,14 @@ pub(crate) async fn run_upkeep() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         upkeep();
     }
+}
+
+/// Reports the version of a service, and that it is no writer yet.
+pub(crate) fn report_start() {
+    gauge!("stock_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
+    // Register the gauge by adding 0 instead of setting it to 0. In the demo, several instances run in one process and
+    // share this gauge, and another instance may already have raised it.
+    gauge!("stock_is_writer").increment(0.0);
 }
 
 /// Raises a gauge by one for as long as it lives.

@@ -39,18 +39,18 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
     /// The database.
     fn store(&self) -> &Arc<Store>;
 
-    /// Carries out a request completely or not at all, and answers when it is durable. If the request is repeated with
-    /// the same id, it changes nothing and gets the same answer.
+    /// Applies a request completely or not at all, and returns when it is durable. If the request is retried with
+    /// the same id, it changes nothing and gets the same response.
     ///
-    /// [`Resident`] answers a `lock` as soon as Redis has accepted it, before the database has it.
+    /// [`Resident`] acknowledges a `lock` as soon as Redis has accepted it, before the database has it.
     ///
     /// # Cancel safety
     ///
-    /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown. Repeat the request
+    /// A dropped future leaves no lock behind. If the commit was in flight, the outcome is unknown. Retry the request
     /// with the same id to learn it.
     fn apply(&self, request: Request) -> BoxFuture<'_, Result<Answer, RepositoryError>>;
 
-    /// Carries out a request for a whole order, like [`apply`](Self::apply). The answer to a lock has a record for each
+    /// Applies a request for a whole order, like [`apply`](Self::apply). The response to a lock has a record for each
     /// line. With other lines, it has one for each log entry. Without lines, it has one for each hold that was moved,
     /// sorted by key.
     ///
@@ -121,8 +121,8 @@ pub trait StockRepository: fmt::Debug + Send + Sync {
         })
     }
 
-    /// Waits until the [store](Self::store) has all answered changes of these records, or of all records if none are
-    /// given. Only the resident repository answers earlier than that.
+    /// Waits until the [store](Self::store) has all acknowledged changes of these records, or of all records if none are
+    /// given. Only the resident repository responds earlier than that.
     fn write_back<'a>(
         &'a self,
         _keys: &'a [StockKey],

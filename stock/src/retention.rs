@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use crate::error_chain::chain;
 use crate::store::Store;
 
 /// The pause between two passes. It is random, so that instances rarely prune at the same time.
@@ -30,7 +31,7 @@ async fn prune(store: &Store, retention: Duration) {
             tracing::info!(logs, holds, "old log entries and closed holds were removed");
         }
         Err(error) => tracing::warn!(
-            error = &error as &dyn std::error::Error,
+            error = %chain(&error),
             "old log entries were not removed"
         ),
     }

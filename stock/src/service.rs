@@ -41,7 +41,7 @@ use crate::metrics;
 use crate::pinned_tls;
 use crate::settings::{Advertise, ServiceSettings, Settings, Token, Tokens};
 
-/// A bound address. The service does not answer there yet.
+/// A bound address. The service does not respond there yet.
 pub struct BoundListener {
     listener: Listener,
     address: SocketAddr,
@@ -92,9 +92,9 @@ impl BoundListener {
             .map(listener::acceptor)
             .transpose()?;
         let wanted = settings.base.bind;
-        let refused =
+        let rejected =
             || format!("cannot listen on {wanted} (--bind or STOCK_BIND sets the address)");
-        let socket = listener::bind(wanted).with_context(refused)?;
+        let socket = listener::bind(wanted).with_context(rejected)?;
         let address = socket
             .local_addr()
             .context("cannot read the listening address")?;
@@ -110,19 +110,20 @@ impl BoundListener {
         })
     }
 
-    /// Answers probes until the future is dropped. Other requests wait for [`open`](Self::open).
-    pub(crate) async fn answer_probes(&mut self) -> Infallible {
+    /// Serves probes until the future is dropped. Other requests wait for [`open`](Self::open).
+    pub(crate) async fn serve_probes(&mut self) -> Infallible {
         self.listener.accept().await
     }
 
-    /// Refuses the requests that wait, because the instance will not open.
+    /// Rejects the requests that wait, because the instance will not open.
     pub(crate) async fn abandon(self) {
-        self.listener.routes.refuse();
+        self.listener.routes.reject();
         self.listener.close(LAST_MOMENT).await;
     }
 
-    /// Starts to answer requests.
+    /// Starts to serve requests.
     pub fn open(self, instance: Arc<Instance>, mode: Mode) -> Service {
+        metrics::report_start();
         let closing = self.listener.closing.clone();
         let grace = self.settings.base.shutdown_timeout;
         let forwarding = self
@@ -216,7 +217,7 @@ impl Service {
         self.address
     }
 
-    /// Answers `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service handles all requests until
+    /// Responds to `/readyz` with 503 from now on, and returns after `STOCK_DRAIN`. The service handles all requests until
     /// then, so that load balancers have time to notice.
     pub async fn drain(&self) {
         self.app.leave();
@@ -229,8 +230,8 @@ impl Service {
         self.app.leave();
         self.app.closing.cancel();
         let until = Instant::now() + self.app.settings.base.shutdown_timeout;
-        let answered = self.serving.await.unwrap_or(false);
-        // Changes continue after their clients have disconnected.
+        let responded = self.serving.await.unwrap_or(false);
+        // Wait for the running changes too, because they continue after their clients have disconnected.
         let left = until
             .saturating_duration_since(Instant::now())
             .max(LAST_MOMENT);
@@ -238,14 +239,14 @@ impl Service {
         let finished = tokio::time::timeout(left, self.app.tasks.wait())
             .await
             .is_ok();
-        if !(answered && finished) {
+        if !(responded && finished) {
             tracing::warn!(
-                answered,
+                answered = responded,
                 finished,
                 "the shutdown did not wait for all requests"
             );
         }
-        answered && finished
+        responded && finished
     }
 }
 
@@ -273,5 +274,5 @@ fn router(app: App, mode: Mode, tokens: Vec<Token>) -> Router {
         .with_state(app)
 }
 
-/// The least time for unfinished changes after the time for connections is over, and for refusals after a failed start.
+/// The least time for unfinished changes after the time for connections is over, and for rejections after a failed start.
 const LAST_MOMENT: Duration = Duration::from_secs(1);

@@ -14,6 +14,7 @@ mod kinds;
 mod service;
 mod tokens;
 mod values;
+mod warm_list;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -31,6 +32,7 @@ pub(crate) use self::service::ServiceSettings;
 pub use self::tokens::Tokens;
 pub(crate) use self::tokens::{Scope, Token};
 pub use self::values::{Secret, TlsFiles};
+pub(crate) use self::warm_list::{WarmEntry, WarmList, accept_skus};
 pub use redlock::RestartGuard;
 use redlock::node::split_urls;
 
@@ -44,7 +46,7 @@ use crate::store::{DatabaseUrl, InvalidDatabaseUrl};
 /// The default database.
 pub const DEFAULT_DATABASE: &str = "sqlite:stock.db";
 
-/// The longest lease of any instance. It must be the same in all of them.
+/// The time of leases, unless `STOCK_LOCK_TTL` sets another one for `stock serve`.
 pub const LEASE: Duration = crate::timing::LEASE;
 
 /// The minimum length of the token if other machines can connect.
@@ -78,7 +80,7 @@ pub struct Settings {
     #[arg(long, env = "REDLOCK_RESTART_GUARD", default_value = "max-ttl", value_parser = restart_guard)]
     pub redlock_restart_guard: RestartGuard,
     /// Host name of the Redis that all instances share, for the cache and for resident records [default: none]
-    // People write a password there, although it does not belong there.
+    // Treat the host as a secret, because users sometimes put a password into it.
     #[arg(long, env = "REDIS_HOST", hide_env_values = true)]
     pub redis_host: Option<Secret>,
     /// Port of this Redis, 1 to 65535

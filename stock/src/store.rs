@@ -9,7 +9,7 @@
 )]
 
 // Each table has a module with its statements, its rows and its methods. `changeset`, `creation`, `products` and
-// `pruning` write several tables. `db` knows none.
+// `pruning` write several tables. `db` has the connections, and knows no table.
 mod changeset;
 #[cfg(feature = "service")]
 pub(crate) mod check;
@@ -40,6 +40,7 @@ mod shared_query;
 #[cfg(feature = "service")]
 mod shipments;
 mod skus;
+mod taken_keys;
 pub mod transaction;
 mod writer_facts;
 
@@ -63,9 +64,10 @@ use crate::domain::hold::Hold;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Audit;
 use crate::domain::operation::{Id, StockKey};
-use crate::domain::record::StockRecord;
+use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{OrderId, Request};
 use crate::domain::sku::Sku;
+use crate::error_chain::chain;
 
 pub(crate) use self::changeset::{Locked, Needs};
 pub(crate) use self::db::backup;
@@ -79,7 +81,7 @@ pub(crate) use self::records::{LockWait, PrefixSearch, Search};
 pub(crate) use self::skus::Binding;
 pub use self::transaction::Transaction;
 
-/// A database. If it stops answering, calls fail with [`StoreError::Unavailable`] after some seconds.
+/// A database. If it stops responding, calls fail with [`StoreError::Unavailable`] after some seconds.
 #[derive(Debug)]
 pub struct Store {
     url: DatabaseUrl,
@@ -98,6 +100,7 @@ pub struct Store {
 #[derive(Debug, Default)]
 struct SharedQueries {
     records: SharedQuery<StockKey, HashSet<StockKey>>,
+    rows: SharedQuery<StockKey, HashMap<StockKey, StockRow>>,
     records_of_variants: SharedQuery<Id, Vec<StockKey>>,
     variants_of_skus: SharedQuery<Sku, HashMap<Sku, Binding>>,
     skus_of_variants: SharedQuery<Id, HashMap<Id, Binding>>,
@@ -213,7 +216,7 @@ impl DatabaseLock {
         if let Some(connection) = self.0
             && let Err(error) = connection.close().await
         {
-            tracing::debug!(%error, "cannot close the connection that holds a database lock");
+            tracing::debug!(error = %chain(&error), "cannot close the connection that holds a database lock");
         }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The longest lease of any instance. The server ends a silent session one second later, so a frozen instance keeps its
-/// rows hardly longer than its leases.
+/// The default time of a lease. The server ends a silent session one second later, which frees the rows of a frozen
+/// instance. `STOCK_LOCK_TTL` does not move that limit: other instances wait for its rows, and never for its leases.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 
 /// The two row waits in milliseconds, as literals for the text of a statement.
@@ -55,19 +55,23 @@ const fn is_shorter(shorter: Duration, longer: Duration) -> bool {
 }
 
 const _: () = {
-    // A row wait must end as a timeout of its statement, after which the transaction can go on.
+    // A wait for rows must end by the statement's own timeout before the server's lock timeout, so that the transaction
+    // can continue.
     assert!(is_shorter(SHORT_ROW_WAIT, MEDIUM_ROW_WAIT));
     assert!(is_shorter(MEDIUM_ROW_WAIT, SHARED_LOCK_TIMEOUT));
-    // The server must report a lock timeout before the store takes the server for dead.
+    // The server must report a lock timeout before the store decides that the server is dead.
     assert!(is_shorter(SHARED_LOCK_TIMEOUT, QUEUED_LOCK_TIMEOUT));
     assert!(is_shorter(QUEUED_LOCK_TIMEOUT, DATABASE_TIMEOUT));
-    // The store must give up a silent connection before the server frees the rows of its transaction.
+    // When the database stops responding, the client must close the connection first. Only later, after `LEASE`, may
+    // the server end the session and release the row locks of its transaction.
     assert!(is_shorter(DATABASE_TIMEOUT, LEASE));
-    // A writer that is only overloaded, or meets a stuck row, must respond before its senders time out. A retry
-    // with `MEDIUM_ROW_WAIT` can take longer. The senders then pass the writer over, which costs only time.
+    // Instances forward requests to one elected instance, the writer. A writer that is only overloaded, or waits for a
+    // locked row, must respond before the forwarding instance times out. A retry with `MEDIUM_ROW_WAIT` can take
+    // longer. The forwarding instance then runs the request itself, which costs only time.
     assert!(is_shorter(FORWARDED_LEASE_WAIT, FORWARDED_QUEUE_WAIT));
     let longest_wait = FORWARDED_QUEUE_WAIT.saturating_add(SHORT_ROW_WAIT);
     assert!(is_shorter(longest_wait, WRITER_TIMEOUT));
-    // Other instances must find the writer's lease free before the instance that has resigned takes it again.
+    // A writer that cannot commit releases its lease, and stays out of the election for `RESIGNATION`. The other
+    // instances must check the lease within that time, so that one of them can take over.
     assert!(is_shorter(ELECTION_INTERVAL, RESIGNATION));
 };

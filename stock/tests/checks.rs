@@ -19,3 +19,5 @@ pub(crate) mod inventory;
 pub(crate) mod limits;
 pub(crate) mod migrations;
 pub(crate) mod repository;
+#[cfg(feature = "server-tests")]
+mod stuck_keys;

@@ -3,6 +3,8 @@
 pub(crate) mod backends;
 #[cfg(feature = "server-tests")]
 pub(crate) mod browser;
+#[cfg(feature = "server-tests")]
+pub(crate) mod buyers;
 pub(crate) mod cache;
 pub(crate) mod changes;
 #[path = "../../examples/checkout/src/checkout.rs"]
@@ -10,6 +12,8 @@ pub(crate) mod checkout;
 #[cfg(feature = "server-tests")]
 pub(crate) mod cluster;
 pub(crate) mod command;
+#[cfg(feature = "server-tests")]
+pub(crate) mod consumer;
 #[cfg(feature = "server-tests")]
 pub(crate) mod control_room;
 pub(crate) mod demo;

@@ -1,7 +1,6 @@
 //! Tests that need other programs, such as Python, a browser or HAProxy, or that wait for long
 //! outages.
 
-pub(crate) mod bench;
 mod control_room;
 mod crowds;
 mod demo;

@@ -1,7 +1,6 @@
 //! Tests that need the machine for themselves. Only they may assert a wall-clock duration. They run
 //! one after another, so keep them short.
 
-mod bench;
 mod cache;
 mod containers;
 mod control_room;

@@ -47,13 +47,13 @@ const STOCK: House = House {
         &["expiry", "retention"],
         &["cache"],
         &["repository"],
-        &["engine"],
+        &["engine", "compat"],
         &["pinned_tls"],
         &["settings"],
         &["store"],
         &["metrics", "redis_address", "redis"],
         &["domain"],
-        &["failpoint", "finish_on_drop", "timing"],
+        &["error_chain", "failpoint", "finish_on_drop", "timing"],
     ],
 };
 

@@ -8,11 +8,14 @@ use crate::command::{announce, cargo, install_while_building, root, run, run_qui
 use crate::{api, layers, needs, python, setup};
 
 /// Common feature combinations of `redlock`, in addition to the defaults of each crate.
-const COMBINATIONS: [&[&str]; 6] = [
+const COMBINATIONS: [&[&str]; 9] = [
     &["--no-default-features"],
     &["--no-default-features", "--features", "sim"],
     &["--no-default-features", "--features", "metrics"],
     &["--no-default-features", "--features", "tls"],
+    &["--no-default-features", "--features", "tls-no-provider"],
+    &["--no-default-features", "--features", "cluster"],
+    &["--no-default-features", "--features", "sentinel"],
     &["--no-default-features", "--features", "redis,sim"],
     &["--no-default-features", "--features", "cli"],
 ];

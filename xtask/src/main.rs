@@ -41,6 +41,8 @@ enum Verb {
     Api,
     /// Build releases from the git history, and run them beside the present version.
     Beside(release::Beside),
+    /// Run the bench of redlock with a release as a further contender.
+    Bench(release::Bench),
     /// Record what a release offers, stores and answers, so that tests keep it working.
     Record(release::Record),
     /// Build both programs, and pack them into `target/archive` with a checksum.
@@ -58,6 +60,7 @@ fn main() -> ExitCode {
         Verb::Simulate(options) => simulate::replay(&options),
         Verb::Api => api::update(),
         Verb::Beside(options) => release::run_beside(&options),
+        Verb::Bench(options) => release::bench(&options),
         Verb::Record(options) => release::record(&options),
         Verb::Archive(options) => archive::build(&options).map(|()| ExitCode::SUCCESS),
         Verb::Lint => lint::check_all().map(|()| ExitCode::SUCCESS),

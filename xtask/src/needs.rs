@@ -19,13 +19,7 @@ pub(crate) struct Need {
 }
 
 /// The packages whose tests start no SQL server.
-const LOCKS_ONLY: [&str; 5] = [
-    "redlock",
-    "blocking-locks",
-    "election",
-    "quickstart",
-    "lock-bench",
-];
+const LOCKS_ONLY: [&str; 5] = ["redlock", "blocking-locks", "election", "quickstart", "web"];
 
 /// Tests of Sentinel and of wrong clocks cannot use a container.
 const REDIS: Need = Need {

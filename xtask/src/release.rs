@@ -1,4 +1,4 @@
-//! `cargo xtask beside` and `cargo xtask record`: both build a release from the git history.
+//! `cargo xtask beside`, `bench` and `record`: each builds a release from the git history.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,6 +14,16 @@ use crate::{api, recordings, setup};
 pub(crate) struct Beside {
     /// Commits or tags [default: every recorded release].
     releases: Vec<String>,
+}
+
+/// The options of `cargo xtask bench`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Bench {
+    /// A commit or a tag, of version 0.1.2 or later.
+    release: String,
+    /// Arguments for the bench, such as the names of workloads.
+    #[arg(last = true, value_name = "ARGUMENTS")]
+    arguments: Vec<String>,
 }
 
 /// The options of `cargo xtask record`.
@@ -39,6 +49,34 @@ pub(crate) fn run_beside(options: &Beside) -> anyhow::Result<ExitCode> {
         run(tests.env("RELEASE_PROGRAMS", programs))?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Builds the present bench with the `redlock` of a release, and lets that program take part in the bench.
+pub(crate) fn bench(Bench { release, arguments }: &Bench) -> anyhow::Result<ExitCode> {
+    announce(&format!("build the bench with {release}"));
+    let released = build_bench(&check_out(release)?, "released")?;
+    // Builds the present version in the same way, so that both programs have the same features and settings.
+    announce("build the bench with the present version");
+    let mut bench = Command::new(build_bench(&root(), "present")?);
+    bench.args(["--bench", "--release"]);
+    run(bench.arg(released).args(arguments))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Builds the present bench and kit with the `redlock` of the workspace at `source`. Returns the program.
+fn build_bench(source: &Path, name: &str) -> anyhow::Result<PathBuf> {
+    let package = target().join("releases").join(name);
+    fs::create_dir_all(&package)?;
+    let manifest = include_str!("release/bench.toml")
+        .replace("{name}", name)
+        .replace("{root}", &root().to_string_lossy())
+        .replace("{source}", &source.to_string_lossy());
+    fs::write(package.join("Cargo.toml"), manifest)?;
+    fs::copy(root().join("Cargo.lock"), package.join("Cargo.lock"))?;
+    let mut build = cargo(&["build", "--release", "--manifest-path"]);
+    build.arg(package.join("Cargo.toml"));
+    run(build.env("CARGO_TARGET_DIR", builds()))?;
+    Ok(builds().join("release").join(name))
 }
 
 /// Records what a release offers, stores and answers. The folder appears only when it is complete.

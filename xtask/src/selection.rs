@@ -16,7 +16,7 @@ const PACKAGES_WITH_SERVERS: [&str; 5] = [
     "blocking-locks",
     "election",
     "quickstart",
-    "lock-bench",
+    "web",
 ];
 
 /// Options of `cargo nextest run` that `cargo nextest list` refuses.

@@ -12,7 +12,7 @@ use testkit::SqlServer;
 use testkit::documents::{Document, UNSET_SETTINGS, all, root};
 
 /// Commands that are not run, each with the reason.
-const LEFT_OUT: [(&str, &str); 5] = [
+const LEFT_OUT: [(&str, &str); 10] = [
     ("xtask record TAG", "it would add a recording"),
     ("xtask", "a name in a sentence"),
     ("xtask chaos", "a name in a sentence"),
@@ -24,7 +24,14 @@ const LEFT_OUT: [(&str, &str); 5] = [
         "test -p xtask --test commands -- --ignored --nocapture",
         "this test",
     ),
+    ("run -p quickstart", NEEDS_A_SERVER),
+    ("run -p blocking-locks", NEEDS_A_SERVER),
+    ("run -p election -- NAME", NEEDS_A_SERVER),
+    ("run -p web -- 127.0.0.1:8080", NEEDS_A_SERVER),
+    ("run -p checkout", NEEDS_A_SERVER),
 ];
+
+const NEEDS_A_SERVER: &str = "it would use the user's own server; the suite tests its code";
 
 /// Arguments that are added to commands with these beginnings, to make them harmless or short.
 const ADDED: [(&str, &str); 3] = [
@@ -33,7 +40,7 @@ const ADDED: [(&str, &str); 3] = [
         "bench -p redlock",
         "--rounds=1 --seconds=0.1 --leases=100 --hold=0.5",
     ),
-    ("bench -p stock", "--rounds=1 --seconds=1 --burst-seconds=1"),
+    ("bench -p stock", "--rounds=1 --seconds=1 --rows=1000"),
 ];
 
 /// How a chaos round and the simulation report the planted bugs of the documents.

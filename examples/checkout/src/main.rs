@@ -1,4 +1,5 @@
-//! A customer changes a cart and pays, and the order is refunded. Needs a running `stock serve` with `stock/sample.csv`.
+//! A customer changes a cart and pays by bank transfer. One shirt is refunded, and then the rest.
+//! Needs a running `stock serve` with `stock/sample.csv`.
 //!
 //! `cargo run -p checkout -- [URL]`
 
@@ -6,7 +7,7 @@ mod checkout;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use checkout::{Checkout, Result};
+use checkout::{Checkout, Refund, Result};
 
 fn main() -> Result<()> {
     let url = std::env::args().nth(1);
@@ -24,10 +25,21 @@ fn main() -> Result<()> {
         let held = shop.set_cart(order, revision, &shirts(quantity))?;
         println!("a cart of {quantity}: {held:?}");
     }
+    println!(
+        "a pending payment: {:?}",
+        shop.pending(order, 4, &shirts(2))?
+    );
     for notice in ["the payment", "its second notice"] {
         println!("{notice}: {:?}", shop.pay(order, "pay-1", &shirts(2))?);
     }
-    shop.refunded(order, "pay-1", &shirts(2))?;
+    let refund = |refunded| Refund {
+        paid: 4_000,
+        refunded,
+    };
+    shop.change(order, 1, &shirts(1), &[])?;
+    shop.refunded(order, "pay-1", &shirts(2), refund(2_000))?;
+    println!("one shirt is refunded: the other one stays reserved");
+    shop.refunded(order, "pay-1", &shirts(2), refund(4_000))?;
     println!("refunded: the shirts are on sale again");
     Ok(())
 }

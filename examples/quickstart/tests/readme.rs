@@ -42,3 +42,13 @@ fn the_front_page_shows_lines_of_this_program() {
     let source: Vec<_> = source.filter(|line| !line.is_empty()).collect();
     assert!(source.join("\n").contains(&shown), "{shown}");
 }
+
+#[test]
+fn the_front_page_shows_the_same_dependencies() {
+    let [front, package] = ["README.md", "redlock/README.md"].map(|path| {
+        let readme = Document::read(path);
+        let block = readme.in_language("toml").next().unwrap();
+        block.text.clone()
+    });
+    assert_eq!(front, package);
+}

@@ -1,4 +1,4 @@
-//! The floor: a lock without a library, as fast as the Redis client.
+//! The bare lock: a lock without a library, as fast as the Redis client.
 //!
 //! It uses one connection to each node and waits for a quorum. A task waits for the other answers, because the redis
 //! crate drops queued requests whose caller is gone. Otherwise a `SET` might be sent, but not its release.
@@ -18,8 +18,6 @@ const PLAIN: &str = include_str!("plain.lua");
 /// The size of the request queue. It never gets full, because then a release could overtake its acquire.
 const QUEUE: usize = 1 << 20;
 
-/// The answer of the script if it grants the lock with the proposed token.
-const AS_PROPOSED: i64 = -2;
 /// How long the script keeps a counter, in milliseconds.
 const REMEMBER: u64 = 24 * 60 * 60 * 1_000;
 
@@ -30,8 +28,6 @@ pub(crate) enum Commands {
     Bare,
     /// A short script that does only what a free lock with a token needs.
     Plain,
-    /// The script of this crate, with one operation in each command.
-    Scripts,
 }
 
 /// One connection to each node.
@@ -50,7 +46,7 @@ pub(crate) struct Claim {
 
 impl Bare {
     /// With `nodelay`, TCP sends each request at once. That is faster over a network. On the loopback it is slower with
-    /// many tasks, and the floor should be as fast as possible.
+    /// many tasks, and the bare lock should be as fast as possible.
     pub(crate) async fn connect(
         urls: &[String],
         commands: Commands,
@@ -60,7 +56,6 @@ impl Bare {
         let text = match commands {
             Commands::Bare => COMPARE_AND_DELETE,
             Commands::Plain => PLAIN,
-            Commands::Scripts => redlock::node::script(),
         };
         let mut script = String::new();
         // No timeout, because a request may be dropped when its caller stops waiting.
@@ -110,18 +105,6 @@ impl Bare {
                 call.arg((value.as_slice(), ttl, proposal()?, REMEMBER));
                 self.ask(call, |answer| *answer != Value::Nil).await
             }
-            Commands::Scripts => {
-                let mut call = self.call_with_counter(key);
-                let terms = format!("acquire 1 {ttl} 1 {REMEMBER} 0");
-                call.arg((terms, value.as_slice(), proposal()?));
-                self.ask(call, |answer| {
-                    matches!(
-                        answer.as_sequence(),
-                        Some([Value::Int(AS_PROPOSED) | Value::BulkString(_)])
-                    )
-                })
-                .await
-            }
         };
         ensure!(won, "a free lock was not granted");
         Ok(Claim {
@@ -134,21 +117,18 @@ impl Bare {
     pub(crate) async fn release(&self, claim: Claim) -> anyhow::Result<()> {
         let mut call = redis::cmd("EVALSHA");
         call.arg(&*self.script).arg(1).arg(claim.key);
-        let released = match self.commands {
-            Commands::Bare | Commands::Plain => {
-                call.arg(claim.value.as_slice());
-                self.ask(call, |answer| *answer == Value::Int(1)).await
-            }
-            Commands::Scripts => {
-                call.arg("release 1 0 0 0 1").arg(claim.value.as_slice());
-                self.ask(call, |answer| {
-                    matches!(answer.as_sequence(), Some([Value::Int(1)]))
-                })
-                .await
-            }
-        };
+        call.arg(claim.value.as_slice());
+        let released = self.ask(call, |answer| *answer == Value::Int(1)).await;
         ensure!(released, "the lock was lost while it was held");
         Ok(())
+    }
+
+    /// Waits until the slower nodes have served all requests too. A connection keeps their order.
+    pub(crate) async fn settle(&self) {
+        for node in self.nodes.iter() {
+            // A node that fails keeps its keys, and those are counted.
+            let _ = redis::cmd("PING").exec_async(&mut node.clone()).await;
+        }
     }
 
     fn call_with_counter(&self, key: &str) -> Cmd {

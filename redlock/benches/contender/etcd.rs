@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-const NODES: usize = 3;
+pub(crate) const NODES: usize = 3;
 /// Longer than any run, so that nothing has to renew the lease.
 const LEASE: Duration = Duration::from_secs(3_600);
 

@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use super::contest::{BUSY, Contest, FAIR, HELD, LEAST, SECTIONS, WAITS, contest};
-use super::{Bench, fresh_key};
-use crate::contender::{Contender, Kind};
-use crate::sheet::Sheet;
-use crate::table::{Report, Row, Unit};
+use super::contest::{Contest, contest};
+use super::{Bench, Report, fresh_key};
+use crate::contender::Kind;
 
 const KINDS: [Kind; 2] = [Kind::Redlock, Kind::Rslock];
 const TASKS: u32 = 16;
@@ -36,78 +34,24 @@ const VARIANTS: [Variant; 3] = [
     },
 ];
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let contenders = bench.connect(&KINDS).await?;
     for variant in &VARIANTS {
-        let sheet = measure(variant, &contenders, bench, report).await?;
-        variant.report(&sheet, report);
-    }
-    report
-        .notes
-        .push(format!("fair share: {TASKS} tasks × time held"));
-    Ok(())
-}
-
-async fn measure(
-    variant: &Variant,
-    contenders: &[(Kind, Contender)],
-    bench: &Bench,
-    report: &mut Report,
-) -> anyhow::Result<Sheet> {
-    let (work, thought, time) = (variant.work, variant.thought, bench.args.seconds);
-    let mut sheet = Sheet::default();
-    for _ in 0..bench.args.rounds {
-        for (kind, contender) in contenders {
-            let terms = Contest {
-                key: fresh_key(),
-                tasks: TASKS,
-                work,
-                thought,
-                time,
-            };
-            sheet.add(*kind, contest(contender, &terms).await?.turn(time));
-            contender.settle().await;
-            bench.clear(*kind, report).await?;
-        }
-    }
-    Ok(sheet)
-}
-
-impl Variant {
-    fn report(&self, sheet: &Sheet, report: &mut Report) {
-        let works = !self.work.is_zero();
-        let row = |measure: &str, kind, unit| {
-            Row::new(
-                format!("{}: {measure}", self.name),
-                kind,
-                sheet.median(kind, measure),
-                unit,
-            )
-        };
-        for kind in KINDS {
-            let ratio = sheet.ratio((kind, SECTIONS), (Kind::Rslock, SECTIONS));
-            let sections = row(SECTIONS, kind, Unit::PerSecond).ratio(ratio, "rslock");
-            report.rows.push(sections);
-        }
-        if works {
-            report
-                .rows
-                .extend(KINDS.map(|kind| row(HELD, kind, Unit::Seconds)));
-            report
-                .rows
-                .extend(KINDS.map(|kind| row(BUSY, kind, Unit::Plain)));
-        }
-        for measure in WAITS {
-            for kind in KINDS {
-                let mut wait = row(measure, kind, Unit::Seconds);
-                if works {
-                    wait = wait.ratio(sheet.ratio((kind, measure), (kind, FAIR)), "fair share");
-                }
-                report.rows.push(wait);
+        for _ in 0..bench.args.rounds {
+            for (kind, contender) in &contenders {
+                let terms = Contest {
+                    key: fresh_key(),
+                    tasks: TASKS,
+                    work: variant.work,
+                    thought: variant.thought,
+                    time: bench.args.seconds,
+                };
+                let record = contest(contender, &terms).await?;
+                report.add(variant.name, *kind, record.turn(terms.time));
+                contender.settle().await;
+                bench.clear(*kind).await?;
             }
         }
-        report
-            .rows
-            .extend(KINDS.map(|kind| row(LEAST, kind, Unit::Plain)));
     }
+    Ok(())
 }

@@ -3,24 +3,11 @@
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use testkit::measure::{Times, Turn};
 use tokio::time::sleep;
 
+use super::measures::{BUSY, LEAST, RATE, WAIT_MAX, WAIT_P50, WAIT_P99};
 use crate::contender::Contender;
-use crate::sheet::Turn;
-use crate::times::Times;
-
-/// Sections of all tasks in a second. A section is the work of a task while it holds the lock.
-pub(crate) const SECTIONS: &str = "sections";
-/// The mean time from the grant to the release.
-pub(crate) const HELD: &str = "time held";
-/// The share of the time in which a task held the lock and worked.
-pub(crate) const BUSY: &str = "sections/s × time held";
-/// The wait of each task if all waited equally long: tasks × time held.
-pub(crate) const FAIR: &str = "fair share";
-/// Percentiles of the wait for the lock.
-pub(crate) const WAITS: [&str; 3] = ["wait p50", "wait p99", "wait max"];
-/// The sections of the task that got the fewest.
-pub(crate) const LEAST: &str = "least served task / mean";
 
 /// The key and the behaviour of the tasks.
 #[derive(Clone, Serialize, Deserialize)]
@@ -37,7 +24,7 @@ pub(crate) struct Contest {
 /// The figures of the tasks of one process.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Record {
-    /// Sections, by task.
+    /// How often each task got the lock and worked.
     sections: Vec<u32>,
     /// Sum of the times held, in seconds.
     held: f64,
@@ -98,33 +85,23 @@ impl Record {
         self.waits.extend(other.waits);
     }
 
+    /// The number of locks of all tasks.
+    pub(crate) fn locks(&self) -> f64 {
+        self.sections.iter().copied().map(f64::from).sum()
+    }
+
     /// The figures of a turn that took `time`.
     pub(crate) fn turn(&self, time: Duration) -> Turn {
-        let waits: Times = self
-            .waits
-            .iter()
-            .map(|micros| Duration::from_micros(*micros))
-            .collect();
-        let (tasks, total) = (
-            self.sections.len() as f64,
-            self.sections.iter().map(|n| f64::from(*n)).sum::<f64>(),
-        );
-        let (rate, held) = (total / time.as_secs_f64(), self.held / total);
-        let least = self
-            .sections
-            .iter()
-            .min()
-            .copied()
-            .map_or(f64::NAN, f64::from);
-        Turn::from([
-            (SECTIONS, rate),
-            (HELD, held),
-            (BUSY, rate * held),
-            (FAIR, tasks * held),
-            (WAITS[0], waits.percentile(50.0)),
-            (WAITS[1], waits.percentile(99.0)),
-            (WAITS[2], waits.max()),
-            (LEAST, least * tasks / total),
-        ])
+        let waits = Times::from_iter(self.waits.iter().copied().map(Duration::from_micros));
+        let mean = self.locks() / self.sections.len() as f64;
+        let least = self.sections.iter().copied().min().unwrap_or_default();
+        vec![
+            (RATE, self.locks() / time.as_secs_f64()),
+            (BUSY, self.held / time.as_secs_f64()),
+            (WAIT_P50, waits.percentile(50)),
+            (WAIT_P99, waits.percentile(99)),
+            (WAIT_MAX, waits.percentile(100)),
+            (LEAST, f64::from(least) / mean),
+        ]
     }
 }

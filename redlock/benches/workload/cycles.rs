@@ -2,23 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use testkit::measure::{Times, processor_time};
+
+use super::free::{Figures, Latencies};
 use super::fresh_key;
 use crate::contender::Contender;
-use crate::times::Times;
-use crate::usage::processor_time;
-
-/// The figures of one turn.
-pub(crate) struct Cycles {
-    pub(crate) count: u32,
-    pub(crate) acquire: Times,
-    pub(crate) release: Times,
-    /// Processor time of this process for each cycle, in seconds.
-    pub(crate) processor: f64,
-}
 
 /// Runs cycles on distinct keys for `time`, at least one.
-pub(crate) async fn cycles(contender: &Contender, time: Duration) -> anyhow::Result<Cycles> {
-    let (mut acquire, mut release, mut count) = (Times::new(), Times::new(), 0_u32);
+pub(crate) async fn cycles(contender: &Contender, time: Duration) -> anyhow::Result<Figures> {
+    let (mut acquire, mut release, mut count) = (Times::default(), Times::default(), 0_u32);
     let (started, processor) = (Instant::now(), processor_time());
     while count == 0 || started.elapsed() < time {
         let key = fresh_key();
@@ -31,10 +23,15 @@ pub(crate) async fn cycles(contender: &Contender, time: Duration) -> anyhow::Res
         count += 1;
     }
     let processor = processor_time().saturating_sub(processor).as_secs_f64() / f64::from(count);
-    Ok(Cycles {
-        count,
-        acquire,
-        release,
+    Ok(Figures {
+        locks: count,
+        elapsed: started.elapsed().as_secs_f64(),
         processor,
+        latencies: Some(Latencies {
+            acquire_p50: acquire.percentile(50),
+            acquire_p99: acquire.percentile(99),
+            release_p50: release.percentile(50),
+            release_p99: release.percentile(99),
+        }),
     })
 }

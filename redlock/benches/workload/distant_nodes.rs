@@ -1,96 +1,56 @@
-//! What a lock costs over a network, in round trips.
+//! What a lock costs over a network. Each lock gets a single attempt.
 
 use std::time::{Duration, Instant};
 
 use redis::aio::MultiplexedConnection;
+use testkit::measure::{Times, Turn};
 use tokio::time::sleep;
 
-use super::{Bench, connect, fresh_key};
+use super::measures::{ACQUIRE_P50, PING, REJECTED};
+use super::{Bench, Report, connect, fresh_key};
 use crate::contender::{Contender, Held, Kind};
-use crate::sheet::{Sheet, Turn};
-use crate::table::{Report, Row, Unit};
-use crate::times::Times;
 
-const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Floor, Kind::Rslock];
+const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Bare, Kind::Rslock];
 const TASKS: usize = 16;
 /// Round trips to the nodes.
-const DISTANCES: [(&str, Duration); 3] = [
-    ("1 ms", Duration::from_millis(1)),
-    ("10 ms", Duration::from_millis(10)),
-    ("26 ms", Duration::from_millis(26)),
-];
-const PING: &str = "PING p50";
-/// A lock while nothing else is under way, a lock right after a drop, and locks of many tasks on their own keys.
-const LOCKS: [&str; 3] = ["lock alone p50", "lock after a drop p50", "16 tasks p50"];
-const ATTEMPTS: &str = "attempts";
-/// Attempts that failed although the lock was free.
-const REFUSED: &str = "refused";
+const DISTANCES: [Duration; 2] = [Duration::from_millis(1), Duration::from_millis(10)];
 
-/// The time of every attempt, or `None` if it was refused.
+/// The time of every attempt, or `None` if it was rejected.
 type Attempts = Vec<Option<Duration>>;
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    for (distance, round_trip) in DISTANCES {
-        let sheet = measure(bench, round_trip, report).await?;
-        rows(distance, &sheet, report);
+/// What one task has measured.
+#[derive(Default)]
+struct Lone {
+    pings: Times,
+    /// While nothing else is under way.
+    alone: Attempts,
+    after_drop: Attempts,
+}
+
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
+    let time = bench.args.seconds;
+    for distance in DISTANCES {
+        let network = bench.servers.at_distance(distance..=distance).await;
+        let urls = network.urls();
+        let contenders = connect(&KINDS, &urls, true).await?;
+        let node = redis::Client::open(urls[0].as_str())?;
+        let node = node.get_multiplexed_async_connection().await?;
+        for _ in 0..bench.args.rounds {
+            for (kind, contender) in &contenders {
+                let mut add =
+                    |name, turn| report.add(&format!("{distance:?}, {name}"), *kind, turn);
+                let lone = one_task(contender, &node, distance, time).await?;
+                add("one task", vec![(PING, lone.pings.percentile(50))]);
+                add("one task", turn(lone.alone));
+                add("after a drop", turn(lone.after_drop));
+                contender.settle().await;
+                add("16 tasks", turn(many_tasks(contender, time).await?));
+                contender.settle().await;
+                bench.clear(*kind).await?;
+            }
+        }
     }
-    report.notes.push(
-        "the floor sets TCP_NODELAY; rslock does not, so a second request waits for the first"
-            .to_owned(),
-    );
-    report.notes.push(
-        "each lock is asked for once, without a second try; p50 of those that were granted"
-            .to_owned(),
-    );
     Ok(())
-}
-
-async fn measure(
-    bench: &Bench,
-    round_trip: Duration,
-    report: &mut Report,
-) -> anyhow::Result<Sheet> {
-    let network = bench.servers.at_distance(round_trip..=round_trip)?;
-    let contenders = connect(&KINDS, network.urls(), true).await?;
-    let node = redis::Client::open(network.urls()[0].as_str())?
-        .get_multiplexed_async_connection()
-        .await?;
-    let mut sheet = Sheet::default();
-    for _ in 0..bench.args.rounds {
-        for (kind, contender) in &contenders {
-            let mut turn = one_task(contender, &node, round_trip, bench.args.seconds).await?;
-            contender.settle().await;
-            many_tasks(contender, bench.args.seconds, &mut turn).await?;
-            contender.settle().await;
-            sheet.add(*kind, turn);
-            bench.clear(*kind, report).await?;
-        }
-    }
-    Ok(sheet)
-}
-
-fn rows(distance: &str, sheet: &Sheet, report: &mut Report) {
-    let row = |measure: &str, kind, value, unit| {
-        Row::new(format!("{distance}: {measure}"), kind, value, unit)
-    };
-    report.rows.push(row(
-        PING,
-        Kind::Floor,
-        sheet.median(Kind::Floor, PING),
-        Unit::Seconds,
-    ));
-    for measure in LOCKS {
-        for kind in KINDS {
-            let ratio = sheet.ratio((kind, measure), (kind, PING));
-            let row =
-                row(measure, kind, sheet.median(kind, measure), Unit::Seconds).ratio(ratio, "PING");
-            report.rows.push(row);
-        }
-    }
-    for kind in KINDS {
-        let refused = sheet.sum(kind, REFUSED) / sheet.sum(kind, ATTEMPTS);
-        report.rows.push(row(REFUSED, kind, refused, Unit::Share));
-    }
 }
 
 /// Takes two locks in a row, again and again: one alone, and one right after the drop of the first.
@@ -99,30 +59,27 @@ async fn one_task(
     node: &MultiplexedConnection,
     round_trip: Duration,
     time: Duration,
-) -> anyhow::Result<Turn> {
-    let (started, mut pings) = (Instant::now(), Times::new());
-    let (mut alone, mut after_drop) = (Attempts::new(), Attempts::new());
+) -> anyhow::Result<Lone> {
+    let started = Instant::now();
+    let mut lone = Lone::default();
     while started.elapsed() < time {
         // Until this PING is answered, the releases have arrived.
         sleep(round_trip).await;
         let asked = Instant::now();
         redis::cmd("PING").exec_async(&mut node.clone()).await?;
-        pings.record(asked.elapsed());
-        let Some(held) = attempt(contender, &mut alone).await else {
+        lone.pings.record(asked.elapsed());
+        let Some(held) = attempt(contender, &mut lone.alone).await else {
             continue;
         };
         contender.let_go(held);
-        if let Some(held) = attempt(contender, &mut after_drop).await {
+        if let Some(held) = attempt(contender, &mut lone.after_drop).await {
             contender.let_go(held);
         }
     }
-    let mut turn = Turn::from([(PING, pings.percentile(50.0))]);
-    note(LOCKS[0], alone, &mut turn);
-    note(LOCKS[1], after_drop, &mut turn);
-    Ok(turn)
+    Ok(lone)
 }
 
-async fn many_tasks(contender: &Contender, time: Duration, turn: &mut Turn) -> anyhow::Result<()> {
+async fn many_tasks(contender: &Contender, time: Duration) -> anyhow::Result<Attempts> {
     let until = Instant::now() + time;
     let tasks: Vec<_> = (0..TASKS)
         .map(|_| tokio::spawn(cycles(contender.clone(), until)))
@@ -131,8 +88,7 @@ async fn many_tasks(contender: &Contender, time: Duration, turn: &mut Turn) -> a
     for task in tasks {
         attempts.extend(task.await??);
     }
-    note(LOCKS[2], attempts, turn);
-    Ok(())
+    Ok(attempts)
 }
 
 async fn cycles(contender: Contender, until: Instant) -> anyhow::Result<Attempts> {
@@ -154,17 +110,12 @@ async fn attempt(contender: &Contender, attempts: &mut Attempts) -> Option<Held>
     held
 }
 
-/// Adds the attempts of one kind to the figures of the turn.
-fn note(measure: &'static str, attempts: Attempts, turn: &mut Turn) {
-    *turn.entry(ATTEMPTS).or_default() += attempts.len() as f64;
-    *turn.entry(REFUSED).or_default() +=
-        attempts.iter().filter(|time| time.is_none()).count() as f64;
-    turn.insert(
-        measure,
-        attempts
-            .into_iter()
-            .flatten()
-            .collect::<Times>()
-            .percentile(50.0),
-    );
+fn turn(attempts: Attempts) -> Turn {
+    let count = attempts.len();
+    let granted: Times = attempts.into_iter().flatten().collect();
+    let rejected = count - granted.count();
+    vec![
+        (ACQUIRE_P50, granted.percentile(50)),
+        (REJECTED, rejected as f64),
+    ]
 }

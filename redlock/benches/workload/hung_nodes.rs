@@ -1,54 +1,31 @@
-//! The cost of one stopped node, then of two.
+//! Free locks while a minority of the nodes hangs. Their connections stay open, and nothing responds.
 
-use super::Bench;
 use super::cycles::cycles;
-use crate::contender::{Contender, Kind};
-use crate::sheet::{Sheet, Turn};
-use crate::table::{Report, Row, Unit};
+use super::{Bench, Report, connect};
+use crate::contender::Kind;
 
-const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Floor, Kind::Rslock];
-/// p50 and p99, by the number of stopped nodes.
-const STATES: [[&str; 2]; 3] = [
-    ["healthy: acquire p50", "healthy: acquire p99"],
-    ["one stopped: acquire p50", "one stopped: acquire p99"],
-    ["two stopped: acquire p50", "two stopped: acquire p99"],
-];
+const KINDS: [Kind; 3] = [Kind::Redlock, Kind::Bare, Kind::Rslock];
+const FLEETS: [usize; 2] = [3, 5];
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
-    let contenders = bench.connect(&KINDS).await?;
-    let mut sheet = Sheet::default();
-    for round in 0..bench.args.rounds {
-        for (kind, contender) in &contenders {
-            sheet.add(*kind, turn(bench, contender, round as usize).await?);
-            contender.settle().await;
-            bench.clear(*kind, report).await?;
-        }
-    }
-    for measures in STATES {
-        for (measure, healthy) in measures.into_iter().zip(STATES[0]) {
-            for kind in KINDS {
-                let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
-                let row = row.ratio(sheet.ratio((kind, measure), (kind, healthy)), "healthy");
-                report.rows.push(row);
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
+    for nodes in FLEETS {
+        let hung = nodes / 2;
+        let contenders = connect(&KINDS, &bench.servers.urls()[..nodes], false).await?;
+        for round in 0..bench.args.rounds as usize {
+            for (kind, contender) in &contenders {
+                // Uses the healthy nodes first, so that the contender has forgotten the last fault.
+                contender.warm_up().await?;
+                // Other nodes hang in each round.
+                for node in round..round + hung {
+                    bench.servers.pause(node % nodes).await?;
+                }
+                let figures = cycles(contender, bench.args.seconds).await?;
+                report.add(&format!("{hung} of {nodes}"), *kind, figures.turn());
+                bench.servers.resume().await?;
+                contender.settle().await;
+                bench.clear(*kind).await?;
             }
         }
     }
-    report.notes.push(
-        "SIGSTOP: connections stay open and nothing answers; other nodes in every round".to_owned(),
-    );
     Ok(())
-}
-
-async fn turn(bench: &Bench, contender: &Contender, round: usize) -> anyhow::Result<Turn> {
-    let mut turn = Turn::new();
-    for (stopped, [p50, p99]) in STATES.into_iter().enumerate() {
-        if stopped > 0 {
-            bench.servers.pause(round + stopped).await?;
-        }
-        let times = cycles(contender, bench.args.seconds).await?.acquire;
-        turn.insert(p50, times.percentile(50.0));
-        turn.insert(p99, times.percentile(99.0));
-    }
-    bench.servers.resume().await?;
-    Ok(turn)
 }

@@ -6,10 +6,9 @@ use anyhow::Context as _;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use redlock::{Guard, Redlock};
 use serde::{Deserialize, Serialize};
+use testkit::measure::{Times, Usage, processor_time};
 
 use crate::contender::ours;
-use crate::times::Times;
-use crate::usage::{processor_time, resident_bytes};
 
 /// How many locks are acquired or released at the same time.
 const AT_A_TIME: usize = 256;
@@ -72,6 +71,10 @@ pub(crate) async fn hold(urls: &[String], holding: &Holding) -> anyhow::Result<H
     })
 }
 
+fn resident_bytes() -> Option<u64> {
+    Usage::of(std::process::id()).map(|usage| usage.memory)
+}
+
 async fn acquire(redlock: &Redlock, leases: u32) -> anyhow::Result<Vec<Guard>> {
     // Reserves the memory at once, because the growth of the vector does not belong to the leases.
     let mut guards = Vec::with_capacity(leases as usize);
@@ -99,7 +102,7 @@ async fn release(guards: Vec<Guard>) -> usize {
 /// Takes one lock again and again for `time`. Returns the p99 of acquiring it, and the cores that the process used.
 async fn call(redlock: &Redlock, time: Duration) -> anyhow::Result<(f64, f64)> {
     let (started, processor) = (Instant::now(), processor_time());
-    let mut times = Times::new();
+    let mut times = Times::default();
     while started.elapsed() < time {
         let asked = Instant::now();
         let guard = redlock.lock("bench:unrelated").await?;
@@ -109,7 +112,7 @@ async fn call(redlock: &Redlock, time: Duration) -> anyhow::Result<(f64, f64)> {
     }
     let processor = processor_time().saturating_sub(processor).as_secs_f64();
     Ok((
-        times.percentile(99.0),
+        times.percentile(99),
         processor / started.elapsed().as_secs_f64(),
     ))
 }

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use super::Bench;
 use super::leases::{Held, Holding};
-use crate::child::{Child, Job, Orders};
+use super::measures::{ACQUIRE_P99, CORES, LOST, MEMORY, RATE};
+use super::{Bench, Report};
 use crate::contender::Kind;
-use crate::table::{Report, Row, Unit};
+use crate::worker::{Job, Orders, Worker};
+
+const KIND: Kind = Kind::Redlock;
 
 /// The ttl of the leases.
 const TTL: Duration = Duration::from_secs(30);
@@ -15,7 +17,7 @@ const IDLE: Duration = Duration::from_secs(5);
 /// The timeout for acquiring and releasing all leases.
 const PATIENCE: Duration = Duration::from_secs(180);
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let (leases, hold) = (bench.args.leases, bench.args.hold());
     let holding = Holding {
         leases,
@@ -27,46 +29,26 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         urls: bench.servers.urls(),
         job: Job::Leases(holding),
     };
-    let mut child = Child::start(&orders, bench.args.current_thread).await?;
-    child.go().await?;
-    let held: Held = child.answer(IDLE + hold + PATIENCE).await?;
+    let worker = Worker::start(&bench.args, KIND, &orders).await?;
+    worker.go().await?;
+    let held: Held = worker.result(IDLE + hold + PATIENCE).await?;
+    add_figures(&held, f64::from(leases), report);
     // Counts at once: all releases have arrived, and keys that are left would expire soon.
-    bench.count_left(Kind::Redlock, report).await?;
-    bench.clear(Kind::Redlock, report).await?;
-    rows(&held, f64::from(leases), report);
-    let (hold, ttl) = (hold.as_secs_f64(), TTL.as_secs());
-    report.notes.push(format!(
-        "{leases} leases with a ttl of {ttl} s, held for {hold} s; one run"
-    ));
-    Ok(())
+    bench.count_left(KIND, bench.servers.lock_keys().await?);
+    bench.clear(KIND).await
 }
 
-fn rows(held: &Held, leases: f64, report: &mut Report) {
-    let row = |measure: &str, value, unit| Row::new(measure, Kind::Redlock, value, unit);
-    let count = |count: usize| count as f64;
-    report.rows.extend([
-        row("leases lost", count(held.lost), Unit::Plain),
-        row("client CPU while held", held.cores, Unit::Cores),
-        row(
-            "client CPU of the unrelated caller alone",
-            held.cores_idle,
-            Unit::Cores,
-        ),
-    ]);
-    match held.bytes {
-        Some(bytes) => {
-            let bytes = row("memory a lease", bytes as f64 / leases, Unit::Bytes);
-            report.rows.push(bytes);
-        }
-        None => report
-            .notes
-            .push("memory a lease: this system does not tell".to_owned()),
-    }
-    report.rows.extend([
-        row("unrelated acquire p99, idle", held.p99_idle, Unit::Seconds),
-        row("unrelated acquire p99, meanwhile", held.p99, Unit::Seconds)
-            .ratio(held.p99 / held.p99_idle, "idle"),
-        row("acquired", leases / held.acquired_in, Unit::PerSecond),
-        row("released", leases / held.released_in, Unit::PerSecond),
-    ]);
+fn add_figures(held: &Held, leases: f64, report: &mut Report<'_>) {
+    let idle = vec![(CORES, held.cores_idle), (ACQUIRE_P99, held.p99_idle)];
+    report.add("idle", KIND, idle);
+    report.add("acquired", KIND, vec![(RATE, leases / held.acquired_in)]);
+    let bytes = held.bytes.map_or(f64::NAN, |bytes| bytes as f64);
+    let meanwhile = vec![
+        (LOST, held.lost as f64),
+        (CORES, held.cores),
+        (MEMORY, bytes / leases),
+        (ACQUIRE_P99, held.p99),
+    ];
+    report.add("held", KIND, meanwhile);
+    report.add("released", KIND, vec![(RATE, leases / held.released_in)]);
 }

@@ -2,22 +2,19 @@
 
 use std::time::Duration;
 
-use super::contest::{Contest, SECTIONS, WAITS};
+use super::contest::Contest;
 use super::processes::Processes;
-use super::{Bench, fresh_key};
+use super::{Bench, Report, fresh_key};
 use crate::contender::Kind;
-use crate::sheet::Sheet;
-use crate::table::{Report, Row, Unit};
 
 const READERS: u32 = 1_000;
 const PROCESSES: [(&str, u32); 2] = [("one process", 1), ("four processes", 4)];
 /// Between two locks of a task. All tasks begin at the same time.
 const THOUGHT: Duration = Duration::from_millis(200);
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let (kind, time, work) = (Kind::Readers, bench.args.seconds, Duration::ZERO);
     for (name, processes) in PROCESSES {
-        let mut sheet = Sheet::default();
         for _ in 0..bench.args.rounds {
             let contest = Contest {
                 key: fresh_key(),
@@ -26,30 +23,13 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
                 thought: THOUGHT,
                 time,
             };
-            let mut processes = Processes::start(bench, kind, contest, processes as usize).await?;
+            let urls = bench.servers.urls();
+            let processes =
+                Processes::start(bench, urls, kind, contest, processes as usize).await?;
             processes.go().await?;
-            sheet.add(kind, processes.record().await?.turn(time));
-            bench.clear(kind, report).await?;
+            report.add(name, Kind::Redlock, processes.record().await?.turn(time));
+            bench.clear(kind).await?;
         }
-        let measures = [
-            (SECTIONS, Unit::PerSecond),
-            (WAITS[0], Unit::Seconds),
-            (WAITS[1], Unit::Seconds),
-            (WAITS[2], Unit::Seconds),
-        ];
-        let row = |(measure, unit)| {
-            Row::new(
-                format!("{name}: {measure}"),
-                kind,
-                sheet.median(kind, measure),
-                unit,
-            )
-        };
-        report.rows.extend(measures.map(row));
     }
-    report.notes.push(format!(
-        "each task waits {} ms after a lock",
-        THOUGHT.as_millis()
-    ));
     Ok(())
 }

@@ -4,20 +4,16 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-use super::{Bench, fresh_key};
+use super::measures::SERVED;
+use super::{Bench, Report, fresh_key};
 use crate::contender::{Contender, Kind};
-use crate::sheet::{Sheet, Turn};
-use crate::table::{Report, Row, Unit};
 
 const WAITERS: usize = 3_000;
 const HANG: Duration = Duration::from_secs(2);
-const UNDISTURBED: &str = "all served, undisturbed";
-const AFTER_HANG: &str = "all served, from the end of the hang";
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let kind = Kind::Redlock;
     let contender = kind.connect(&bench.servers.urls()[..1], false).await?;
-    let mut sheet = Sheet::default();
     for _ in 0..bench.args.rounds {
         let undisturbed = served(Instant::now(), burst(&contender)).await?;
         bench.servers.pause(0).await?;
@@ -25,17 +21,10 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         tokio::time::sleep(HANG).await;
         bench.servers.resume().await?;
         let after_hang = served(Instant::now(), waiters).await?;
-        sheet.add(
-            kind,
-            Turn::from([(UNDISTURBED, undisturbed), (AFTER_HANG, after_hang)]),
-        );
+        report.add("undisturbed", kind, vec![(SERVED, undisturbed)]);
+        report.add("after a hang", kind, vec![(SERVED, after_hang)]);
         contender.settle().await;
-        bench.clear(kind, report).await?;
-    }
-    for measure in [UNDISTURBED, AFTER_HANG] {
-        let ratio = sheet.ratio((kind, measure), (kind, UNDISTURBED));
-        let row = Row::new(measure, kind, sheet.median(kind, measure), Unit::Seconds);
-        report.rows.push(row.ratio(ratio, "undisturbed"));
+        bench.clear(kind).await?;
     }
     Ok(())
 }

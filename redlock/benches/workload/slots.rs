@@ -3,26 +3,19 @@
 use std::time::{Duration, Instant};
 
 use redlock::Redlock;
+use testkit::measure::{Times, Turn};
 
-use super::contest::{SECTIONS, WAITS, work};
-use super::{Bench, fresh_key};
+use super::contest::work;
+use super::measures::{BUSY, RATE, WAIT_P99};
+use super::{Bench, Report, fresh_key};
 use crate::args::TTL;
 use crate::contender::{Kind, ours};
-use crate::sheet::{Sheet, Turn};
-use crate::table::{Report, Row, Unit};
-use crate::times::Times;
 
 const TASKS: u32 = 64;
 const SLOTS: u32 = 8;
 const WORK: Duration = Duration::from_millis(10);
 /// Each manager has its own connections and queues, so it acts like a process.
 const MANAGERS: [(&str, u32); 2] = [("one manager", 1), ("four managers", 4)];
-const BUSY: &str = "slots busy";
-const MEASURES: [(&str, Unit); 3] = [
-    (BUSY, Unit::Share),
-    (SECTIONS, Unit::PerSecond),
-    (WAITS[1], Unit::Seconds),
-];
 
 /// The figures of one task.
 #[derive(Default)]
@@ -33,25 +26,18 @@ struct Record {
     waits: Vec<Duration>,
 }
 
-pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+pub(super) async fn run(bench: &Bench, report: &mut Report<'_>) -> anyhow::Result<()> {
     let kind = Kind::Redlock;
     for (name, count) in MANAGERS {
         let mut managers = Vec::new();
         for _ in 0..count {
             managers.push(ours(&bench.servers.urls(), TTL).await?);
         }
-        let mut sheet = Sheet::default();
         for _ in 0..bench.args.rounds {
-            sheet.add(kind, turn(&managers, bench.args.seconds).await?);
-            bench.clear(kind, report).await?;
+            report.add(name, kind, turn(&managers, bench.args.seconds).await?);
+            bench.clear(kind).await?;
         }
-        report.rows.extend(MEASURES.map(|(measure, unit)| {
-            let median = sheet.median(kind, measure);
-            Row::new(format!("{name}: {measure}"), kind, median, unit)
-        }));
     }
-    let note = format!("each section has {} ms of work", WORK.as_millis());
-    report.notes.push(note);
     Ok(())
 }
 
@@ -68,11 +54,11 @@ async fn turn(managers: &[Redlock], time: Duration) -> anyhow::Result<Turn> {
         all.waits.extend(record.waits);
     }
     let sections = f64::from(u32::try_from(all.waits.len())?);
-    Ok(Turn::from([
+    Ok(vec![
         (BUSY, all.held.div_duration_f64(time * SLOTS)),
-        (SECTIONS, sections / time.as_secs_f64()),
-        (WAITS[1], Times::from_iter(all.waits).percentile(99.0)),
-    ]))
+        (RATE, sections / time.as_secs_f64()),
+        (WAIT_P99, Times::from_iter(all.waits).percentile(99)),
+    ])
 }
 
 async fn task(redlock: Redlock, names: Vec<String>, until: Instant) -> anyhow::Result<Record> {

@@ -16,12 +16,12 @@ pub enum ConfigError {
     DuplicateNode {
         /// The node as it was given first.
         first: String,
-        /// The node that repeats it.
+        /// The node that is the same server.
         second: String,
     },
     /// A node whose restarts go unnoticed, with the restart guard on.
     #[error(
-        "restarts of lock node `{node}` go unnoticed: set `RestartGuard::Off` if this is acceptable"
+        "restarts of lock node `{node}` go unnoticed: set `restart_guard(RestartGuard::Off)` if this is acceptable"
     )]
     HiddenRestarts {
         /// The node's name.
@@ -84,6 +84,9 @@ pub enum ConfigError {
         /// The timeout given.
         timeout: Duration,
     },
+    /// A default `max_hold` of zero.
+    #[error("max_hold of zero is invalid: it must be above zero")]
+    InvalidMaxHold,
     /// An owner label that would make values hard to read.
     #[error("owner `{owner}` is invalid: at most 128 printable ASCII characters are allowed")]
     InvalidOwner {

@@ -9,7 +9,7 @@ use super::shown;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Cause {
-    /// No answer within the node timeout.
+    /// No response within the node timeout.
     #[error("timeout")]
     Timeout,
     /// No connection: refused, reset, closed or unreachable.
@@ -37,7 +37,8 @@ pub enum Cause {
     /// The node is a replica and takes no writes.
     #[error("replica")]
     Replica,
-    /// The server refuses for now: it loads its data, is out of memory, has too many clients, runs a long script …
+    /// The server rejects requests for now: it loads its data, is out of memory, has too many
+    /// clients, runs a long script …
     #[error("not ready")]
     NotReady,
     /// Too many requests wait for this node already. The node was left out of the round.
@@ -46,8 +47,8 @@ pub enum Cause {
     /// The resource cannot be a lock key, so the node was not asked.
     #[error("invalid resource")]
     InvalidResource,
-    /// The node's answer does not fit the request.
-    #[error("unexpected answer")]
+    /// The node's response does not fit the request.
+    #[error("unexpected response")]
     Protocol,
 }
 
@@ -72,12 +73,12 @@ impl NodeFailure {
         }
     }
 
-    /// The failure of a node whose answer does not fit the request.
-    pub(crate) fn unexpected(node: &str, answer: &impl fmt::Debug) -> Self {
+    /// The failure of a node whose response does not fit the request.
+    pub(crate) fn unexpected(node: &str, response: &impl fmt::Debug) -> Self {
         Self {
             node: node.to_owned(),
             cause: Cause::Protocol,
-            detail: format!("{answer:?}"),
+            detail: format!("{response:?}"),
         }
     }
 
@@ -97,7 +98,25 @@ impl fmt::Display for NodeFailure {
     }
 }
 
-/// The answer of a [`Node`](crate::Node) that failed.
+/// Joins failures of the form `node: reason` into one line. Nodes with the same reason share it:
+/// `a, b: timeout; c: replica`.
+pub fn join_failures(failures: impl IntoIterator<Item = impl fmt::Display>) -> String {
+    let failures: Vec<_> = failures.into_iter().map(|it| it.to_string()).collect();
+    let mut groups: Vec<(Vec<&str>, &str)> = Vec::new();
+    for failure in &failures {
+        let (node, reason) = failure.split_at(failure.find(": ").unwrap_or(failure.len()));
+        match groups.iter_mut().find(|(_, other)| *other == reason) {
+            Some((nodes, _)) => nodes.push(node),
+            None => groups.push((vec![node], reason)),
+        }
+    }
+    let lines = groups
+        .iter()
+        .map(|(nodes, reason)| nodes.join(", ") + reason);
+    lines.collect::<Vec<_>>().join("; ")
+}
+
+/// The response of a [`Node`](crate::Node) that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeError {
     cause: Cause,
@@ -105,10 +124,11 @@ pub struct NodeError {
     sent: bool,
     is_lasting: bool,
     is_about_keys: bool,
+    is_about_slots: bool,
 }
 
 impl NodeError {
-    /// A request that may have reached the node and has no usable answer.
+    /// A request that may have reached the node and has no usable response.
     pub fn new(cause: Cause, detail: impl Into<String>) -> Self {
         let is_lasting = cause == Cause::Auth;
         Self {
@@ -117,6 +137,7 @@ impl NodeError {
             sent: true,
             is_lasting,
             is_about_keys: false,
+            is_about_slots: false,
         }
     }
 
@@ -161,6 +182,18 @@ impl NodeError {
 
     pub(crate) fn is_about_keys(&self) -> bool {
         self.is_about_keys
+    }
+
+    /// Notes that a sharded server has rejected a call because of the slots of its keys.
+    pub(crate) fn about_slots(self) -> Self {
+        Self {
+            is_about_slots: true,
+            ..self
+        }
+    }
+
+    pub(crate) fn is_about_slots(&self) -> bool {
+        self.is_about_slots
     }
 
     pub(crate) fn detail(&self) -> &str {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Lease;
 use crate::background;
 use crate::clock::Moment;
-use crate::error::{ExtendError, LossReason};
+use crate::error::{Cause, ExtendError, LossReason};
 use crate::failpoint::planted;
 use crate::metrics;
 use crate::node::{Reply, Request};
@@ -78,15 +78,18 @@ impl Lease {
             token: grant.range.top,
         };
         let round = {
-            // After a release under `hold_at_least` the keys are still there, and a late extension would prolong them.
+            // Check the validity and send under the `sending` lock, so that no extension follows a
+            // release. With `hold_at_least` the keys outlive the release, and a late extension
+            // would prolong them.
             let _sending = self.inner.sending.lock();
             let ask = || self.inner.nodes.ask(|_| Some(request.clone()));
             self.is_valid().then(ask)
         };
-        // Not under the lock, because a loss is logged.
+        // No request was sent if the lease is already lost. Look up the reason only here, after the
+        // `sending` mutex is unlocked, because `loss` may write to the log, which can block.
         let round =
             round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
-        grant.gaps.asked(&round, |_| true);
+        self.note_asked(&round, |_| true);
         Ok(round)
     }
 
@@ -115,8 +118,8 @@ impl Lease {
         background::spawn(self.inner.nodes.clock, healing);
     }
 
-    /// Gives the lease to the nodes that lack it, once every node has answered the extension or the
-    /// node timeout is over. Healed nodes count in the next extension.
+    /// Gives the lease to the nodes that lack it, once every node has responded to the extension or
+    /// the node timeout is over. Healed nodes count in the next extension.
     pub(super) async fn heal(&self, extended: &Round) {
         let nodes = &self.inner.nodes;
         let ttl = self.inner.state.lock().ttl;
@@ -124,37 +127,61 @@ impl Lease {
         let verdict = nodes
             .wait(extended, Until::Complete, limit, Duration::ZERO)
             .await;
-        let is_lost = |node: usize| matches!(verdict.answers[node], Some(Ok(Reply::NotHeld)));
+        let is_lost = |node: usize| matches!(verdict.responses[node], Some(Ok(Reply::NotHeld)));
         if !(0..nodes.len()).any(is_lost) {
             return;
         }
         let claim = &self.inner.grant.claim;
-        let token = self.inner.grant.range.top;
+        let request = Request::Heal {
+            claim: Arc::clone(claim),
+            ttl: ttl.max(self.left_to_keep()),
+            token: self.inner.grant.range.top,
+        };
+        let lost: Vec<_> = (0..nodes.len()).map(is_lost).collect();
+        let is_safe = self.is_safe_to_heal();
         let round = {
-            // `Lease::release` takes this lock too, so the heal is sent before the release or not at all.
+            // Hold the `sending` lock, which `Lease::release` takes too. The keys are then restored
+            // before the release or not at all.
             let _sending = self.inner.sending.lock();
             if self.loss().is_some() && !planted("heal-before-quorum") {
                 return;
             }
-            nodes.ask(|node| {
-                is_lost(node).then(|| Request::Heal {
-                    claim: Arc::clone(claim),
-                    ttl: ttl.max(self.left_to_keep()),
-                    token,
-                })
-            })
+            nodes.ask_if(move |node| lost[node] && is_safe(node), &request)
         };
-        self.inner.grant.gaps.asked(&round, is_lost);
+        self.note_asked(&round, is_lost);
         let healed = nodes
             .wait(&round, Until::Complete, limit, Duration::ZERO)
             .await;
-        let mut replies = healed.answers.iter().flatten().flatten();
+        let mut replies = healed.responses.iter().flatten().flatten();
         if replies.any(|reply| *reply == Reply::Done) {
             metrics::count("redlock_heals_total", None, 1);
             let claim = Arc::clone(claim);
             background::log(
                 move || tracing::info!(keys = ?claim.keys(), "giving a lease back to nodes that lost it"),
             );
+        }
+    }
+
+    /// Returns a test of whether the node with a given number may be healed.
+    ///
+    /// A restarted node may have forgotten a grant that another client still counts, until its restart guard ends. The
+    /// next renewal could rest on the healed node, and let the key expire on the node that this client still needs. So
+    /// the quorum that has just extended the lease must keep the keys until the guard has ended.
+    fn is_safe_to_heal(&self) -> impl Fn(usize) -> bool + Send + Sync + use<> {
+        let nodes = &self.inner.nodes;
+        let kept = nodes.limits.validity(self.left_to_keep(), Duration::ZERO);
+        let kept_until = nodes.clock.now().after(kept.unwrap_or_default());
+        let until = self.inner.state.lock().deadline.max(kept_until);
+        // Capture the nodes weakly. A node's queue stores this closure, so a strong reference would
+        // keep that node alive.
+        let nodes = Arc::downgrade(nodes);
+        move |node| {
+            nodes.upgrade().is_some_and(|nodes| {
+                let Some(Cause::Quarantined { remaining }) = nodes.status(node).ineligible else {
+                    return true;
+                };
+                nodes.clock.now().after(remaining) <= until
+            })
         }
     }
 
@@ -165,7 +192,8 @@ impl Lease {
         let mut state = self.inner.state.lock();
         state.renew_at.filter(|at| *at <= now)?;
         let ttl = state.ttl;
-        // The retry does not wait for the end of this round, because it may reach nodes that have come back.
+        // Schedule the retry now, without waiting for this renewal to end. The retry may reach
+        // nodes that have come back in the meantime.
         let retry_at = now.after(retry_pause(ttl));
         state.renew_at = Some(retry_at);
         if state.is_untaken {
@@ -177,7 +205,8 @@ impl Lease {
             let renew_at = &mut other.inner.state.lock().renew_at;
             *renew_at = renew_at.map(|at| at.max(retry_at));
         }
-        // Longer than the node timeout, because a late quorum counts.
+        // Give this renewal a third of the lease's remaining time, even if that exceeds the node
+        // timeout, because a quorum that responds slowly still saves the lease.
         Some(left.min((left / 3).max(self.inner.nodes.limits.node_timeout)))
     }
 
@@ -213,11 +242,12 @@ impl Lease {
     }
 }
 
-/// Returns the outcome of an extension. The planted bug `quorum-over-granted` counts only nodes that answered.
+/// Returns the outcome of an extension. The planted bug `quorum-over-granted` counts only nodes
+/// that responded.
 fn outcome(verdict: &Verdict) -> Outcome {
     if planted("quorum-over-granted") {
-        let answered = verdict.answers.iter().flatten().flatten();
-        let (yes, no): (Vec<_>, Vec<_>) = answered.partition(|reply| **reply == Reply::Done);
+        let replies = verdict.responses.iter().flatten().flatten();
+        let (yes, no): (Vec<_>, Vec<_>) = replies.partition(|reply| **reply == Reply::Done);
         if !yes.is_empty() && yes.len() >= quorum(yes.len() + no.len()) {
             return Outcome::Won;
         }

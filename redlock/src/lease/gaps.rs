@@ -17,7 +17,7 @@ use crate::node::{ConnectionState, Reply};
 use crate::round::nodes::Nodes;
 use crate::round::{Round, Verdict};
 
-/// The first and shortest pause. Most answers have arrived by then, and short leases have ended.
+/// The first and shortest pause. Most responses have arrived by then, and short leases have ended.
 const SOON: Duration = Duration::from_millis(50);
 /// After this time, renewals are no longer brought forward.
 const EARLY_RENEWALS_END: Duration = Duration::from_secs(5);
@@ -41,34 +41,28 @@ struct Gap {
 }
 
 impl Gaps {
-    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`.
-    pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Arc<Self> {
-        let answers = verdict.answers.iter().enumerate();
+    /// Returns the nodes that had not granted the claim when `round` was won with `verdict`, if there are any.
+    pub(crate) fn of(round: &Arc<Round>, verdict: &Verdict, now: Moment) -> Option<Arc<Self>> {
+        let responses = verdict.responses.iter().enumerate();
         let others =
-            answers.filter(|(_, answer)| !matches!(answer, Some(Ok(Reply::Granted { .. }))));
+            responses.filter(|(_, response)| !matches!(response, Some(Ok(Reply::Granted { .. }))));
         let gap = |(node, _)| Gap {
             node,
             asked_in: Arc::clone(round),
         };
-        let state = Mutex::new(State {
-            gaps: others.map(gap).collect(),
-            due: now.after(SOON),
-        });
-        Arc::new(Self { state })
+        let gaps: Vec<_> = others.map(gap).collect();
+        if gaps.is_empty() {
+            return None;
+        }
+        let due = now.after(SOON);
+        let state = Mutex::new(State { gaps, due });
+        Some(Arc::new(Self { state }))
     }
 
     /// Returns when to check the nodes next; `None` if no node is left.
     pub(super) fn due(&self) -> Option<Moment> {
         let state = self.state.lock();
         (!state.gaps.is_empty()).then_some(state.due)
-    }
-
-    /// Notes that `round` asks the nodes that match `is_asked` to hold the claim.
-    pub(super) fn asked(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
-        let mut state = self.state.lock();
-        for gap in state.gaps.iter_mut().filter(|gap| is_asked(gap.node)) {
-            gap.asked_in = Arc::clone(round);
-        }
     }
 
     /// Returns the nodes that still lack a claim of this `age`, if a check is due. Plans the next.
@@ -81,7 +75,7 @@ impl Gaps {
         state
             .gaps
             .retain(|gap| !gap.is_closed() && age < EARLY_RENEWALS_END);
-        // A process may hold very many leases.
+        // Free the unused capacity, because a process may hold very many leases.
         state.gaps.shrink_to_fit();
         state.gaps.clone()
     }
@@ -90,7 +84,7 @@ impl Gaps {
 impl Gap {
     /// Whether the node needs no heal: it holds the claim, or it never will.
     fn is_closed(&self) -> bool {
-        match self.asked_in.answer(self.node) {
+        match self.asked_in.response(self.node) {
             None | Some(Ok(Reply::Held { .. } | Reply::NotHeld)) => false,
             Some(Ok(_)) => true,
             Some(Err(error)) => error.is_lasting(),
@@ -99,12 +93,23 @@ impl Gap {
 
     /// Whether the node is neither silent nor down.
     fn is_reachable(&self, nodes: &Nodes) -> bool {
-        self.asked_in.answer(self.node).is_some()
+        self.asked_in.response(self.node).is_some()
             && nodes.status(self.node).connection == ConnectionState::Up
     }
 }
 
 impl Lease {
+    /// Notes that `round` asks the nodes that match `is_asked` to hold the claim.
+    pub(super) fn note_asked(&self, round: &Arc<Round>, is_asked: impl Fn(usize) -> bool) {
+        let Some(gaps) = &self.inner.grant.gaps else {
+            return;
+        };
+        let mut state = gaps.state.lock();
+        for gap in state.gaps.iter_mut().filter(|gap| is_asked(gap.node)) {
+            gap.asked_in = Arc::clone(round);
+        }
+    }
+
     /// Makes the renewal due now, if a check finds a reachable node that lacks the lease. A lease
     /// without renewal stays as it is.
     pub(super) fn check_gaps(&self) {
@@ -114,7 +119,8 @@ impl Lease {
             return;
         }
         let grant = &self.inner.grant;
-        let gaps = grant.gaps.check(now, now.since(grant.claimed_at));
+        let Some(gaps) = &grant.gaps else { return };
+        let gaps = gaps.check(now, now.since(grant.claimed_at));
         if gaps.iter().any(|gap| gap.is_reachable(nodes)) {
             self.inner.state.lock().renew_at = Some(now);
         }

@@ -27,7 +27,7 @@ pub(crate) struct Grant {
     pub(crate) was_contended: bool,
     pub(crate) holders: Holders,
     /// The nodes that did not grant the claim, and are not known to hold it yet.
-    pub(crate) gaps: Arc<Gaps>,
+    pub(crate) gaps: Option<Arc<Gaps>>,
 }
 
 /// The guards of this process that hold one claim.

@@ -17,7 +17,8 @@ use crate::round::Round;
 
 /// The guards of a shared claim.
 pub(crate) struct Readers {
-    // NOTE: this must not be locked while the state of a lease is.
+    // NOTE: never lock this mutex while holding the state of a lease. `validity` locks them in the
+    // opposite order.
     state: Mutex<State>,
 }
 
@@ -28,7 +29,7 @@ struct State {
     leases: BTreeMap<u64, Weak<Inner>>,
     /// Open for a moment after the nodes have admitted a reader.
     range: TokenRange,
-    /// Whether the last reader that asked the nodes was refused, because a writer may wait.
+    /// Whether the last reader that asked the nodes was rejected, because a writer may wait.
     is_wanted: bool,
 }
 
@@ -126,7 +127,9 @@ impl Lease {
         let ttl = self.inner.state.lock().ttl;
         let limit = self.inner.nodes.limits.round(ttl);
         let extension = self.extend_by(ttl, limit, extra).await?;
-        // Short readers that overlap keep a claim without any renewal.
+        // Restore the key on nodes that have lost it. Periodic renewals normally do that. But
+        // readers that overlap can keep the lock for long, while each of them leaves before its
+        // first renewal is due.
         self.heal_in_background(extension.round);
         Ok(())
     }
@@ -164,7 +167,8 @@ impl Lease {
             return None;
         }
         drop(state);
-        // The nodes have this token already, so the request changes nothing.
+        // `Raise` normally raises a node's fencing counter. The nodes have this token already, so
+        // the request changes nothing. Its reply tells whether the node still lists this reader.
         let request = Request::Raise {
             claim: Arc::clone(&grant.claim),
             token: grant.range.top,

@@ -19,7 +19,8 @@ use crate::clock::{Clock, Moment};
 
 /// Timers stop while a computer sleeps, so the task checks the clock at least this often while there are leases.
 const RECHECK: Duration = Duration::from_millis(250);
-/// Most renewals at a time. After a stall all leases are due at once, and more requests would not be answered sooner.
+/// Most renewals at a time. After a stall all leases are due at once, and more requests would not
+/// get responses sooner.
 const RENEWALS: usize = 1024;
 /// Shortest sleep of the task, so that leases which are due together are renewed in one call.
 const RENEWAL_BATCH_WINDOW: Duration = Duration::from_millis(4);
@@ -51,7 +52,8 @@ impl Renewals {
     /// Schedules the next check of `lease`, unless it is over. Starts the task if there is none: it ends with its runtime.
     pub(crate) fn schedule(self: &Arc<Self>, lease: &Lease) {
         let mut schedule = self.schedule.lock();
-        // Under the lock, so that a lease which ends now is not scheduled behind `forget`.
+        // Compute the due time while the schedule is locked. Otherwise a lease that ends now could
+        // be added again after `forget` has removed it.
         let Some(at) = lease.next_due() else { return };
         let id = lease.inner.id;
         if let Some(old) = lease.inner.state.lock().scheduled_at.replace(at) {
@@ -61,6 +63,7 @@ impl Renewals {
         if schedule.task.as_ref().is_none_or(AbortHandle::is_finished) {
             schedule.task = background::spawn(self.clock, run(Arc::clone(self)));
         } else if schedule.wakes_at.is_none_or(|wakes_at| at < wakes_at) {
+            schedule.wakes_at = Some(at);
             self.changed.notify_one();
         }
     }
@@ -103,14 +106,16 @@ impl Renewals {
         Some(lease)
     }
 
-    /// Returns how long the task may sleep; `None` if there are no leases.
+    /// Returns how long the task may sleep; `None` if there is no lease and no planned wake-up.
+    ///
+    /// The task keeps a planned wake-up although its lease has ended. Otherwise each of many short
+    /// leases would find the task without a plan, and wake it.
     fn pause(&self) -> Option<Duration> {
         let now = self.clock.now();
         let mut schedule = self.schedule.lock();
-        let next = schedule
-            .due
-            .first_key_value()
-            .map(|((at, _), _)| at.since(now));
+        let due = schedule.due.first_key_value().map(|((at, _), _)| *at);
+        let planned = schedule.wakes_at.filter(|at| *at > now);
+        let next = due.or(planned).map(|at| at.since(now));
         let pause = next.map(|next| next.clamp(RENEWAL_BATCH_WINDOW, RECHECK));
         schedule.wakes_at = pause.map(|pause| now.after(pause));
         pause
@@ -121,7 +126,8 @@ impl Lease {
     /// Returns when the task should check this lease next; `None` once it is over.
     fn next_due(&self) -> Option<Moment> {
         let state = self.inner.state.lock();
-        let check_at = state.renew_at.and(self.inner.grant.gaps.due());
+        let gaps = self.inner.grant.gaps.as_ref();
+        let check_at = state.renew_at.and(gaps.and_then(|gaps| gaps.due()));
         let sooner = [state.renew_at, check_at].into_iter().flatten();
         let due = sooner.fold(state.end(), Moment::min);
         state.loss.is_none().then_some(due)
@@ -131,13 +137,16 @@ impl Lease {
 async fn run(renewals: Arc<Renewals>) {
     let mut rounds = FuturesUnordered::new();
     let mut open = OpenRounds::default();
-    // Separate from the rounds: a silent node delays heals, but must not delay renewals.
+    // A heal restores a lock key on the nodes that have lost it. Keep heals out of `rounds`, whose
+    // size is limited. A heal waits for every node, so with one silent node the heals would fill
+    // `rounds` and hold up the renewals.
     let mut heals = FuturesUnordered::new();
     loop {
         while rounds.len() < RENEWALS
             && let Some(lease) = renewals.take_due()
         {
-            // The first check after the deadline ends the lease.
+            // Skip a lease that is over. `loss` also ends the lease if its deadline has just
+            // passed.
             if lease.loss().is_some() {
                 continue;
             }

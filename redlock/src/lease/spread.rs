@@ -16,7 +16,8 @@ use crate::round::nodes::CONNECTING;
 
 /// How often to check whether another client has left a node.
 const RIVAL_POLL: Duration = Duration::from_millis(20);
-/// A heal can lose against the attempt of another client, so it is repeated. But a full node rejects every heal.
+/// A heal can lose against the attempt of another client, so it is retried. But a full node rejects
+/// every heal.
 const MAX_HEALS: usize = 3;
 
 /// What a key on one node needs. The more urgent need is the greater one.
@@ -43,7 +44,8 @@ impl Lease {
         tokio::select! {
             biased;
             () = self.heal_all_nodes() => {}
-            // The work is done, so the release must not find the lease expired.
+            // Give up when half of the present validity is gone. The caller's work is done, so the
+            // release that follows must not find the lease expired.
             () = self.expiring(self.validity() / 2) => {}
             () = sleep(self.inner.nodes.limits.max_ttl) => {}
         }
@@ -58,7 +60,8 @@ impl Lease {
                 Need::Nothing => return,
                 Need::Wait => sleep(RIVAL_POLL).await,
                 Need::Heal => {
-                    // A heal is safe only after a quorum has renewed the lease.
+                    // Renew first, because restoring the key on a node is safe only after a quorum
+                    // has confirmed the lease.
                     if let Some(renewed) = self.renew(limit).await {
                         self.heal(&renewed).await;
                     }
@@ -75,7 +78,7 @@ impl Lease {
         let inspect = Request::Inspect { keys };
         let round = nodes.ask(|_| Some(inspect.clone()));
         let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
-        let replies = verdict.answers.iter().flatten().flatten();
+        let replies = verdict.responses.iter().flatten().flatten();
         let keys = replies.flat_map(|reply| match reply {
             Reply::Keys(keys) => keys.as_slice(),
             _ => &[],

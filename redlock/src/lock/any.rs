@@ -12,20 +12,22 @@ use super::errors::{holds_data, most_telling, timed_out};
 use super::guard::Guard;
 use super::terms::{Patience, Terms};
 use super::waiting::wait_for_one;
+use crate::clock::Moment;
 use crate::error::LockError;
 use crate::protocol::alternatives::alternatives;
 use crate::round::nodes::Nodes;
 use crate::shared::Shared;
 
-/// Acquires one of `names`. `label` stands for all of them in errors.
+/// Acquires one of `names` for a request that began at `start`. `label` stands for all of them in errors.
 pub(super) async fn acquire(
     shared: &Arc<Shared>,
     names: &[String],
     label: &str,
     terms: &Terms,
+    start: Moment,
 ) -> Result<Guard, LockError> {
     let mut names = alternatives(names, &shared.prefix)?;
-    // Clients that begin at different names seldom collide.
+    // Begin at a random name, so that concurrent clients seldom ask for the same one.
     let first = shared
         .nodes
         .rng
@@ -38,11 +40,10 @@ pub(super) async fn acquire(
     match terms.patience {
         Patience::Once => try_each(&choices).await,
         Patience::Wait(Some(wait)) if wait.is_zero() => {
-            let start = shared.nodes.clock.now();
             let tried = try_each(&choices).await;
             tried.map_err(|last| timed_out(shared, label, start, last))
         }
-        Patience::Wait(wait) => wait_for_one(&choices, label, wait).await,
+        Patience::Wait(wait) => wait_for_one(&choices, label, start, wait).await,
     }
 }
 
@@ -62,7 +63,9 @@ async fn try_each(choices: &[Acquisition<'_>]) -> Result<Guard, LockError> {
 /// Whether an attempt for another name may succeed after `error`.
 fn concerns_one_name(error: &LockError, all: &Nodes) -> bool {
     match error {
-        // If a quorum has answered, the others were needed only because some node has this name.
+        // Try another name if this name's key holds application data instead of a lock. Do so too
+        // if the nodes that have not failed are enough for a quorum. The attempt then lost only
+        // because some of them have this name locked, and another name may be free.
         LockError::Unavailable { nodes, .. } => {
             holds_data(error) || nodes.len() + all.quorum() <= all.len()
         }

@@ -1,11 +1,13 @@
 //! One attempt to acquire a lock, in one round. A failed or dropped attempt is undone.
 
+mod explain;
 mod readers;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::guard::Guard;
+use super::outcome::label_of;
 use super::terms::Terms;
 use crate::clock::Moment;
 use crate::error::LockError;
@@ -16,8 +18,8 @@ use crate::node::{Reply, Request};
 use crate::protocol::fencing::{FencingToken, Settlement, TokenRange};
 use crate::protocol::limits::{Access, LockOptions, TtlProblem};
 use crate::protocol::quorum::{Outcome, on_quorum};
-use crate::protocol::resource::{Claim, FULL, SHARED, is_from_this_crate, owner_of};
-use crate::queue::{Keys, Refusal};
+use crate::protocol::resource::{Claim, SHARED, is_from_this_crate};
+use crate::queue::{Keys, Rejection};
 use crate::round::nodes::CONNECTING;
 use crate::round::{Round, Until, Verdict};
 use crate::shared::Shared;
@@ -80,7 +82,7 @@ impl Plan {
 /// Why an attempt failed.
 pub(super) struct Failure {
     pub(super) error: LockError,
-    pub(super) refusal: Refusal,
+    pub(super) rejection: Rejection,
     /// Whether no retry can succeed, because settings are wrong.
     pub(super) is_hopeless: bool,
     /// Whether readers have a lock that is asked for exclusively.
@@ -100,16 +102,16 @@ struct Attempt<'a> {
 impl Failure {
     fn new(error: LockError, verdict: &Verdict) -> Self {
         let holders = || verdict.held().map(|(holder, _)| holder);
-        let refusal = Refusal {
+        let rejection = Rejection {
             free_in: error.retry_after().filter(|_| error.is_contended()),
             was_split: verdict.tokens().next().is_some(),
-            expects_notice: on_quorum(holders(), verdict.answers.len())
+            expects_notice: on_quorum(holders(), verdict.responses.len())
                 .is_some_and(is_from_this_crate),
             holder: holders().next().map(<[u8]>::to_vec),
         };
         Self {
             error,
-            refusal,
+            rejection,
             is_hopeless: verdict.is_hopeless(),
             by_readers: holders().any(|holder| holder == SHARED.as_bytes()),
         }
@@ -144,16 +146,14 @@ impl<'a> Acquisition<'a> {
     pub(super) async fn attempt(&self, plan: Plan) -> Result<Guard, Failure> {
         let _permit = self.shared.permit(plan.left).await;
         let outcome = if readers::can_share_claim(self.options) {
-            self.attempt_as_reader(plan).await
+            // Box the reader's path, so that it does not enlarge the future of every request.
+            Box::pin(self.attempt_as_reader(plan)).await
         } else {
             self.attempt_new_claim(plan).await
         };
-        let label = match outcome.as_ref().map_err(|failure| &failure.error) {
-            Ok(_) => "won",
-            Err(LockError::Contended { .. }) => "contended",
-            Err(LockError::Unavailable { .. }) => "unavailable",
-            Err(_) => "invalid",
-        };
+        let label = outcome
+            .as_ref()
+            .map_or_else(|failure| label_of(&failure.error), |_| "won");
         metrics::count("redlock_attempts_total", Some(("outcome", label)), 1);
         outcome
     }
@@ -165,15 +165,18 @@ impl<'a> Acquisition<'a> {
             options,
             ..
         } = *self;
-        // Taken before the first byte is sent, so that the keys on the nodes cannot expire before the lease.
+        // Read the clock before sending anything. The lease counts from this moment, so it ends
+        // before the keys expire on the nodes.
         let start = shared.nodes.clock.now();
         let claim = shared.claim(keys, options.access, self.owner);
         let proposal = shared.proposal(keys, options.floor, plan.tokens);
-        let round = shared.nodes.acquire(&Request::Acquire {
-            claim: Arc::clone(&claim),
-            ttl: options.ttl,
-            proposal,
-            span: plan.tokens,
+        let round = shared.nodes.ask(|_| {
+            Some(Request::Acquire {
+                claim: Arc::clone(&claim),
+                ttl: options.ttl,
+                proposal,
+                span: plan.tokens,
+            })
         });
         let mut attempt = Attempt {
             acquisition: *self,
@@ -198,19 +201,19 @@ impl Attempt<'_> {
         let extra = plan.extra(ttl);
         let mut verdict = nodes.wait(&self.round, Until::Decided, limit, extra).await;
         let may_last = verdict.lasting() > 0 || verdict.has_some_data();
-        // Lost by refusals and failures together: the error must not depend on which node is faster.
+        // If the caller gets no retry, detect a mixed defeat: neither the rejections alone nor the
+        // node failures alone rule out a quorum. Of three nodes, for example, one has rejected the
+        // attempt and one has failed. The third response then decides between the errors
+        // "contended" and "unavailable", so we wait for it below.
         let is_unclear = plan.is_only && !verdict.tally.refuted() && !verdict.tally.crippled();
         if verdict.tally.outcome() == Outcome::Lost && (may_last || is_unclear) {
-            // Only all answers tell whether a retry can succeed.
+            // Wait for the remaining nodes before choosing the error, because only all responses
+            // show whether a retry can succeed.
             verdict = nodes
                 .wait(&self.round, Until::Complete, limit, Duration::ZERO)
                 .await;
         }
-        metrics::time(
-            "redlock_round_seconds",
-            None,
-            nodes.clock.now().since(self.start),
-        );
+        metrics::time_since("redlock_round_seconds", nodes.clock, self.start);
         for (vote, number) in verdict.tally.votes() {
             metrics::count("redlock_votes_total", Some(("vote", vote)), number);
         }
@@ -219,11 +222,29 @@ impl Attempt<'_> {
         }
         let failed = |error| Failure::new(error, &verdict);
         if verdict.tally.outcome() != Outcome::Won || verdict.has_duplicates() {
+            if let Some(error) = self.one_cluster_twice(&verdict) {
+                return Err(Failure {
+                    is_hopeless: true,
+                    ..failed(error)
+                });
+            }
             return Err(failed(self.explain(&verdict)));
         }
-        let top = self.settle(&verdict, extra).await.map_err(failed)?;
-        self.prolong(top).await.map_err(failed)?;
-        let elapsed = nodes.clock.now().since(self.start);
+        let Some(settlement) = Settlement::of(verdict.tokens()) else {
+            return Err(failed(self.explain(&verdict)));
+        };
+        let top = settlement.token;
+        // Box the next two steps, which are rare, so that they do not enlarge the future of every
+        // attempt.
+        if settlement.needs_write_back(nodes.quorum()) {
+            let writing = Box::pin(self.write_back(&verdict, top, extra));
+            writing.await.map_err(failed)?;
+        }
+        if options.at_least > ttl {
+            Box::pin(self.prolong(top)).await.map_err(failed)?;
+        }
+        let now = nodes.clock.now();
+        let elapsed = now.since(self.start);
         let Some(validity) = nodes.limits.validity(ttl, elapsed) else {
             return Err(failed(LockError::InvalidTtl {
                 ttl,
@@ -234,7 +255,6 @@ impl Attempt<'_> {
         shared.remember(self.claim.keys(), top);
         let token = top.below(u64::from(plan.tokens - 1));
         tracing::debug!(?validity, %token, "acquired");
-        let now = nodes.clock.now();
         let range = TokenRange::new(top, now, plan.is_contended);
         let grant = Grant {
             claim: Arc::clone(&self.claim),
@@ -251,25 +271,24 @@ impl Attempt<'_> {
         Ok(Lease::new(nodes, &shared.renewals, grant, options))
     }
 
-    /// Returns the largest token that the nodes granted. If fewer than a quorum granted exactly this token, writes it
-    /// back first. Only nodes that still hold the claim count.
-    async fn settle(&self, verdict: &Verdict, extra: Duration) -> Result<FencingToken, LockError> {
+    /// Writes back the largest granted `token`, because fewer than a quorum granted exactly this one. Only nodes that
+    /// still hold the claim count.
+    async fn write_back(
+        &self,
+        verdict: &Verdict,
+        token: FencingToken,
+        extra: Duration,
+    ) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
-        let Some(settlement) = Settlement::of(verdict.tokens()) else {
-            return Err(self.explain(verdict));
-        };
-        let token = settlement.token;
-        if !settlement.needs_write_back(nodes.quorum()) {
-            return Ok(token);
-        }
         tracing::debug!(%token, "nodes granted different tokens; writing back");
-        let round = nodes.ask(|node| match &verdict.answers[node] {
+        let round = nodes.ask(|node| match &verdict.responses[node] {
             Some(Ok(Reply::Granted { .. })) => Some(Request::Raise {
                 claim: Arc::clone(&self.claim),
                 token,
             }),
-            // A node without an answer may have granted a larger token since, if another client had the lock there in
-            // between. Ours would then not be the largest.
+            // Write the token only to nodes whose grant we have seen. A node that has not responded
+            // may have granted a larger token to another client before it granted ours. Counting
+            // that node could confirm our token although it is not the largest.
             _ => None,
         });
         let limit = nodes.limits.round(self.acquisition.options.ttl);
@@ -278,19 +297,16 @@ impl Attempt<'_> {
             .saturating_sub(nodes.clock.now().since(self.start));
         let recorded = nodes.wait(&round, Until::Decided, limit, extra).await;
         match recorded.tally.outcome() {
-            Outcome::Won => Ok(token),
+            Outcome::Won => Ok(()),
             _ => Err(self.unavailable(&recorded)),
         }
     }
 
-    /// Makes a quorum keep the keys for the time of `hold_at_least`, if that outlasts the ttl. The
+    /// Makes a quorum keep the keys for the time of `hold_at_least`, which outlasts the ttl. The
     /// acquire does not ask for it, because a client that loses and dies would leave such keys.
     async fn prolong(&self, token: FencingToken) -> Result<(), LockError> {
         let nodes = &self.acquisition.shared.nodes;
         let LockOptions { ttl, at_least, .. } = self.acquisition.options;
-        if at_least <= ttl {
-            return Ok(());
-        }
         let request = Request::Extend {
             claim: Arc::clone(&self.claim),
             ttl: self.start.after(at_least).since(nodes.clock.now()),
@@ -304,46 +320,6 @@ impl Attempt<'_> {
             _ => Err(self.unavailable(&verdict)),
         }
     }
-
-    /// Returns the error of a failed round: contended or unavailable, by what made the quorum impossible.
-    fn explain(&self, verdict: &Verdict) -> LockError {
-        let held = || verdict.held();
-        if held().next().is_none()
-            || verdict.tally.outcome() == Outcome::Pending
-            || verdict.tally.crippled()
-            || verdict.lacks_nodes_beside_data()
-        {
-            return self.unavailable(verdict);
-        }
-        let limits = &self.acquisition.shared.nodes.limits;
-        let is_full = |value: &[u8]| value == FULL.as_bytes();
-        let holders = held().map(|(value, _)| {
-            if is_full(value) {
-                SHARED.as_bytes()
-            } else {
-                value
-            }
-        });
-        LockError::Contended {
-            resource: self.acquisition.name.to_owned(),
-            retry_after: held()
-                .filter_map(|(_, remaining)| remaining)
-                .min()
-                .unwrap_or(limits.max_ttl),
-            holder: on_quorum(holders, verdict.answers.len()).map(owner_of),
-            never_expires: verdict.is_blocked_by_data(),
-            too_many_readers: held().any(|(value, _)| is_full(value)),
-        }
-    }
-
-    fn unavailable(&self, verdict: &Verdict) -> LockError {
-        let nodes = verdict.failures(&self.acquisition.shared.nodes);
-        LockError::Unavailable {
-            resource: self.acquisition.name.to_owned(),
-            nodes,
-            is_lasting: verdict.is_hopeless(),
-        }
-    }
 }
 
 impl Drop for Attempt<'_> {
@@ -352,10 +328,11 @@ impl Drop for Attempt<'_> {
             let nodes = &self.acquisition.shared.nodes;
             let release = Request::Release {
                 claim: Arc::clone(&self.claim),
-                // Without a lease there was no lock, so subscribers need no notice.
+                // Do not notify waiters, because this attempt never held the lock.
                 notify: false,
                 keep: Duration::ZERO,
-                // `prolong` may have made the keys outlast `max_ttl`.
+                // Retry the release for as long as the keys can live. `prolong` may have made them
+                // outlast `max_ttl`.
                 ttl: nodes.limits.max_ttl.max(self.acquisition.options.at_least),
             };
             nodes.undo(&self.round, &release);

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::ops::Deref;
+use std::pin::pin;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -39,13 +40,14 @@ use crate::shared::Shared;
 /// assert!(!lease.is_valid());
 /// # Ok(()) }
 /// ```
-#[must_use = "a guard that is dropped at once releases its lock at once"]
+#[must_use = "keep the lock with `let _guard = …`; `let _ = …` releases it at once"]
 pub struct Guard {
     lease: Lease,
     is_released: bool,
     /// Whether `drop` waits for the release.
     is_blocking: bool,
-    // NOTE: this must be the last field. The last handle of a manager waits for the release that `drop` has sent.
+    // NOTE: keep this field last, so that it is dropped last. Dropping the last handle of a manager
+    // waits for the release that `drop` has sent.
     shared: Arc<Shared>,
 }
 
@@ -74,8 +76,8 @@ impl Guard {
         self
     }
 
-    /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node timeout. Nodes that have not
-    /// confirmed by then are told as soon as they answer.
+    /// Releases the lock, and waits until a quorum of nodes has confirmed, at most the node
+    /// timeout. Nodes that have not confirmed by then are told as soon as they respond.
     ///
     /// If [`hold_at_least`](crate::LockRequest::hold_at_least) keeps the name for longer than `max_ttl`, the release first
     /// tries to give the key to the nodes that lack it. It tries for one more node timeout, which is too short if a node hangs
@@ -103,7 +105,9 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub async fn release(self) -> Result<(), ReleaseError> {
-        background::with_timers(self.release_in_runtime()).await
+        // Pin the future here and pass a reference, so that `with_timers` does not hold a second
+        // copy of it.
+        background::with_timers(pin!(self.release_in_runtime())).await
     }
 
     /// Releases the lock like [`release`](Self::release), in a program without async.
@@ -119,7 +123,8 @@ impl Guard {
     pub fn blocking_release(mut self) -> Result<(), ReleaseError> {
         match background::runtime() {
             Ok(runtime) => runtime.block_on(self.release()),
-            // Without the background thread there is no connection to wait for.
+            // End the lease without waiting, because without the background thread there is no
+            // connection to wait for.
             Err(_) => self
                 .end(Ending::Usual)
                 .map(drop)
@@ -136,7 +141,7 @@ impl Guard {
     async fn release_in_runtime(mut self) -> Result<(), ReleaseError> {
         if self.lease.outlasts_restart_guard() {
             let limit = self.shared.nodes.timeout();
-            // Boxed, so that this rare case does not enlarge the future of every release.
+            // Box this rare case, so that it does not enlarge the future of every release.
             let _ = timeout(limit, Box::pin(self.lease.spread())).await;
         }
         let verifying = self.lease.verify_before_leaving();
@@ -145,16 +150,13 @@ impl Guard {
             return Ok(());
         };
         let nodes = &self.shared.nodes;
-        let verdict = nodes
-            .wait(
-                &round,
-                Until::Explained,
-                nodes.limits.node_timeout,
-                Duration::ZERO,
-            )
+        let limit = nodes.limits.node_timeout;
+        nodes
+            .reach(&round, Until::Explained, limit, Duration::ZERO)
             .await;
-        // The nodes lost the lease before its deadline.
-        if verdict.tally.refuted() {
+        // Report a loss if too many nodes no longer had the key. The lease was then gone before its
+        // deadline.
+        if round.is_refuted() {
             Err(ReleaseError::Expired(LossReason::Quorum))
         } else {
             Ok(())
@@ -166,18 +168,17 @@ impl Guard {
     fn end(&mut self, ending: Ending) -> Result<Option<Arc<Round>>, LossReason> {
         self.is_released = true;
         let Self { shared, lease, .. } = &*self;
-        let released = lease.release();
+        let now = shared.nodes.clock.now();
+        let released = lease.release(now);
         if !lease.was_last() {
             return released.map(|()| None);
         }
         let left = lease.left_to_keep();
-        if shared
-            .queue
-            .hand_over(lease, released.is_ok() && left.is_zero())
-        {
+        let can_follow = released.is_ok() && left.is_zero();
+        let Some(release) = shared.queue.hand_over(lease, can_follow, now) else {
             metrics::count("redlock_handovers_total", None, 1);
             return Ok(None);
-        }
+        };
         let keep = match ending {
             Ending::Usual | Ending::Awaited(_) => left,
             Ending::Abandoned => Duration::ZERO,
@@ -185,7 +186,7 @@ impl Guard {
         let queue = Arc::clone(&shared.queue);
         let keys = Arc::clone(lease.claim().keys());
         let on_decided = Box::new(move |listeners| {
-            queue.released(&keys, listeners);
+            queue.released(&keys, release, listeners);
             if let Ending::Awaited(decided) = ending {
                 let _ = decided.send(());
             }
@@ -210,7 +211,8 @@ impl Drop for Guard {
             return;
         }
         if self.is_blocking && Handle::try_current().is_err() {
-            // A channel, because `block_on` panics for a guard in a `thread_local!` whose thread is ending.
+            // Wait on a channel instead of `block_on`, which panics if the guard is in a
+            // `thread_local!` and its thread is ending.
             let (decided, decision) = mpsc::channel();
             let _ = self.end(Ending::Awaited(decided));
             let _ = decision.recv_timeout(self.shared.nodes.timeout());

@@ -1,53 +1,80 @@
-//! Waits for one of several resources: repeats attempts until one succeeds or the time is over. A
+//! Waits for one of several resources: retries until an attempt succeeds or the time is over. A
 //! request for a single resource has one choice.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attempt::{Acquisition, Plan};
+use super::attempt::{Acquisition, Failure, Plan};
 use super::errors::{most_telling, timed_out};
 use super::guard::Guard;
 use super::mark::Mark;
 use crate::clock::Moment;
 use crate::error::LockError;
 use crate::lease::Lease;
+use crate::protocol::limits::Access;
 use crate::queue::{Tickets, Turn};
 use crate::shared::Shared;
 
-/// Acquires one of `choices` within `wait`. There is at least one, and all have the same options.
-/// `label` stands for them in errors.
+/// Acquires one of `choices` within `wait` from `start`. There is at least one, and all have the same
+/// options. `label` stands for them in errors.
 pub(super) async fn wait_for_one(
     choices: &[Acquisition<'_>],
     label: &str,
+    start: Moment,
     wait: Option<Duration>,
 ) -> Result<Guard, LockError> {
     let Acquisition {
         shared, options, ..
     } = choices[0];
-    let start = shared.nodes.clock.now();
-    let until = wait.map(|wait| start.after(wait));
-    let keys = choices.iter().map(|choice| choice.keys);
-    let mut task = WaitingTask {
-        shared,
-        choices,
-        tickets: Tickets::new(&shared.queue, keys, options, until),
-    };
-    task.run(label, start).await
+    let mut failed_start = None;
+    if let [choice] = choices
+        && options.access == Access::Exclusive
+        && let Some(head_start) = shared.queue.head_start(choice.keys, start)
+    {
+        let plan = Plan::of_waiter(options, false, head_start.is_contended, wait);
+        match choice.attempt(plan).await {
+            Ok(guard) => {
+                head_start.won(&guard);
+                return Ok(guard);
+            }
+            Err(failure) => failed_start = Some(Box::new((head_start, failure))),
+        }
+    }
+    // Box the waiting path, so that it does not enlarge the future of a request whose lock is free.
+    Box::pin(async move {
+        let until = wait.map(|wait| start.after(wait));
+        let keys = choices.iter().map(|choice| choice.keys);
+        let mut task = WaitingTask {
+            shared,
+            choices,
+            marks: BTreeMap::new(),
+            tickets: Tickets::new(&shared.queue, keys, options, until),
+            last_error: None,
+        };
+        if let Some(failed_start) = failed_start {
+            let (head_start, failure) = *failed_start;
+            task.tickets.follow(head_start);
+            task.failed(0, failure)?;
+        }
+        task.run(label, start).await
+    })
+    .await
 }
 
 /// A task that waits in the queue of each of its choices.
 struct WaitingTask<'a> {
     shared: &'a Arc<Shared>,
     choices: &'a [Acquisition<'a>],
+    /// The marks that keep new readers out, by the number of their choice.
+    marks: BTreeMap<usize, Mark<'a>>,
     tickets: Tickets<'a>,
+    last_error: Option<LockError>,
 }
 
 impl WaitingTask<'_> {
     /// Tries a choice whenever it is this task's turn, until it gets one or no retry can succeed.
     async fn run(&mut self, label: &str, start: Moment) -> Result<Guard, LockError> {
-        let mut marks = BTreeMap::new();
-        let mut last = None;
         while let Some((number, turn)) = self.tickets.turn().await {
             let choice = self.choices[number];
             let plan = match turn {
@@ -65,22 +92,28 @@ impl WaitingTask<'_> {
                     None => continue,
                 },
             };
-            let failure = match choice.attempt(plan).await {
+            match choice.attempt(plan).await {
                 Ok(guard) => return Ok(self.won(number, guard)),
-                Err(failure) => failure,
-            };
-            tracing::debug!(error = %failure.error, "attempt failed");
-            if failure.by_readers {
-                let new = || Mark::new(self.shared, choice.keys);
-                marks.entry(number).or_insert_with(new).set();
+                Err(failure) => self.failed(number, failure)?,
             }
-            self.tickets.failed(number, &failure.error, failure.refusal);
-            if failure.is_hopeless {
-                return Err(failure.error);
-            }
-            last = Some(failure.error);
         }
-        Err(timed_out(self.shared, label, start, self.obstacle(last)))
+        Err(timed_out(self.shared, label, start, self.obstacle()))
+    }
+
+    /// Notes a failed attempt for the choice with this number. Returns its error if no retry can succeed.
+    fn failed(&mut self, number: usize, failure: Failure) -> Result<(), LockError> {
+        tracing::debug!(error = %failure.error, "attempt failed");
+        if failure.by_readers {
+            let new = || Mark::new(self.shared, self.choices[number].keys);
+            self.marks.entry(number).or_insert_with(new).set();
+        }
+        self.tickets
+            .failed(number, &failure.error, failure.rejection);
+        if failure.is_hopeless {
+            return Err(failure.error);
+        }
+        self.last_error = Some(failure.error);
+        Ok(())
     }
 
     fn won(&mut self, number: usize, guard: Guard) -> Guard {
@@ -88,9 +121,9 @@ impl WaitingTask<'_> {
         guard
     }
 
-    /// Returns why the task has got nothing. `last` is the error of its last attempt.
-    fn obstacle(&self, last: Option<LockError>) -> LockError {
-        if let ([_only], Some(last)) = (self.choices, last) {
+    /// Returns why the task has got nothing.
+    fn obstacle(&mut self) -> LockError {
+        if let ([_only], Some(last)) = (self.choices, self.last_error.take()) {
             return last;
         }
         let choices = self.choices.iter().enumerate();
@@ -101,8 +134,12 @@ impl WaitingTask<'_> {
 
 impl Drop for WaitingTask<'_> {
     fn drop(&mut self) {
+        // A waiting writer sets keys on the nodes, its marks, that keep new readers out. Remove
+        // them before leaving the queues, or they would block the reader that is woken next.
+        self.marks.clear();
         for lease in self.tickets.leave() {
-            // The lease was handed over at this moment. Dropping the guard passes it on or releases it.
+            // Pass on or release a lease that was handed to this task just as it left. Dropping a
+            // guard does that.
             drop(Guard::new(self.shared, lease));
         }
     }
@@ -112,7 +149,8 @@ impl Drop for WaitingTask<'_> {
 async fn take_over(choice: &Acquisition<'_>, lease: Lease) -> Option<Guard> {
     let guard = Guard::new(choice.shared, lease);
     let ttl = choice.options.ttl;
-    // The work gets at least half of the time.
+    // Extend the lease if half of its ttl or less is left, so that the new holder has time for its
+    // work.
     if guard.validity() <= ttl / 2 && guard.extend(ttl).await.is_err() {
         return None;
     }

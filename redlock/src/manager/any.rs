@@ -26,7 +26,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        LockRequest::new(&self.shared, any(names), Patience::Wait(self.shared.wait))
+        self.request(any(names), Patience::Wait(self.shared.wait))
     }
 
     /// Requests a lock like [`lock_any`](Self::lock_any), without waiting: it makes at most one
@@ -43,7 +43,7 @@ impl Redlock {
     /// # Ok(()) }
     /// ```
     pub fn try_lock_any(&self, names: impl IntoIterator<Item = impl AsRef<str>>) -> LockRequest {
-        LockRequest::new(&self.shared, any(names), Patience::Once)
+        self.request(any(names), Patience::Once)
     }
 }
 

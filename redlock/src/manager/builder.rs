@@ -35,8 +35,8 @@ const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 60 * 60);
 ///     .wait(Duration::from_secs(15))
 ///     .build()?;
 ///
-/// let refused = Redlock::builder().node(SimNode::new("one")).ttl(Duration::ZERO).build();
-/// assert!(matches!(refused, Err(ConfigError::InvalidTtl { .. })));
+/// let rejected = Redlock::builder().node(SimNode::new("one")).ttl(Duration::ZERO).build();
+/// assert!(matches!(rejected, Err(ConfigError::InvalidTtl { .. })));
 /// # Ok::<(), ConfigError>(())
 /// ```
 #[derive(Debug)]
@@ -46,6 +46,7 @@ pub struct Builder {
     limits: Limits,
     /// `None` for the default, which follows from the quarantine.
     wait: Option<Option<Duration>>,
+    max_hold: Option<Duration>,
     key_prefix: String,
     owner: Option<String>,
     restart_guard: RestartGuard,
@@ -68,6 +69,7 @@ impl Redlock {
                 remember: REMEMBER_TOKENS,
             },
             wait: None,
+            max_hold: None,
             key_prefix: String::new(),
             owner: None,
             restart_guard: RestartGuard::MaxTtl,
@@ -78,9 +80,17 @@ impl Redlock {
 }
 
 impl Builder {
-    /// Adds Redis nodes by URL: `redis://[user:password@]host[:port][/db]`, `rediss://` for TLS (feature `tls`),
-    /// `unix:///path` for a unix socket. A text may also have several URLs, separated by commas. In user and password,
-    /// write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@` as `%40` and `%` as `%25`. No message shows them.
+    /// Adds Redis nodes by URL. Each URL is one node. A text may have several, separated by commas.
+    ///
+    /// | node | URL | feature |
+    /// |---|---|---|
+    /// | a server | `redis://[user:password@]host[:port][/db]` or `unix:///path` | |
+    /// | a whole cluster | `redis+cluster://[user:password@]host[:port][,host[:port]…]` | `cluster` |
+    /// | the primary that Sentinels name | `redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/db][?sentinel_username=…&sentinel_password=…]` | `sentinel` |
+    /// | any of them over TLS | `rediss` in place of `redis` | `tls` |
+    ///
+    /// A cluster needs [`RestartGuard::Off`]. In user and password, write `/` as `%2F`, `?` as `%3F`, `#` as `%23`, `@`
+    /// as `%40` and `%` as `%25`, and in a parameter `&` as `%26`. No message shows them.
     #[cfg(feature = "redis")]
     pub fn nodes<I>(mut self, urls: I) -> Self
     where
@@ -119,6 +129,13 @@ impl Builder {
     /// node does not vote, and at least 15 s.
     pub fn wait(mut self, wait: impl Into<Option<Duration>>) -> Self {
         self.wait = Some(wait.into());
+        self
+    }
+
+    /// Sets the [`max_hold`](crate::LockRequest::max_hold) of requests that do not set their own. A request lifts the
+    /// limit with `Duration::MAX`. Default: no limit.
+    pub fn max_hold(mut self, max_hold: Duration) -> Self {
+        self.max_hold = Some(max_hold);
         self
     }
 
@@ -196,6 +213,9 @@ impl Builder {
         let nodes: Box<[Arc<dyn Node>]> = self.nodes.into_iter().collect::<Result<_, _>>()?;
         check_nodes(&nodes, guard)?;
         limits.validate()?;
+        if self.max_hold == Some(Duration::ZERO) {
+            return Err(ConfigError::InvalidMaxHold);
+        }
         check_prefix(&self.key_prefix)?;
         let owner = self.owner.unwrap_or_else(default_owner);
         if let Some(owner) = invalid_owner(&owner) {
@@ -207,7 +227,9 @@ impl Builder {
             .unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
         let peers = Peers::new(limits, guard).observing(self.is_observer);
         nodes.iter().for_each(|node| node.join(&peers));
-        // No lease may be longer than the nodes are told.
+        // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is
+        // kept from voting only for about the reported time, so a longer lease would be unsafe. An
+        // observer reports zero, and so can take no locks.
         let limits = Limits {
             max_ttl: peers.max_ttl(),
             ..limits
@@ -228,6 +250,7 @@ impl Builder {
         Ok(Redlock {
             shared: Arc::new(shared),
             max_ttl: self.limits.max_ttl,
+            max_hold: self.max_hold,
         })
     }
 }
@@ -281,19 +304,19 @@ fn check_nodes(nodes: &[Arc<dyn Node>], guard: RestartGuard) -> Result<(), Confi
 }
 
 fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
-    let refuse = |reason: String| {
+    let reject = |reason: String| {
         Err(ConfigError::InvalidKeyPrefix {
             prefix: shorten(prefix),
             reason,
         })
     };
     if prefix.len() > MAX_NAME {
-        return refuse(format!(
+        return reject(format!(
             "{} bytes long, at most {MAX_NAME} are allowed",
             prefix.len()
         ));
     }
-    reserved(prefix).map_or(Ok(()), refuse)
+    reserved(prefix).map_or(Ok(()), reject)
 }
 
 /// `host:pid`.

@@ -16,8 +16,9 @@ impl Redlock {
     }
 }
 
-// A guard dereferences to its lease, but a path such as `Guard::fence` does not. These methods hide
-// those of the lease, so they cannot be deprecated.
+// Forward the lease's methods by hand, because a path such as `Guard::fence` does not go through
+// `Deref`. Do not deprecate them: they shadow the lease's methods, so every `guard.fence()` would
+// warn.
 #[doc(hidden)]
 impl Guard {
     pub fn lease(&self) -> &Lease {

@@ -27,11 +27,11 @@ pub struct Inspection {
 pub struct NodeInspection {
     /// The node's name: its URL without user and password.
     pub node: String,
-    /// The node's answer.
+    /// The node's response.
     pub state: NodeState,
 }
 
-/// A node's answer to an inspection.
+/// A node's response to an inspection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NodeState {
@@ -89,7 +89,7 @@ impl Inspection {
     }
 }
 
-// For the `redlock` command.
+// Hide these methods from the documentation, because they exist for the `redlock` command.
 #[doc(hidden)]
 impl Inspection {
     /// Returns the value that is on a quorum of nodes.
@@ -153,8 +153,8 @@ impl NodeState {
 }
 
 impl Redlock {
-    /// Returns the holder of `resource` on each node, without acquiring it. Waits for all answers, at most the node
-    /// timeout, and up to two seconds longer while connections come up.
+    /// Returns the holder of `resource` on each node, without acquiring it. Waits for all
+    /// responses, at most the node timeout, and up to two seconds longer while connections come up.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -172,7 +172,7 @@ impl Redlock {
             Err(invalid) => {
                 let error =
                     NodeError::unsent(Cause::InvalidResource, LockError::from(invalid).to_string());
-                let refused = |node: &str| {
+                let failed = |node: &str| {
                     let state = NodeState::Error(NodeFailure::new(node, &error));
                     NodeInspection {
                         node: node.to_owned(),
@@ -180,7 +180,7 @@ impl Redlock {
                     }
                 };
                 return Inspection {
-                    nodes: nodes.names().map(refused).collect(),
+                    nodes: nodes.names().map(failed).collect(),
                 };
             }
         };
@@ -236,7 +236,8 @@ impl fmt::Display for NodeInspection {
         match &self.state {
             NodeState::Free => write!(f, "{node}: free"),
             NodeState::Error(failure) => failure.fmt(f),
-            // The value may be the data of an application.
+            // Do not show the value of a key that never expires, because it may be an application's
+            // data.
             NodeState::Held {
                 remaining: None, ..
             } => write!(f, "{node}: a key that never expires, so no lease"),

@@ -123,7 +123,7 @@ async fn scan(nodes: &Nodes, prefix: &str) -> (Vec<String>, Vec<NodeFailure>) {
     (keys.into_iter().collect(), failures)
 }
 
-/// Reads one key in a request of its own, because a cluster refuses keys of different slots.
+/// Reads one key in a request of its own, because a cluster rejects keys of different slots.
 async fn read(nodes: &Nodes, key: &str) -> LockState {
     LockState::read(nodes, &Arc::from([key.to_owned()]), CONNECTING).await
 }

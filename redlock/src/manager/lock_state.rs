@@ -1,4 +1,4 @@
-//! The state of a lock, as the answers of all nodes show it together.
+//! The state of a lock, as the responses of all nodes show it together.
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub enum LockState {
     },
     /// No client has the lock on a quorum of nodes.
     Free,
-    /// The lock may be held or free: that depends on nodes which gave no usable answer.
+    /// The lock may be held or free: that depends on nodes which gave no usable response.
     #[non_exhaustive]
     Unknown {
         /// Each of these nodes, with its cause.
@@ -50,8 +50,8 @@ impl LockState {
         }
     }
 
-    /// Asks all nodes for the lock on `keys`. Does not wait for more answers than the state needs.
-    /// Waits up to `connecting` longer while connections come up.
+    /// Asks all nodes for the lock on `keys`. Does not wait for more responses than the state
+    /// needs. Waits up to `connecting` longer while connections come up.
     pub(super) async fn read(nodes: &Nodes, keys: &Arc<[String]>, connecting: Duration) -> Self {
         let keys = || Arc::clone(keys);
         let round = nodes.ask(|_| Some(Request::Inspect { keys: keys() }));
@@ -88,7 +88,8 @@ impl Inspection {
                 Err(failure) => failures.push(failure),
             }
         }
-        // The longest first: a quorum is gone with the entry that completes it.
+        // Sort the keys by remaining time, longest first. The holder's entry at index `quorum - 1`
+        // then says how long a quorum keeps the lock.
         entries.sort_by_key(|entry| std::cmp::Reverse(entry.remaining));
         let groups = entries.iter().map(|entry| -> Vec<_> {
             let same = entries.iter().filter(|other| other.holder == entry.holder);
@@ -121,7 +122,8 @@ impl<'a> Entry<'a> {
                 holder: holder(value),
                 remaining: *remaining,
             })),
-            // The value may be the data of an application, so it is not shown.
+            // Report a key that never expires as a failure, without its value, because it may be an
+            // application's data.
             NodeState::Held { .. } => {
                 let detail = "the key never expires, so it is no lease";
                 let error = NodeError::new(Cause::WrongType, detail);

@@ -9,7 +9,7 @@ use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, NodeFailure};
-use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED};
+use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER};
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
 
@@ -32,7 +32,7 @@ pub struct Preflight {
 pub struct NodePreflight {
     /// The node's name: its URL without user and password.
     pub node: String,
-    /// What the server reports; `None` if the user may not run `INFO`.
+    /// What the server reports; `None` if the user may not run `INFO`, and for a whole cluster.
     pub info: Result<Option<NodeInfo>, NodeFailure>,
     /// Why the node does not vote on new locks now; `None` if it votes.
     pub ineligible: Option<Cause>,
@@ -83,15 +83,16 @@ impl Redlock {
             nodes: Vec::new(),
             warnings: Vec::new(),
         };
-        let handles = nodes.names().zip(nodes.refusals()).zip(nodes.statuses());
-        for ((report, outcome), ((node, refusal), status)) in
+        let handles = nodes.names().zip(nodes.rejections()).zip(nodes.statuses());
+        for ((report, outcome), ((node, rejection), status)) in
             reports.into_iter().zip(outcomes).zip(handles)
         {
             let findings = Findings {
                 report,
                 outcome,
-                refusal,
+                rejection,
                 is_unverified: status.is_unverified,
+                is_cluster: status.hides_restarts,
             };
             preflight.warnings.extend(self.warnings(node, &findings));
             preflight.nodes.push(findings.into_state(node));
@@ -111,7 +112,7 @@ impl Redlock {
         let nodes = &self.shared.nodes;
         let max_ttl = Some(nodes.limits.max_ttl);
         let round = nodes.ask(|_| Some(Request::Info { max_ttl }));
-        // Waits longer than a lock does, because the state of a slow node is useful too.
+        // Wait longer than a lock request would, because the state of a slow node is useful too.
         let limit = nodes.limits.node_timeout.saturating_add(CONNECTING);
         let verdict = nodes.wait(&round, Until::Complete, limit, CONNECTING).await;
         let report = |(node, reply)| match reply {
@@ -128,8 +129,8 @@ impl Redlock {
             Ok(info) => info.as_ref(),
         };
         let mut problems = Vec::new();
-        if let Some(refusal) = &findings.refusal {
-            problems.push(format!("does not vote: {}", refusal.reason()));
+        if let Some(rejection) = &findings.rejection {
+            problems.push(format!("does not vote: {}", rejection.reason()));
         }
         match &findings.outcome {
             TrialResult::Failed(failure) if failure.cause == Cause::Timeout => {
@@ -148,11 +149,18 @@ impl Redlock {
                 trial::name(&self.shared),
                 self.shared.prefix,
             )),
+            // A release normally publishes a notice that wakes waiting clients. Do not warn that
+            // the notice is missing on a cluster, because no permission would enable it there.
+            TrialResult::LockedWithoutNotice if findings.is_cluster => {}
             TrialResult::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
             TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }
         problems.extend(findings.is_unverified.then(|| UNVERIFIED.to_owned()));
-        problems.extend(NodeInfo::problems(info, self.max_ttl));
+        if findings.is_cluster {
+            problems.push(WHOLE_CLUSTER.to_owned());
+        } else {
+            problems.extend(NodeInfo::problems(info, self.max_ttl));
+        }
         let named = |problem| format!("{node}: {problem}");
         problems.into_iter().map(named).collect()
     }
@@ -162,17 +170,19 @@ impl Redlock {
 struct Findings {
     report: Report,
     outcome: TrialResult,
-    /// Why the handle refuses new locks by itself.
-    refusal: Option<NodeFailure>,
+    /// Why the handle rejects new locks by itself.
+    rejection: Option<NodeFailure>,
     is_unverified: bool,
+    is_cluster: bool,
 }
 
 impl Findings {
-    /// Whether the refusal already says why the trial has failed. A quarantine does not: the node
+    /// Whether the rejection already says why the trial has failed. A quarantine does not: the node
     /// will still fail after it.
     fn is_explained(&self) -> bool {
-        let explains = |refusal: &NodeFailure| !matches!(refusal.cause, Cause::Quarantined { .. });
-        self.refusal.as_ref().is_some_and(explains)
+        let explains =
+            |rejection: &NodeFailure| !matches!(rejection.cause, Cause::Quarantined { .. });
+        self.rejection.as_ref().is_some_and(explains)
     }
 
     fn into_state(self, node: &str) -> NodePreflight {
@@ -181,7 +191,7 @@ impl Findings {
             TrialResult::Failed(failure) => Some(failure),
             _ => self.report.as_ref().err().cloned(),
         };
-        let ineligible = self.refusal.or(failure).map(|failure| failure.cause);
+        let ineligible = self.rejection.or(failure).map(|failure| failure.cause);
         #[expect(deprecated, reason = "earlier programs read it")]
         NodePreflight {
             node: node.to_owned(),
@@ -213,7 +223,7 @@ impl fmt::Display for NodePreflight {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.info {
             Err(failure) => return failure.fmt(f),
-            Ok(None) => write!(f, "{}: up, INFO not permitted", self.node)?,
+            Ok(None) => write!(f, "{}: up, without INFO", self.node)?,
             Ok(Some(info)) => {
                 write!(
                     f,

@@ -113,7 +113,9 @@ impl Redlock {
         );
         let error = lock.ok()?.err();
         let Ok(inspection) = inspection else {
-            // The inspection waits for a node that is still connecting.
+            // The inspection has timed out on a node that is still connecting, so the vote of each
+            // node is unknown. If the lock attempt has won or found a holder, at least a quorum
+            // votes. Report exactly that many nodes as voting.
             let quorum = votes.quorum();
             votes.nodes.fill(Vote::Silent);
             votes.nodes[..quorum].fill(Vote::Now);

@@ -16,6 +16,12 @@ enum Kind {
 
 const METRICS: &[Metric] = &[
     Metric {
+        name: "redlock_requests_total",
+        kind: Kind::Counter,
+        labels: "`outcome`: `acquired`, `contended`, `unavailable`, `invalid`, `cancelled`",
+        help: "requests for a lock, each counted once at its end; `cancelled` if its future was dropped",
+    },
+    Metric {
         name: "redlock_attempts_total",
         kind: Kind::Counter,
         labels: "`outcome`: `won`, `contended`, `unavailable`, `invalid`",

@@ -69,10 +69,12 @@ struct Known {
     eligibility: Eligibility,
     connection: ConnectionState,
     handshake_at: Option<Instant>,
-    /// How long the latest answer took.
+    /// How long the latest response took.
     response_time: Duration,
     /// Whether release notices worked on the last connection.
     publishes: bool,
+    /// Whether the server divides its keys into slots. It rejects a call with keys of several slots.
+    has_slots: bool,
     /// Why there is no connection, if the last attempt failed.
     outage: Option<NodeError>,
     /// Whether the current outage was logged.
@@ -90,6 +92,7 @@ impl<S: Session + 'static> Connection<S> {
             handshake_at: None,
             response_time: Duration::ZERO,
             publishes: !transport.is_cluster,
+            has_slots: false,
             outage: None,
             has_warned: false,
             problems: BTreeSet::new(),
@@ -127,7 +130,7 @@ impl<S: Session + 'static> Connection<S> {
         async move { (transport.connect)(Progress::new()).await }
     }
 
-    /// Queues `request`, or refuses it at once if too many wait.
+    /// Queues `request`, or rejects it at once if too many wait.
     pub(crate) fn send(&self, request: Request, responder: Responder) {
         if let Request::Extend { ttl, .. } = request {
             self.state.stall.note_renewal(ttl);
@@ -158,7 +161,7 @@ impl<S: Session + 'static> Connection<S> {
     pub(crate) fn status(&self) -> NodeStatus {
         let known = self.state.known.lock();
         let ineligible = || known.eligibility.ineligible(&self.state.name);
-        let refusal = known.outage.clone().or_else(ineligible);
+        let rejection = known.outage.clone().or_else(ineligible);
         NodeStatus {
             connection: known.connection,
             handshake_at: known.handshake_at,
@@ -167,11 +170,11 @@ impl<S: Session + 'static> Connection<S> {
             postponed: self.state.backlog.postponed.taken(),
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
-            ..NodeStatus::of(refusal.as_ref())
+            ..NodeStatus::of(rejection.as_ref())
         }
     }
 
-    /// Whether no request waits for an answer, and the connection is up or was never used.
+    /// Whether no request waits for a response, and the connection is up or was never used.
     #[cfg(feature = "sim")]
     pub(crate) fn is_idle(&self) -> bool {
         let is_free = self.state.backlog.is_empty();
@@ -189,11 +192,13 @@ impl<S: Session + 'static> Connection<S> {
             },
         };
         let (new, requests) = unbounded_channel();
-        // Cannot fail: the receiver still exists.
+        // Ignore the result. The send cannot fail, because we still hold the receiver.
         let _ = new.send(pending);
         *sender = Some(new);
         drop(sender);
-        // Not under the lock: without a runtime the worker is dropped, which answers the request.
+        // Start the worker only after unlocking `sender`. Without a runtime the worker is dropped
+        // at once, which fails the request and runs the caller's callback. That callback would
+        // deadlock if it sent another request while `sender` is locked.
         let worker = Worker::new(
             Arc::clone(&self.transport),
             Arc::clone(&self.state),
@@ -238,9 +243,12 @@ impl State {
         known.eligibility.update(&self.name, info);
         known.connection = ConnectionState::Up;
         known.outage = None;
+        known.has_slots |= info.is_some_and(|info| info.cluster);
         let votes_again = known.eligibility.ineligible(&self.name).is_none()
             && std::mem::take(&mut known.has_warned);
-        let mut problems = known.eligibility.problems(&self.name, info);
+        let mut problems = known
+            .eligibility
+            .problems(&self.name, info, self.is_cluster);
         problems.retain(|problem| known.problems.insert(problem.clone()));
         drop(known);
         if votes_again {

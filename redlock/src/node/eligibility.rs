@@ -1,9 +1,10 @@
-//! Decides which requests a node may carry out, by what its server reports.
+//! Decides which requests a node may apply, by what its server reports.
 //!
 //! Real and simulated nodes share it, so a simulation runs the rules that real nodes keep.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::node::{NodeInfo, Request, Role};
+use crate::node::{NodeInfo, Request, Role, WHOLE_CLUSTER};
 use crate::protocol::limits::Limits;
 use crate::protocol::resource::MAX_TTL_KEY;
 use crate::protocol::restart::{Quarantine, RestartGuard};
@@ -62,7 +63,9 @@ impl Eligibility {
             (self.quarantine, self.is_replica) = (Quarantine::default(), false);
             return;
         };
-        // A restarted server has forgotten what it had told of longer leases.
+        // The quarantine is how long a restarted server may not vote, and it must cover the longest
+        // lease of any client. Read its length before `meet` replaces the server's last report,
+        // because a restarted server has forgotten the longer leases that it reported earlier.
         let before = peers.quarantine();
         let longer_before = peers.longer_max_ttl();
         peers.meet(name, info);
@@ -77,11 +80,20 @@ impl Eligibility {
     }
 
     /// Returns what an operator should change about the node called `name`, which reports `info`.
-    pub(crate) fn problems(&self, name: &str, info: Option<&NodeInfo>) -> Vec<String> {
+    pub(crate) fn problems(
+        &self,
+        name: &str,
+        info: Option<&NodeInfo>,
+        is_cluster: bool,
+    ) -> Vec<String> {
         let Some(peers) = &self.peers else {
             return Vec::new();
         };
-        let mut problems = NodeInfo::problems(info, peers.limits.max_ttl);
+        let mut problems = if is_cluster {
+            vec![WHOLE_CLUSTER.to_owned()]
+        } else {
+            NodeInfo::problems(info, peers.limits.max_ttl)
+        };
         let duplicate = peers.duplicate_of(name);
         problems.extend(duplicate.map(|other| Cause::SameServer { other }.to_string()));
         problems.extend(self.missing_permission.as_ref().map(NodeError::to_string));
@@ -90,10 +102,12 @@ impl Eligibility {
 
     /// How long the node is still in quarantine. Zero if only the next `INFO` is missing; `None` if it is not.
     pub(crate) fn quarantined(&self) -> Option<Duration> {
-        self.quarantine.remaining(self.clock.now())
+        let now = self.quarantine.is_on().then(|| self.clock.now())?;
+        self.quarantine.remaining(now)
     }
 
-    /// Notes that the server refused a write as a replica. It may be promoted before the next `INFO`.
+    /// Notes that the server rejected a write as a replica. It may be promoted before the next
+    /// `INFO`.
     pub(crate) fn demoted(&mut self) {
         self.is_replica = true;
     }
@@ -109,12 +123,12 @@ impl Eligibility {
             .or_else(|| self.in_quarantine())
     }
 
-    /// Why the node called `name` may not carry out `request`, if it may not.
+    /// Why the node called `name` may not apply `request`, if it may not.
     ///
-    /// A node in quarantine may extend leases, and get back those that a quorum of all nodes has extended. It may not
+    /// A node in quarantine may extend leases, and get back those that outlast its quarantine, which the lease checks. It may not
     /// grant new ones. Of two names for one server, the first one that reached it goes on extending
     /// leases: it may have granted them before the second one was known.
-    pub(crate) fn refusal(&self, name: &str, request: &Request) -> Option<NodeError> {
+    pub(crate) fn rejection(&self, name: &str, request: &Request) -> Option<NodeError> {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
             Request::Acquire { .. } => self.ineligible(name),
@@ -156,9 +170,13 @@ pub struct Peers {
     /// Whether the manager takes no locks.
     is_observer: bool,
     servers: Arc<Mutex<BTreeMap<String, Server>>>,
+    /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
+    /// lock.
+    has_duplicates: Arc<AtomicBool>,
 }
 
-// Each update of `servers` is complete, so a panic leaves no broken state behind.
+// Declare `Peers` unwind-safe despite its mutex, because a panic cannot leave an update of
+// `servers` half done.
 impl std::panic::UnwindSafe for Peers {}
 impl std::panic::RefUnwindSafe for Peers {}
 
@@ -178,6 +196,7 @@ impl Peers {
             guard,
             is_observer: false,
             servers: Arc::default(),
+            has_duplicates: Arc::default(),
         }
     }
 
@@ -227,6 +246,10 @@ impl Peers {
             max_ttl: info.max_ttl.unwrap_or_default(),
         };
         servers.insert(name.to_owned(), server);
+        let mut run_ids = servers.values().filter_map(|it| it.run_id.as_ref());
+        let mut seen = BTreeSet::new();
+        let are_distinct = run_ids.all(|run_id| seen.insert(run_id));
+        self.has_duplicates.store(!are_distinct, Ordering::Release);
     }
 
     /// Returns a node that has reached the server of the one called `name` before it.
@@ -240,6 +263,9 @@ impl Peers {
 
     /// Returns another node that is the same server as the one called `name`.
     pub fn duplicate_of(&self, name: &str) -> Option<String> {
+        if !self.has_duplicates.load(Ordering::Acquire) {
+            return None;
+        }
         let servers = self.servers.lock();
         let run_id = servers.get(name)?.run_id.as_ref()?;
         let duplicate = servers

@@ -12,6 +12,10 @@ const FULL: u64 = 80;
 pub(crate) const UNVERIFIED: &str =
     "its certificate is not checked (#insecure): any server on the way can pose as this node";
 
+/// The problem of a node that is a whole cluster.
+pub(crate) const WHOLE_CLUSTER: &str = "the shards of a cluster are not asked for INFO: restarts \
+    cannot be recognised, and you must check yourself that maxmemory-policy is noeviction";
+
 /// What a server reports about itself. A field is `None` if the server does not tell: Redis-compatible services leave
 /// some out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -90,7 +94,8 @@ impl NodeInfo {
             ));
         }
         match info.max_ttl {
-            // The key belongs to one shard.
+            // Do not warn on a server of a cluster, because only one shard can read the key
+            // `redlock:max_ttl`.
             None if info.cluster => {}
             None => problems.push(
                 "the key redlock:max_ttl is not permitted: longer leases of other clients stay unknown".to_owned(),

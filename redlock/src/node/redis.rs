@@ -5,18 +5,24 @@ mod cluster;
 mod dial;
 mod dialect;
 mod errors;
+mod introspect;
 mod permissions;
 mod reply;
 mod scan;
 mod script;
+#[cfg(feature = "sentinel")]
+mod sentinel;
 mod session;
 mod socket;
 mod threads;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tls-no-provider")]
 mod tls;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tls-no-provider")]
 mod tls_files;
 mod url;
+#[cfg(feature = "cluster")]
+mod whole_cluster;
+mod wrong_server;
 
 use std::fmt;
 use std::sync::Arc;
@@ -31,20 +37,21 @@ use self::dial::Dialer;
 pub use self::script::script;
 use self::session::RedisSession;
 use self::threads::Threads;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tls-no-provider")]
 pub use self::tls_files::TlsFiles;
-pub use self::url::{mask_urls, split_urls};
+use self::url::Kind;
+pub use self::url::{has_tls, mask_urls, split_urls};
 use crate::clock::Clock;
 use crate::error::{Cause, ConfigError, NodeError};
 use crate::node::connection::{Connection, Progress, Step, Transport};
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Subscriber};
 use crate::rng::Rng;
 
-/// A lock node that is a Redis server.
+/// A lock node that is a Redis server, a whole Redis Cluster, or the primary that Sentinels name.
 ///
 /// The node connects at its first use, and sends all requests in order over one connection. After a break it
 /// reconnects, with growing pauses. While the server cannot be reached, requests fail at once. It needs Redis 6.2 or
-/// Valkey, and a user with the permissions that the guide lists under "Passwords and permissions".
+/// Valkey, and a user with the permissions that [`crate::operating`] lists under "Passwords and permissions".
 ///
 /// With a key prefix, the prefix and `~redlock:*` can replace `~*`. Without `+info` locks work, but restarts are not
 /// recognised: the node logs a warning, and a restarted server votes at once. A Redis Cluster of one shard works like a
@@ -82,17 +89,17 @@ impl RedisNode {
     ///
     /// [`ConfigError::InvalidUrl`].
     pub fn open(url: &str) -> Result<Self, ConfigError> {
-        Ok(Self::at(url::parse(url)?, Dialer::new()))
+        Self::by_url(url, Dialer::new())
     }
 
-    /// Returns a node by a `rediss://` URL, with the certificate of a private authority, a client
-    /// certificate, or both.
+    /// Returns a node by a `rediss://`, `rediss+cluster://` or `rediss+sentinel://` URL, with the
+    /// certificate of a private authority, a client certificate, or both.
     ///
     /// # Errors
     ///
     /// [`ConfigError::InvalidUrl`], also for a URL without TLS, and
     /// [`ConfigError::InvalidCertificate`].
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub fn open_with_tls(
         url: &str,
         certificates: &redis::TlsCertificates,
@@ -102,23 +109,25 @@ impl RedisNode {
 
     /// Like [`open_with_tls`](Self::open_with_tls), and reads `certificates` from `files` again for
     /// each connection. For the `redlock` command.
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     #[doc(hidden)]
     pub fn open_with_tls_files(
         url: &str,
         certificates: &redis::TlsCertificates,
         files: TlsFiles,
     ) -> Result<Self, ConfigError> {
-        let info = url::parse(url)?;
-        if !matches!(info.addr(), redis::ConnectionAddr::TcpTls { .. }) {
+        let name = Self::open(url)?.name().to_owned();
+        if !has_tls(url) {
             return Err(ConfigError::InvalidUrl {
-                url: url::name(info.addr()),
-                reason: "certificates need a URL that begins with rediss://".to_owned(),
+                url: name,
+                reason: "certificates need a URL that begins with rediss://, rediss+cluster:// or \
+                    rediss+sentinel://"
+                    .to_owned(),
             });
         }
         let mut dialer = Dialer::new();
         dialer.tls = tls::Tls::with(certificates, files)?;
-        Ok(Self::at(info, dialer))
+        Self::by_url(url, dialer)
     }
 
     /// Returns a node by a client of the redis crate, for settings that no URL has. The node turns on
@@ -126,6 +135,34 @@ impl RedisNode {
     #[expect(clippy::needless_pass_by_value, reason = "the signature is public")]
     pub fn from_client(client: Client) -> Self {
         Self::at(client.get_connection_info().clone(), Dialer::new())
+    }
+
+    fn by_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
+        match Kind::of(url) {
+            Kind::Server => Ok(Self::at(url::parse(url)?, dialer)),
+            #[cfg(feature = "cluster")]
+            Kind::Cluster => {
+                let url = Arc::new(url::cluster::ClusterUrl::parse(url)?);
+                let name = url.name.clone();
+                Ok(Self::new(name, true, dialer, move |dialer, progress| {
+                    let url = Arc::clone(&url);
+                    async move { whole_cluster::connect(&url, &dialer, &progress).await }.boxed()
+                }))
+            }
+            #[cfg(feature = "sentinel")]
+            Kind::Sentinel => {
+                let url = Arc::new(url::sentinel::SentinelUrl::parse(url)?);
+                let name = url.name.clone();
+                Ok(Self::new(name, false, dialer, move |dialer, progress| {
+                    let url = Arc::clone(&url);
+                    async move { sentinel::connect(&url, &dialer, &progress).await }.boxed()
+                }))
+            }
+            #[cfg(not(feature = "cluster"))]
+            Kind::Cluster => Err(url::without_feature(url, "cluster")),
+            #[cfg(not(feature = "sentinel"))]
+            Kind::Sentinel => Err(url::without_feature(url, "sentinel")),
+        }
     }
 
     fn at(info: ConnectionInfo, dialer: Dialer) -> Self {
@@ -136,8 +173,8 @@ impl RedisNode {
         })
     }
 
-    /// Returns a node whose server is looked up before each connection, for example by Sentinel. `find` may block.
-    /// At most four calls of it run at a time.
+    /// Returns a node whose client is made anew before each connection, for example with a password that rotates.
+    /// `find` may block. At most four calls of it run at a time. For Sentinel, a `redis+sentinel://` URL is enough.
     ///
     /// A failover can lose locks that the new master has not received, and no guard detects that in time; see
     /// [`safety`](crate::safety).
@@ -162,12 +199,14 @@ impl RedisNode {
         )
     }
 
-    /// Returns a node that is a whole Redis Cluster. Its connection must send each command to the right server
+    /// Returns a node that is a whole Redis Cluster, for settings that a `redis+cluster://` URL does not have.
+    ///
+    /// The connection must send each command to the right server
     /// (`redis::cluster_async::ClusterConnection`), and must not retry (`ClusterClientBuilder::retries(0)`).
     /// Restarts are not noticed, so the restart guard must be off.
     ///
-    /// The cluster refuses names whose counter would be in another slot (a stray brace: `a}b`, `{}x`), and several
-    /// names without a common hash tag.
+    /// The cluster rejects names whose counter would be in another slot (a stray brace: `a}b`,
+    /// `{}x`), and several names without a common hash tag.
     ///
     /// The example needs the features `cluster-async` and `tokio-comp` of the crate `redis`.
     ///

@@ -1,4 +1,4 @@
-//! Callbacks for a node's answers, and for its release notices.
+//! Callbacks for a node's responses, and for its release notices.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,54 +6,70 @@ use std::sync::Arc;
 use crate::error::{Cause, NodeError};
 use crate::node::Reply;
 
-/// One node's answer to one request.
-pub(crate) type Answered = Result<Reply, NodeError>;
+/// One node's response to one request.
+pub(crate) type Response = Result<Reply, NodeError>;
 
-/// Delivers the answer to one request. If dropped unused, it reports a failure, so no round waits for a lost request.
+/// Delivers the response to one request. If dropped unused, it reports a failure, so no round waits
+/// for a lost request.
 pub struct Responder {
-    deliver: Option<Box<dyn FnOnce(Answered) + Send>>,
-    /// With the number of the node. `None` if the request is always needed.
-    condition: Option<(Condition, usize)>,
+    recipient: Option<Arc<dyn Recipient>>,
+    /// The number by which the recipient knows the node.
+    node: usize,
 }
 
-/// Tells whether a queued request must still be sent to the node with the given number.
-pub(crate) type Condition = Arc<dyn Fn(usize) -> bool + Send + Sync>;
+/// Receives the responses of all nodes to one request.
+pub(crate) trait Recipient: Send + Sync {
+    fn receive(&self, node: usize, response: Response);
+
+    /// Whether a request that still waits in this process must be sent to node number `node`.
+    fn needs(&self, _node: usize) -> bool {
+        true
+    }
+}
 
 impl Responder {
-    pub(crate) fn new(deliver: impl FnOnce(Answered) + Send + 'static) -> Self {
+    pub(crate) fn to(recipient: Arc<dyn Recipient>, node: usize) -> Self {
         Self {
-            deliver: Some(Box::new(deliver)),
-            condition: None,
+            recipient: Some(recipient),
+            node,
         }
     }
 
-    /// Lets node number `node` drop the request if `condition` is false when its turn comes.
-    pub(crate) fn only_if(mut self, condition: Option<Condition>, node: usize) -> Self {
-        self.condition = condition.map(|condition| (condition, node));
-        self
+    /// Returns a responder that calls `deliver`.
+    #[cfg(any(test, feature = "sim"))]
+    pub(crate) fn new(deliver: impl FnOnce(Response) + Send + 'static) -> Self {
+        struct Callback<F>(parking_lot::Mutex<Option<F>>);
+
+        impl<F: FnOnce(Response) + Send> Recipient for Callback<F> {
+            fn receive(&self, _node: usize, response: Response) {
+                if let Some(deliver) = self.0.lock().take() {
+                    deliver(response);
+                }
+            }
+        }
+
+        Self::to(Arc::new(Callback(Some(deliver).into())), 0)
     }
 
     pub(crate) fn is_needed(&self) -> bool {
-        self.condition
+        self.recipient
             .as_ref()
-            .is_none_or(|(holds, node)| holds(*node))
+            .is_none_or(|recipient| recipient.needs(self.node))
     }
 
-    /// Delivers the answer.
-    pub fn send(mut self, answer: Result<Reply, NodeError>) {
-        if let Some(deliver) = self.deliver.take() {
-            deliver(answer);
+    /// Delivers the response.
+    pub fn send(mut self, response: Result<Reply, NodeError>) {
+        if let Some(recipient) = self.recipient.take() {
+            recipient.receive(self.node, response);
         }
     }
 }
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if let Some(deliver) = self.deliver.take() {
-            deliver(Err(NodeError::new(
-                Cause::Refused,
-                "the node stopped before it answered",
-            )));
+        if let Some(recipient) = self.recipient.take() {
+            let error = NodeError::new(Cause::Refused, "the node stopped before it responded");
+            recipient.receive(self.node, Err(error));
         }
     }
 }

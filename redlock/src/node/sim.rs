@@ -23,7 +23,7 @@ use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
-use crate::node::{Answered, Node, NodeStatus, Peers, Request, Responder, Subscriber};
+use crate::node::{Node, NodeStatus, Peers, Request, Responder, Response, Subscriber};
 
 /// A lock node in this process. Clones are handles of the same node.
 ///
@@ -36,7 +36,8 @@ use crate::node::{Answered, Node, NodeStatus, Peers, Request, Responder, Subscri
 /// # Ok(()) }
 /// ```
 ///
-/// Requests are answered as they are sent, unless the handle was made by [`over`](Self::over) a [`SimNetwork`].
+/// The node responds to each request at once, unless the handle was made by [`over`](Self::over) a
+/// [`SimNetwork`].
 pub struct SimNode {
     name: Arc<str>,
     server: Arc<Mutex<Server>>,
@@ -51,7 +52,7 @@ pub struct SimLink {
 
 /// The way from one handle to its node.
 enum Route {
-    /// Requests are answered as they are sent.
+    /// The node responds to each request at once.
     Direct(Box<Mutex<Direct>>),
     /// Requests travel over a simulated network, by the worker that real connections have.
     Network(Connection<SimSession>, SimTransport),
@@ -77,8 +78,8 @@ impl SimNode {
         }
     }
 
-    /// Returns another handle of this node, whose requests and answers travel over `network`. Its random choices follow
-    /// from `seed`.
+    /// Returns another handle of this node, whose requests and responses travel over `network`. Its
+    /// random choices follow from `seed`.
     #[must_use]
     pub fn over(&self, network: SimNetwork, seed: u64) -> Self {
         let transport = SimTransport::new(&self.server, network, seed);
@@ -169,7 +170,7 @@ impl SimLink {
         }
     }
 
-    /// Whether the connection is up or was never used, and no request waits for an answer.
+    /// Whether the connection is up or was never used, and no request waits for a response.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         match &*self.route {
@@ -202,20 +203,20 @@ impl Direct {
         }
     }
 
-    fn answer(
+    fn respond(
         &mut self,
         own: usize,
         name: &str,
         server: &mut Server,
         request: &Request,
-    ) -> Answered {
+    ) -> Response {
         if !server.up {
             return Err(NodeError::unsent(Cause::Refused, "the node is stopped"));
         }
         self.refresh(name, server);
-        match self.eligibility.refusal(name, request) {
-            Some(refusal) => Err(refusal),
-            None => server.answer(Some(own), request),
+        match self.eligibility.rejection(name, request) {
+            Some(rejection) => Err(rejection),
+            None => server.apply(Some(own), request),
         }
     }
 }
@@ -235,7 +236,7 @@ impl fmt::Debug for SimLink {
 }
 
 impl Clone for SimNode {
-    /// A handle that answers requests as they are sent.
+    /// A handle whose node responds to each request at once.
     fn clone(&self) -> Self {
         Self {
             name: Arc::clone(&self.name),
@@ -275,14 +276,14 @@ impl Node for SimNode {
         match &*self.route {
             Route::Direct(direct) => {
                 let mut direct = direct.lock();
-                let answer = direct.answer(
+                let response = direct.respond(
                     self.address(),
                     &self.name,
                     &mut self.server.lock(),
                     &request,
                 );
                 drop(direct);
-                responder.send(answer);
+                responder.send(response);
                 deliver_notices(&self.server);
             }
             Route::Network(connection, _) => connection.send(request, responder),
@@ -305,7 +306,7 @@ impl Node for SimNode {
         })
     }
 
-    /// Answers at once, also over a simulated network.
+    /// Responds at once, also over a simulated network.
     fn held_keys(
         &self,
         prefix: &str,

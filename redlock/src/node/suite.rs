@@ -16,7 +16,7 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::{Claim, owner_value};
 
 const TTL: Duration = Duration::from_secs(30);
-const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Checks every rule of the [`Node`] contract that can be seen from one process.
 ///
@@ -45,30 +45,31 @@ pub async fn conformance(node: impl Node) {
     bench.gives_back_only_what_is_free().await;
     bench.tells_what_it_is().await;
     bench.keeps_the_order_of_requests().await;
-    bench.carries_out_abandoned_requests().await;
+    bench.applies_abandoned_requests().await;
     bench.lets_keys_expire().await;
     bench.shares_among_readers_only().await;
     bench.ends_readers_one_by_one().await;
     bench.lets_waiting_writers_go_first().await;
 }
 
-/// Sends one request at once. The returned future waits for its answer. For tests that look at a single node.
+/// Sends one request at once. The returned future waits for its response. For tests that look at a
+/// single node.
 ///
 /// # Errors
 ///
-/// As the node answers.
+/// The error that the node responds with.
 pub fn ask<N: Node + ?Sized>(
     node: &N,
     request: Request,
 ) -> impl Future<Output = Result<Reply, NodeError>> + use<N> {
     let (sender, receiver) = oneshot::channel();
-    // The test may have stopped waiting.
+    // Ignore a closed channel in the callback, because the test may have stopped waiting.
     node.send(
         request,
-        Responder::new(move |answer| drop(sender.send(answer))),
+        Responder::new(move |response| drop(sender.send(response))),
     );
     async move {
-        let forgotten = || Err(NodeError::new(Cause::Refused, "the node forgot to answer"));
+        let forgotten = || Err(NodeError::new(Cause::Refused, "the node forgot to respond"));
         receiver.await.unwrap_or_else(|_| forgotten())
     }
 }
@@ -132,15 +133,15 @@ fn assert_held(reply: &Result<Reply, NodeError>, rule: &str) {
 
 impl Bench {
     async fn ask(&self, request: Request) -> Result<Reply, NodeError> {
-        Self::answer(ask(&*self.node, request)).await
+        Self::in_time(ask(&*self.node, request)).await
     }
 
-    async fn answer(
-        answer: impl Future<Output = Result<Reply, NodeError>>,
+    async fn in_time(
+        response: impl Future<Output = Result<Reply, NodeError>>,
     ) -> Result<Reply, NodeError> {
-        match tokio::time::timeout(ANSWER_LIMIT, answer).await {
-            Ok(answer) => answer,
-            Err(_) => panic!("no answer within {ANSWER_LIMIT:?}"),
+        match tokio::time::timeout(RESPONSE_LIMIT, response).await {
+            Ok(response) => response,
+            Err(_) => panic!("no response within {RESPONSE_LIMIT:?}"),
         }
     }
 
@@ -186,7 +187,7 @@ impl Bench {
         let again = self.ask(acquire(&second, TTL)).await;
         assert_held(
             &again,
-            "a held key is refused, with the time it has to live",
+            "a held key is rejected, with the time it has to live",
         );
         self.expect(
             release(&first),
@@ -208,25 +209,25 @@ impl Bench {
         let middle: Arc<[String]> = Arc::from([all[1].clone()]);
         let (holder, wanting) = (claim(&middle), claim(&all));
         self.granted(&holder, TTL, "a free key is granted").await;
-        let refused = self.ask(acquire(&wanting, TTL)).await;
-        assert_held(&refused, "several keys with one held are refused");
+        let rejected = self.ask(acquire(&wanting, TTL)).await;
+        assert_held(&rejected, "several keys with one held are rejected");
         let states = self
             .ask(Request::Inspect {
                 keys: Arc::clone(&all),
             })
             .await;
         let Ok(Reply::Keys(states)) = states else {
-            panic!("inspect answers keys: {states:?}")
+            panic!("inspect returns keys: {states:?}")
         };
         assert_eq!(
             states[0],
             KeyState::Free,
-            "a refused acquire leaves no key behind"
+            "a rejected acquire leaves no key behind"
         );
         assert_eq!(
             states[2],
             KeyState::Free,
-            "a refused acquire leaves no key behind"
+            "a rejected acquire leaves no key behind"
         );
         self.expect(
             release(&holder),
@@ -361,7 +362,7 @@ impl Bench {
         }
         assert_held(
             &self.ask(acquire(&other, TTL)).await,
-            "a key that is kept is refused",
+            "a key that is kept is rejected",
         );
         self.expect(
             release(&holder),
@@ -399,7 +400,7 @@ impl Bench {
                 }
                 other => panic!("a held key is held: {other:?}"),
             },
-            other => panic!("inspect answers keys: {other:?}"),
+            other => panic!("inspect returns keys: {other:?}"),
         }
         self.expect(
             release(&holder),
@@ -421,7 +422,8 @@ impl Bench {
                 .await;
         }
         last = above(last, 2);
-        // Of numbers with more digits or fewer the larger one is not the larger text.
+        // Propose numbers with fewer and with more digits than the counter has. A node that
+        // compares them as text gets the order wrong.
         let (shorter, longer) = (
             above(FencingToken::ZERO, 999),
             above(FencingToken::ZERO, 10_000),
@@ -565,7 +567,7 @@ impl Bench {
                 assert_eq!(info.role, Role::Master, "a lock node is a master");
             }
             Ok(Reply::Info(None)) => {}
-            other => panic!("info answers info: {other:?}"),
+            other => panic!("info returns info: {other:?}"),
         }
     }
 
@@ -576,12 +578,12 @@ impl Bench {
             let claim = claim(&keys);
             let granted = ask(&*self.node, acquire(&claim, TTL));
             let released = ask(&*self.node, release(&claim));
-            let granted = Self::answer(granted).await;
+            let granted = Self::in_time(granted).await;
             assert!(
                 matches!(granted, Ok(Reply::Granted { .. })),
                 "requests keep their order: {granted:?}"
             );
-            let released = Self::answer(released).await;
+            let released = Self::in_time(released).await;
             assert_eq!(
                 released,
                 Ok(Reply::Released { listeners: 0 }),
@@ -591,7 +593,7 @@ impl Bench {
     }
 
     /// A dropped future takes back neither its request nor the release behind it.
-    async fn carries_out_abandoned_requests(&self) {
+    async fn applies_abandoned_requests(&self) {
         let keys = keys(&["a"]);
         let kept = claim(&keys);
         drop(ask(&*self.node, acquire(&kept, TTL)));
@@ -617,7 +619,7 @@ impl Bench {
         let start = Instant::now();
         self.granted(&first, ttl, "a free key is granted").await;
         while self.remaining(&keys).await.is_some() {
-            assert!(start.elapsed() < ANSWER_LIMIT, "a key ends with its ttl");
+            assert!(start.elapsed() < RESPONSE_LIMIT, "a key ends with its ttl");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         self.expect(
@@ -652,7 +654,7 @@ impl Bench {
                 Some(KeyState::Held { remaining, .. }) => remaining,
                 _ => None,
             },
-            other => panic!("inspect answers keys: {other:?}"),
+            other => panic!("inspect returns keys: {other:?}"),
         }
     }
 }

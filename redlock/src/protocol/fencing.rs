@@ -19,8 +19,8 @@ pub const MAX_FENCE_FLOOR: u64 = MAX_TOKEN - (1 << 40);
 
 /// A number that grows with every lock of a resource, over all clients and nodes.
 ///
-/// Protected data stores the largest token it has seen, and refuses smaller ones. A token is below 2^53, so it fits a
-/// `BIGINT` column and a JSON number.
+/// Protected data stores the largest token it has seen, and rejects smaller ones. A token is below
+/// 2^53, so it fits a `BIGINT` column and a JSON number.
 ///
 /// ```
 /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -80,7 +80,7 @@ impl From<FencingToken> for u64 {
 
 impl From<FencingToken> for i64 {
     fn from(token: FencingToken) -> Self {
-        // Below 2^53 by construction.
+        // Cast without a check, because every token is below 2^53.
         token.0.cast_signed()
     }
 }
@@ -122,7 +122,7 @@ pub fn raised(counter: Option<FencingToken>, token: FencingToken) -> FencingToke
     counter.map_or(token, |counter| counter.max(token))
 }
 
-/// The token of a lock, found from the answers of the quorum that granted it.
+/// The token of a lock, found from the responses of the quorum that granted it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settlement {
     /// The largest token that was granted.
@@ -219,9 +219,9 @@ pub(crate) fn lock_keys_of(counter: &str) -> impl Iterator<Item = &str> {
 /// A key of the crate's own beside lock key `key`, in the same slot if possible.
 pub(crate) fn companion(kind: &str, key: &str) -> String {
     if has_hash_tag(key) {
-        format!("redlock:{kind}:{key}")
+        ["redlock:", kind, ":", key].concat()
     } else {
-        format!("redlock:{kind}:{{{key}}}")
+        ["redlock:", kind, ":{", key, "}"].concat()
     }
 }
 

@@ -28,12 +28,15 @@ impl Predecessor {
     /// Returns the token for a task that asks with `options`: the next one for a writer, the same
     /// one for a reader. `None` if the task must ask the nodes.
     pub(crate) fn token_for(&self, options: &LockOptions, now: Moment) -> Option<FencingToken> {
-        // A lease that began with little time and was not extended since cannot be extended.
+        // Do not pass the lease on if it began with half of its ttl or less and was never extended.
+        // The next task would have to extend so short a lease before using it. No extension has
+        // succeeded so far, so that one would most likely fail.
         let is_stuck = self
             .first_validity
             .is_some_and(|validity| validity <= options.ttl / 2);
         let fits = options.ttl == self.ttl && options.at_least.is_zero();
-        // The value on the nodes stays the same, so it would name the wrong owner.
+        // Do not pass the lease on if either task has set its own owner name. A handover does not
+        // rewrite the lock's value on the nodes, so that value would name the wrong owner.
         let changes_owner = self.has_own_owner || options.has_own_owner;
         if is_stuck || !fits || changes_owner || now >= self.deadline {
             return None;

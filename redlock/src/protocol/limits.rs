@@ -15,7 +15,8 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// How long a node keeps the `max_ttl` that a client has told it. Clients repeat theirs every five seconds.
+/// How long a node keeps the `max_ttl` that a client has told it. Clients send theirs again every
+/// five seconds.
 pub(crate) fn told_for(max_ttl: Duration) -> Duration {
     (2 * max_ttl).max(20 * SECOND)
 }
@@ -41,7 +42,7 @@ pub enum TtlProblem {
         /// The longest lease, see [`Builder::max_ttl`](crate::Builder::max_ttl).
         max_ttl: Duration,
     },
-    /// The nodes' answers took so long that nothing was left of the lease.
+    /// The nodes' responses took so long that nothing was left of the lease.
     #[error("nothing was left of it when the round ended after {round:?}")]
     UsedUp {
         /// How long the round took.
@@ -111,7 +112,10 @@ impl Limits {
     /// The restart guard protects no longer lease, so beyond that only the keys live longer.
     pub(crate) fn lease_time(&self, options: &LockOptions) -> Result<Duration, TtlProblem> {
         let covered = match options.access {
-            // Each reader is a line in one key, which every operation of the others rewrites.
+            // `at_least` is the minimum time to hold the lock. A writer's key can outlive its lease
+            // for that time. A reader's cannot, because all readers are lines in one key, which
+            // each of their operations rewrites. So a reader's ttl must cover all of `at_least`,
+            // and `check` rejects it above `max_ttl`.
             Access::Shared => options.at_least,
             Access::Exclusive if options.at_least > WEEK.max(self.max_ttl) => {
                 return Err(TtlProblem::AboveWeek);
@@ -135,7 +139,7 @@ impl Limits {
         self.node_timeout.min(ttl)
     }
 
-    /// Returns the node timeout of a node whose latest answer took `response_time`. It allows for
+    /// Returns the node timeout of a node whose latest response took `response_time`. It allows for
     /// three such times, because on a cluster a request may wait for one other call.
     pub(crate) fn node_timeout_at(&self, response_time: Duration) -> Duration {
         (3 * response_time).clamp(self.node_timeout, self.longest_node_timeout)
@@ -144,8 +148,9 @@ impl Limits {
     /// How long a restarted node does not vote. `told` is the longest `max_ttl` of other clients.
     pub(crate) fn quarantine(&self, guard: RestartGuard, told: Duration) -> Option<Duration> {
         match guard {
-            // At least a second, in which other clients connect again and tell their `max_ttl`. A server's uptime is in
-            // whole seconds, so it may be up to one younger than it says.
+            // Wait for the longest lease and its drift, but at least a second, in which other
+            // clients reconnect and report their `max_ttl`. Add one more second, because a server
+            // counts its uptime in whole seconds and may be that much younger than it says.
             RestartGuard::MaxTtl => {
                 let longest = self.max_ttl.max(told).max(SECOND);
                 Some(longest + self.drift(longest) + SECOND)

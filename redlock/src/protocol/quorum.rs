@@ -29,7 +29,7 @@ pub enum Outcome {
     Lost,
 }
 
-/// The votes of one round, counted over all nodes, whether they answer or not.
+/// The votes of one round, counted over all nodes, whether they respond or not.
 #[derive(Clone, Copy, Debug)]
 pub struct Tally {
     nodes: usize,
@@ -54,7 +54,7 @@ impl Tally {
         self.yes += 1;
     }
 
-    /// Counts a node that refused.
+    /// Counts a node that rejected the request.
     pub fn no(&mut self) {
         self.no += 1;
     }
@@ -64,7 +64,7 @@ impl Tally {
         self.failed += 1;
     }
 
-    /// Returns how many nodes have answered or failed.
+    /// Returns how many nodes have responded or failed.
     pub const fn answered(&self) -> usize {
         self.yes + self.no + self.failed
     }
@@ -93,7 +93,7 @@ impl Tally {
         ]
     }
 
-    /// Whether so many nodes refused that a quorum is impossible, even if all failed nodes agree.
+    /// Whether a quorum is impossible because of rejections alone, even if all failed nodes agree.
     pub const fn refuted(&self) -> bool {
         self.no > self.nodes - quorum(self.nodes)
     }
@@ -129,13 +129,13 @@ mod tests {
     }
 
     #[test]
-    fn half_of_an_even_number_is_an_answer() {
+    fn half_of_an_even_number_decides_the_round() {
         assert_eq!(tally(4, 2, 0, 2).outcome(), Outcome::Lost);
         assert_eq!(tally(4, 2, 0, 1).outcome(), Outcome::Pending);
     }
 
     #[test]
-    fn a_round_is_lost_before_the_slowest_node_has_answered() {
+    fn a_round_is_lost_before_the_slowest_node_has_responded() {
         assert_eq!(tally(5, 0, 0, 3).outcome(), Outcome::Lost);
         assert_eq!(tally(5, 2, 1, 2).outcome(), Outcome::Lost);
         assert_eq!(tally(5, 2, 0, 2).outcome(), Outcome::Pending);

@@ -2,17 +2,21 @@
 //!
 //! Names are checked before any I/O, so a bad name costs nothing and leaves nothing behind.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as URL_SAFE_NO_PAD;
+use smallvec::{SmallVec, smallvec};
 
 use crate::protocol::fencing::{COUNTERS, companion, counter_key};
 use crate::protocol::limits::REMEMBER_TOKENS;
 
 /// Longest resource name, in bytes.
 pub(crate) const MAX_NAME: usize = 1024;
+/// Most bytes of a name that a message shows.
+const MAX_SHOWN: usize = 64;
 /// Most keys in one resource: one script touches them all, and its node serves no other client meanwhile.
 pub(crate) const MAX_KEYS: usize = 1024;
 /// The key that holds the longest `max_ttl` of any client.
@@ -23,7 +27,7 @@ const OWN_KEYS: [&str; 2] = [COUNTERS, "redlock:wanted:"];
 pub(crate) const SHARED: &str = "redlock:shared";
 /// Most claims of readers on one lock key. NOTE: `lock.lua` has this value and the next one too.
 pub(crate) const MOST_READERS: usize = 256;
-/// What a node names as the holder if it refuses a reader, because the key lists [`MOST_READERS`].
+/// What a node names as the holder if it rejects a reader, because the key lists [`MOST_READERS`].
 pub(crate) const FULL: &str = "redlock:shared:full";
 /// Goes before a writer's value that begins with [`SHARED`]. No owner can have this character.
 const ESCAPE: &str = "\t";
@@ -56,15 +60,20 @@ pub(crate) struct InvalidName {
 /// use redlock::Resource;
 ///
 /// assert_eq!(Resource::from(["sku:2", "sku:1"]), Resource::from(vec!["sku:1", "sku:2"]));
+/// let basket: Resource = [2, 1].iter().map(|id| format!("sku:{id}")).collect();
+/// assert_eq!(basket.names(), ["sku:1", "sku:2"]);
 /// assert_eq!(Resource::from("order:42").to_string(), "order:42");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Resource {
-    names: Vec<String>,
+    names: Names,
 }
 
+/// Names or keys. Most resources have one, which then needs no list on the heap.
+type Names = SmallVec<[String; 1]>;
+
 impl Resource {
-    fn new(mut names: Vec<String>) -> Self {
+    fn new(mut names: Names) -> Self {
         names.sort_unstable();
         names.dedup();
         Self { names }
@@ -86,47 +95,55 @@ impl Resource {
 
     /// The lock keys: prefix and name, checked.
     pub(crate) fn keys(&self, prefix: &str) -> Result<Arc<[String]>, InvalidName> {
-        let refuse = |name: &str, reason: String| InvalidName {
+        let reject = |name: &str, reason: String| InvalidName {
             name: shorten(name),
             reason,
         };
         if self.names.is_empty() {
-            return Err(refuse("", "a resource has at least one name".into()));
+            return Err(reject("", "a resource has at least one name".into()));
         }
         if self.names.len() > MAX_KEYS {
             let reason = format!("{} names, at most {MAX_KEYS} are allowed", self.names.len());
-            return Err(refuse(&self.names[0], reason));
+            return Err(reject(&self.names[0], reason));
         }
-        let key = |name: &String| {
-            if name.is_empty() || name.len() > MAX_NAME {
-                let reason = format!("{} bytes long, expected 1 to {MAX_NAME}", name.len());
-                return Err(refuse(name, reason));
+        let is_misfit = |name: &&String| name.is_empty() || name.len() > MAX_NAME;
+        if let Some(name) = self.names.iter().find(is_misfit) {
+            let reason = format!("{} bytes long, expected 1 to {MAX_NAME}", name.len());
+            return Err(reject(name, reason));
+        }
+        let keys: Arc<[String]> = self.names.iter().map(|it| [prefix, it].concat()).collect();
+        for (name, key) in self.names.iter().zip(&*keys) {
+            if let Some(reason) = reserved(key) {
+                return Err(reject(name, reason));
             }
-            let key = format!("{prefix}{name}");
-            match reserved(&key) {
-                Some(reason) => Err(refuse(name, reason)),
-                None => Ok(key),
-            }
-        };
-        self.names.iter().map(key).collect()
+        }
+        Ok(keys)
+    }
+
+    /// Returns the names as errors and logs show them.
+    pub(crate) fn label(&self) -> Cow<'_, str> {
+        match &*self.names {
+            [name] if name.len() <= MAX_SHOWN => name.into(),
+            names => shorten(&names.join(", ")).into(),
+        }
     }
 }
 
 impl std::fmt::Display for Resource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&shorten(&self.names.join(", ")))
+        f.write_str(&self.label())
     }
 }
 
 impl From<&str> for Resource {
     fn from(name: &str) -> Self {
-        Self::new(vec![name.to_owned()])
+        Self::new(smallvec![name.to_owned()])
     }
 }
 
 impl From<String> for Resource {
     fn from(name: String) -> Self {
-        Self::new(vec![name])
+        Self::new(smallvec![name])
     }
 }
 
@@ -150,7 +167,36 @@ impl<S: Into<String>> From<Vec<S>> for Resource {
 
 impl<S: AsRef<str>> From<&[S]> for Resource {
     fn from(names: &[S]) -> Self {
-        Self::new(names.iter().map(|name| name.as_ref().to_owned()).collect())
+        names.iter().collect()
+    }
+}
+
+impl<S: AsRef<str>, const N: usize> From<&[S; N]> for Resource {
+    fn from(names: &[S; N]) -> Self {
+        names.iter().collect()
+    }
+}
+
+impl<S: AsRef<str>> From<&Vec<S>> for Resource {
+    fn from(names: &Vec<S>) -> Self {
+        names.iter().collect()
+    }
+}
+
+impl From<&Self> for Resource {
+    fn from(resource: &Self) -> Self {
+        resource.clone()
+    }
+}
+
+impl<S: AsRef<str>> FromIterator<S> for Resource {
+    fn from_iter<I: IntoIterator<Item = S>>(names: I) -> Self {
+        Self::new(
+            names
+                .into_iter()
+                .map(|name| name.as_ref().to_owned())
+                .collect(),
+        )
     }
 }
 
@@ -160,7 +206,7 @@ impl<S: AsRef<str>> From<&[S]> for Resource {
 #[derive(Debug, PartialEq, Eq)]
 pub struct Claim {
     keys: Arc<[String]>,
-    counters: Box<[String]>,
+    counters: Names,
     value: Box<str>,
     remember: Duration,
     /// Only the claims of readers have these.
@@ -187,7 +233,7 @@ impl Claim {
 
     /// Makes this the claim of a reader, which holds the keys together with other readers.
     pub fn shared(self) -> Self {
-        // The lock key has a line for each reader.
+        // Replace line breaks in the value, because the lock key stores its readers as lines.
         Self {
             marks: marks(&self.keys),
             value: self.value.replace('\n', " ").into(),
@@ -200,7 +246,8 @@ impl Claim {
         !self.marks.is_empty()
     }
 
-    /// The marks of waiting writers, one a lock key. While one is there, a node refuses new readers. Only for readers.
+    /// The marks of waiting writers, one a lock key. While one is there, a node rejects new
+    /// readers. Only for readers.
     pub fn marks(&self) -> &[String] {
         &self.marks
     }
@@ -251,7 +298,11 @@ const RANDOM: usize = 27;
 /// The value of one attempt: the readable owner, a colon, 20 random bytes in base64. With a short owner this is at most
 /// the 44 bytes that Redis keeps in one piece.
 pub(crate) fn owner_value(owner: &str, random: [u8; 20]) -> String {
-    format!("{owner}:{}", URL_SAFE_NO_PAD.encode(random))
+    let mut value = vec![b':'; owner.len() + 1 + RANDOM];
+    value[..owner.len()].copy_from_slice(owner.as_bytes());
+    let encoded = URL_SAFE_NO_PAD.encode_slice(random, &mut value[owner.len() + 1..]);
+    encoded.expect("20 bytes have 27 characters in base64");
+    String::from_utf8(value).expect("an owner and base64 are text")
 }
 
 /// Returns `owner` as an error shows it, if it is too long or would make values hard to read.
@@ -297,12 +348,12 @@ fn owner_part(value: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Shortens a name for messages: at most 64 bytes, then the full length.
+/// Shortens a name for messages: at most [`MAX_SHOWN`] bytes, then the full length.
 pub(crate) fn shorten(name: &str) -> String {
-    if name.len() <= 64 {
+    if name.len() <= MAX_SHOWN {
         return name.to_owned();
     }
-    let cut = (0..=64)
+    let cut = (0..=MAX_SHOWN)
         .rev()
         .find(|&at| name.is_char_boundary(at))
         .unwrap_or(0);
@@ -313,7 +364,7 @@ pub(crate) fn shorten(name: &str) -> String {
 mod tests {
     use super::*;
 
-    fn refusal(resource: impl Into<Resource>, prefix: &str) -> String {
+    fn rejection(resource: impl Into<Resource>, prefix: &str) -> String {
         resource.into().keys(prefix).unwrap_err().reason
     }
 
@@ -325,27 +376,30 @@ mod tests {
     }
 
     #[test]
-    fn a_huge_name_is_refused_and_shortened() {
-        let message = refusal("é".repeat(5 << 20), "");
+    fn a_huge_name_is_rejected_and_shortened() {
+        let message = rejection("é".repeat(5 << 20), "");
         assert!(message.contains("10485760 bytes"), "{message}");
         assert!(shorten(&"é".repeat(5 << 20)).len() < 100);
     }
 
     #[test]
-    fn empty_names_and_empty_lists_are_refused() {
-        assert!(refusal("", "").contains("0 bytes"));
-        assert!(refusal(Vec::<String>::new(), "").contains("at least one name"));
-        assert!(refusal(["a", ""], "").contains("0 bytes"));
+    fn empty_names_and_empty_lists_are_rejected() {
+        assert!(rejection("", "").contains("0 bytes"));
+        assert!(rejection(Vec::<String>::new(), "").contains("at least one name"));
+        assert!(rejection(["a", ""], "").contains("0 bytes"));
     }
 
     #[test]
-    fn keys_of_the_crate_itself_are_refused_prefix_included() {
+    fn keys_of_the_crate_itself_are_rejected_prefix_included() {
         for own in ["fence:{x}", "wanted:x", "max_ttl"] {
             assert!(
-                refusal(format!("redlock:{own}"), "").contains("fencing tokens"),
+                rejection(format!("redlock:{own}"), "").contains("fencing tokens"),
                 "{own}"
             );
-            assert!(refusal(own, "redlock:").contains("fencing tokens"), "{own}");
+            assert!(
+                rejection(own, "redlock:").contains("fencing tokens"),
+                "{own}"
+            );
             assert!(Resource::from(own).keys("").is_ok(), "{own}");
         }
         assert!(Resource::from("max_ttl_of_orders").keys("redlock:").is_ok());

@@ -41,7 +41,8 @@ impl Start {
             return Duration::MAX;
         };
         let seconds = u64::try_from(seconds).unwrap_or_default();
-        // The clock may have been wrong at the start of the server, or may be wrong now.
+        // Subtract the clock difference twice. The server's clock may have been wrong at its start,
+        // and may be wrong in the other direction now.
         let times = if planted("clock-difference-ignored") {
             0
         } else {
@@ -54,7 +55,9 @@ impl Start {
     fn is_that_of(&self, later: &Self, passed: Duration) -> bool {
         match (&self.run_id, &later.run_id, self.uptime.zip(later.uptime)) {
             (Some(run_id), Some(later), _) => run_id == later,
-            // Both are whole seconds, and an answer takes its time.
+            // Without run ids, assume the same start if the uptime has grown by the time that has
+            // passed. Allow two seconds less, because both times are whole seconds and a response
+            // takes time.
             (_, _, Some((uptime, later))) => {
                 let passed = i64::try_from(passed.as_secs()).unwrap_or(i64::MAX);
                 later.saturating_add(2) >= uptime.saturating_add(passed)
@@ -135,12 +138,15 @@ impl Quarantine {
         });
     }
 
+    /// Whether the node does not vote. It needs no clock, because only a report ends a quarantine.
+    pub(crate) fn is_on(&self) -> bool {
+        self.server.as_ref().is_some_and(|server| !server.has_ended)
+    }
+
     /// How long the node still does not vote. Zero if only the last report is missing; `None` if it votes.
     pub(crate) fn remaining(&self, now: Moment) -> Option<Duration> {
-        self.server
-            .as_ref()
-            .filter(|server| !server.has_ended)
-            .map(|server| server.until().since(now))
+        let server = self.server.as_ref().filter(|_| self.is_on())?;
+        Some(server.until().since(now))
     }
 }
 
@@ -211,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn no_later_answer_shortens_the_wait() {
+    fn no_later_response_shortens_the_wait() {
         let now = Clock::System.now();
         let mut quarantine = Quarantine::default();
         assert_eq!(left(&mut quarantine, up("a", 0), now), Some(11));

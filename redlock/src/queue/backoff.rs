@@ -27,7 +27,7 @@ pub(super) enum Notices {
 
 /// What a failed attempt has found on the nodes.
 #[derive(Default)]
-pub(crate) struct Refusal {
+pub(crate) struct Rejection {
     /// The rest of the holder's lease, if the lock is held.
     pub(crate) free_in: Option<Duration>,
     /// Whether some nodes granted the lock, but no quorum.
@@ -58,24 +58,26 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Returns the pause after an attempt that has met `refusal`.
+    /// Returns the pause after an attempt that has met `rejection`.
     pub(super) fn after(
         &mut self,
-        refusal: Refusal,
+        rejection: Rejection,
         notices: Notices,
         now: Moment,
         rng: &Rng,
     ) -> Duration {
-        if refusal.was_split {
-            // Several clients won some nodes, and none has the lock. So no release notice will come: retry soon.
+        if rejection.was_split {
+            // Reset the backoff to retry soon. Several clients have split the nodes and none has
+            // the lock, so no release notice will come.
             *self = Self::default();
         }
-        if refusal.expects_notice && matches!(notices, Notices::Subscribed) {
-            // Quick polls would only load the nodes.
+        if rejection.expects_notice && matches!(notices, Notices::Subscribed) {
+            // Skip the short pauses. A release notice will wake the task, so quick polls would only
+            // load the nodes.
             self.most = self.most.max(LONGEST);
         }
-        self.note_holder(refusal.holder, now);
-        self.next(refusal.free_in, notices, now, rng)
+        self.note_holder(rejection.holder, now);
+        self.next(rejection.free_in, notices, now, rng)
     }
 
     /// Notes the value that an attempt has found on the nodes, if any.

@@ -21,7 +21,7 @@ const LONGEST_TURN: Duration = Duration::from_millis(200);
 /// A process that asks again later than this after its release may have missed a release notice.
 const PROMPTLY: Duration = Duration::from_millis(5);
 /// How long a lock counts as contended after another process held it or waited for it.
-pub(super) const CONTENTION_WINDOW: Duration = Duration::from_secs(1);
+const CONTENTION_WINDOW: Duration = Duration::from_secs(1);
 
 /// What this process knows about other processes that want the same locks.
 #[derive(Default)]
@@ -119,6 +119,11 @@ impl Fairness {
     pub(super) fn is_contended(&self, keys: &[String], now: Moment) -> bool {
         let seen_at = self.others.get(keys).and_then(|others| others.seen_at);
         seen_at.is_some_and(|at| now.since(at) < CONTENTION_WINDOW)
+    }
+
+    /// Whether other processes may wait for the lock on `keys`, which this process has had for `held_for`.
+    pub(super) fn may_be_wanted(&self, keys: &[String], held_for: Duration, now: Moment) -> bool {
+        held_for >= CONTENTION_WINDOW || self.is_contended(keys, now)
     }
 
     pub(super) fn won(&self, keys: &[String]) {

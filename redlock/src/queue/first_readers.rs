@@ -47,7 +47,7 @@ impl FirstReaders {
 impl Drop for FirstReader<'_> {
     fn drop(&mut self) {
         let channel = self.all.attempts.lock().remove(self.keys);
-        // Dropping the channel wakes other tasks, so it happens outside the mutex.
+        // Drop the channel outside the mutex, because dropping it wakes other tasks.
         drop(channel);
     }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::backoff::{Notices, Refusal};
-use super::fairness::{CONTENTION_WINDOW, Yield};
+use super::backoff::{Notices, Rejection};
+use super::fairness::Yield;
 use super::retry::{Prospect, Retry};
 use super::{Keys, Queue, WaitQueue, wake};
 use crate::clock::Moment;
@@ -20,7 +20,7 @@ use crate::protocol::resource::owner_of;
 /// How often a waiting task checks its turn. This shows the tasks behind it that its future is polled.
 pub(super) const RECHECK: Duration = Duration::from_millis(250);
 /// How late a task may check its turn and still count as polled.
-const LATE: Duration = Duration::from_millis(250);
+pub(super) const LATE: Duration = Duration::from_millis(250);
 
 /// Whether a task may ask the nodes for a resource.
 pub(super) enum Clearance {
@@ -110,6 +110,16 @@ impl<'a> Ticket<'a> {
         }
     }
 
+    /// Moves this task to the front of the queue, as one whose attempt ends by `over_by`.
+    pub(super) fn move_to_front(&self, over_by: Moment) {
+        self.queue.with(self.keys, |queue| {
+            let waiting = queue.waiting.get_or_insert_default();
+            waiting.remove(&self.waiter);
+            waiting.waiters.push_front(Arc::clone(&self.waiter));
+            waiting.retry.prospect = Prospect::Asked(over_by);
+        });
+    }
+
     /// Tries to share this process's lease with the first waiting task. The task and the holder must both be readers.
     pub(super) fn share(&self, now: Moment) {
         wake(self.queue.with(self.keys, |queue| queue.share(now)));
@@ -143,16 +153,22 @@ impl<'a> Ticket<'a> {
     /// Returns when to check again, if other tasks of this process keep this one from asking.
     fn wait_for_others(&self, queue: &mut Queue, chance: Chance, now: Moment) -> Option<Duration> {
         let waiting = queue.waiting.get_or_insert_default();
+        if queue.head_start.is_some_and(|until| now < until) {
+            return Some(RECHECK);
+        }
         let is_behind = waiting
             .first(now)
             .is_some_and(|first| !Arc::ptr_eq(first, &self.waiter));
-        // Readers do not exclude each other. So a reader whose wait is over may pass other readers.
+        // A task whose time limit has passed before its first attempt still gets that one attempt.
+        // If it is a reader, let it pass the readers ahead of it, because readers do not exclude
+        // each other.
         let may_pass = chance == Chance::Only && waiting.is_among_readers(&self.waiter, now);
         if is_behind && !may_pass {
             return Some(RECHECK);
         }
-        // Only an exclusive holder stops the task. If readers of this process hold the lock, a writer
-        // still asks: its failed attempt sets the mark that keeps new readers of all processes out.
+        // Wait if a writer of this process holds the lock, but not if readers hold it. A writer
+        // must then still ask the nodes, because its failed attempt sets a key that keeps new
+        // readers of all processes out.
         let writer = queue
             .holder
             .as_ref()
@@ -160,13 +176,13 @@ impl<'a> Ticket<'a> {
         if let Some(left) = writer.and_then(|lease| lease.remaining(now)) {
             return Some(left.min(RECHECK));
         }
-        // The response to this process's last release says whether other processes go first. Waiting
-        // for it costs a round trip, so the task skips that if the lock was uncontended a moment ago.
-        // A task of `lock_any` always waits, because it can try another name meanwhile.
+        // Wait for the response to this process's last release, which says whether other processes
+        // go first. That costs a round trip, so skip it if the lock was uncontended a moment ago. A
+        // task of `lock_any` always waits, because it can try another name meanwhile.
         let since = waiting.releasing_since?;
+        let fairness = &self.queue.fairness;
         let may_be_wanted = self.waiter.has_alternatives
-            || waiting.held_for >= CONTENTION_WINDOW
-            || self.is_contended(now);
+            || fairness.may_be_wanted(self.keys, waiting.held_for, now);
         if !may_be_wanted || chance == Chance::Only {
             return None;
         }
@@ -180,10 +196,13 @@ impl<'a> Ticket<'a> {
     pub(super) fn give_way(&self, now: Moment) -> Option<Duration> {
         let pause = match self.queue.fairness.take_yield(self.keys, now) {
             Some(Yield { left, turn_length }) => {
-                // This process needs the notices to count the turns of the others.
+                // Other processes go first. Subscribe to release notices, because this process
+                // counts their releases to know when its own turn has come.
                 self.subscribe();
                 let pause = self.queue.nodes.rng.between(left / 2, left);
-                // With `lock_any`, the other processes often take a different name instead.
+                // `turn_length` is how long another process is expected to hold the lock. A task of
+                // `lock_any` does not wait that long, because the other processes often take a
+                // different name and leave this one free.
                 let turn_length = turn_length.filter(|_| !self.waiter.has_alternatives);
                 pause.max(turn_length.unwrap_or_default())
             }
@@ -200,15 +219,16 @@ impl<'a> Ticket<'a> {
     }
 
     /// Notes a failed attempt, and schedules the next one.
-    pub(super) fn failed(&self, error: &LockError, mut refusal: Refusal) {
+    pub(super) fn failed(&self, error: &LockError, mut rejection: Rejection) {
         let now = self.now();
         if matches!(error, LockError::Contended { .. }) {
             self.queue.fairness.met(self.keys, now);
         }
-        // While other processes go first, a notice may not wake this task. A reader may have met the
-        // mark of a writer, whose removal sends no notice. With `lock_any`, the woken task may take
-        // a different name.
-        refusal.expects_notice &= self.queue.fairness.turn_of_other(self.keys).is_none()
+        // Keep polling instead of relying on a release notice in three cases. While other processes
+        // go first, a notice may not wake this task. A reader may be blocked by a waiting writer,
+        // which sends no notice if it gives up. With `lock_any`, the task that a notice wakes may
+        // take a different name, and leave this one free.
+        rejection.expects_notice &= self.queue.fairness.turn_of_other(self.keys).is_none()
             && !self.waiter.is_reader()
             && !self.waiter.has_alternatives;
         let notices = self.notices();
@@ -216,7 +236,7 @@ impl<'a> Ticket<'a> {
             let waiting = queue.waiting.get_or_insert_default();
             waiting.last_error = Some(error.clone());
             let rng = &self.queue.nodes.rng;
-            let pause = waiting.retry.backoff.after(refusal, notices, now, rng);
+            let pause = waiting.retry.backoff.after(rejection, notices, now, rng);
             waiting.retry.failed(now.after(pause));
         });
     }
@@ -239,7 +259,8 @@ impl<'a> Ticket<'a> {
             waiting.remove(&self.waiter);
             waiting.last_error = None;
             waiting.retry = Retry::default();
-            // A task that cannot share the lease of a reader asks the nodes now.
+            // If a reader has won, wake the next task too. That task shares the lease if it can,
+            // and otherwise asks the nodes now.
             let next = waiting
                 .first(now)
                 .filter(|_| lease.claim().is_shared())
@@ -260,8 +281,8 @@ impl<'a> Ticket<'a> {
             is_new
         });
         if is_new {
-            // Subscribes outside the queues' mutex, because a node may send a notice at once, and the callback locks
-            // the mutex.
+            // Subscribe outside the mutex of the queues, because a node may send a notice at once,
+            // and the callback locks that mutex.
             let subscriptions = self.queue.nodes.subscribe(self.keys, |node| {
                 let (queue, keys) = (Arc::downgrade(self.queue), Arc::clone(self.keys));
                 Arc::new(move |value: Option<&[u8]>| {
@@ -340,7 +361,9 @@ impl<'a> Ticket<'a> {
             let was_first = first.is_some_and(is_own);
             waiting.remove(&self.waiter);
             if was_first && !self.waiter.has_alternatives {
-                // The next task asks at once. It may be a reader behind a writer that gives up.
+                // The first task leaves without the lock. Reset the backoff, so that the next task
+                // asks the nodes at once. If a writer leaves, the next task may be a reader that
+                // only this writer has held back.
                 waiting.retry = Retry::default();
             }
             waiting.first(now).filter(|_| was_first).cloned()

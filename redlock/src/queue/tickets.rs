@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::backoff::Refusal;
+use super::backoff::Rejection;
+use super::head_start::HeadStart;
 use super::retry::Prospect;
 use super::ticket::{Chance, Clearance, RECHECK, Ticket, Waiter};
 use super::{Keys, WaitQueue};
@@ -20,8 +21,6 @@ use crate::protocol::limits::LockOptions;
 /// free names are taken in parallel. After this many attempts the task keeps its place in all
 /// queues, or it could starve.
 const PASSABLE_ATTEMPTS: u32 = 3;
-/// The longest wait of an attempt for its permit.
-const PERMIT_WAIT: Duration = Duration::from_secs(1);
 
 /// What a waiting task does next.
 pub(crate) enum Turn {
@@ -73,6 +72,9 @@ impl<'a> Tickets<'a> {
     ) -> Self {
         let now = queue.nodes.clock.now();
         let waiter = Arc::new(Waiter::new(options, resources.len(), now));
+        if waiter.has_alternatives {
+            queue.has_lock_any.store(true, Ordering::Relaxed);
+        }
         let join = |keys| Ticket::new(queue, keys, Arc::clone(&waiter));
         Self {
             queue,
@@ -82,6 +84,16 @@ impl<'a> Tickets<'a> {
             attempts: 0,
             asking: None,
         }
+    }
+
+    /// Takes the place of a `head_start` whose attempt has failed: the front of the only queue.
+    pub(crate) fn follow(&mut self, head_start: HeadStart<'_>) {
+        let over_by = self.queue.end_of_attempt(self.now());
+        *self.waiter.back_by.lock() = over_by;
+        self.attempts = 1;
+        self.asking = Some(0);
+        self.tickets[0].move_to_front(over_by);
+        drop(head_start);
     }
 
     /// Waits for a turn, and returns it with the number of its resource. `None` if the wait ends
@@ -121,15 +133,16 @@ impl<'a> Tickets<'a> {
     }
 
     /// Notes that the attempt for the resource with this number has failed, and schedules the next.
-    pub(crate) fn failed(&mut self, number: usize, error: &LockError, refusal: Refusal) {
+    pub(crate) fn failed(&mut self, number: usize, error: &LockError, rejection: Rejection) {
         self.asking = None;
         self.waiter.is_passable.store(false, Ordering::Relaxed);
         let ticket = &self.tickets[number];
-        if refusal.free_in.is_some() && !self.is_over(self.now()) {
+        if rejection.free_in.is_some() && !self.is_over(self.now()) {
             ticket.subscribe();
         }
-        ticket.failed(error, refusal);
-        // This task may have passed an earlier task, which now waits for the end of this attempt.
+        ticket.failed(error, rejection);
+        // Wake the first task of the queue. This task may have overtaken it, for example while its
+        // future was not polled. The first task then sleeps until this attempt has ended.
         ticket.wake_first();
     }
 
@@ -160,7 +173,7 @@ impl<'a> Tickets<'a> {
     }
 
     fn check_queues(&self, chance: Chance, now: Moment) -> Found {
-        self.allow_for_attempt(now);
+        *self.waiter.back_by.lock() = self.queue.end_of_attempt(now);
         let mut pause = RECHECK;
         let mut candidates = Vec::new();
         for (number, ticket) in self.tickets.iter().enumerate() {
@@ -187,12 +200,6 @@ impl<'a> Tickets<'a> {
             }
         }
         Found::Wait(pause)
-    }
-
-    /// Lets the task count as polled for as long as an attempt can take.
-    fn allow_for_attempt(&self, now: Moment) {
-        let rounds = self.queue.nodes.limits.node_timeout.saturating_mul(2);
-        *self.waiter.back_by.lock() = now.after(rounds.saturating_add(PERMIT_WAIT));
     }
 
     fn begin_attempt(&mut self, candidate: &Candidate, now: Moment) -> Turn {

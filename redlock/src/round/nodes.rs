@@ -9,14 +9,16 @@ use super::{OnDecided, Round, Until, Verdict};
 use crate::background;
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError, NodeFailure};
-use crate::node::{Condition, ConnectionState, Node, NodeStatus, Request, Responder, Subscriber};
+use crate::node::{
+    ConnectionState, Node, NodeStatus, Recipient as _, Request, Responder, Subscriber,
+};
 use crate::protocol::limits::Limits;
 use crate::protocol::quorum::quorum;
 use crate::rng::Rng;
 
 /// How much longer a round may take while connections come up.
 pub(crate) const CONNECTING: Duration = Duration::from_secs(2);
-/// How often [`Nodes::flush`] checks whether all releases are answered.
+/// How often [`Nodes::flush`] checks whether all releases have their responses.
 const FLUSH_POLL: Duration = Duration::from_micros(100);
 
 /// All nodes of a manager, in a fixed order.
@@ -74,7 +76,7 @@ impl Nodes {
     }
 
     /// For each node, why it does not vote, if it does not.
-    pub(crate) fn refusals(&self) -> impl Iterator<Item = Option<NodeFailure>> {
+    pub(crate) fn rejections(&self) -> impl Iterator<Item = Option<NodeFailure>> {
         self.names().zip(self.statuses()).map(|(node, status)| {
             Some(NodeFailure {
                 node: node.to_owned(),
@@ -104,16 +106,22 @@ impl Nodes {
         ask: impl FnMut(usize) -> Option<Request>,
     ) -> Arc<Round> {
         let round = Arc::new(Round::new(self.nodes.len(), on_decided));
-        self.send(&round, None, ask);
+        self.send(&round, ask);
         round
     }
 
-    /// Starts the round of an acquire, which [`undo`](Self::undo) can take back.
-    pub(crate) fn acquire(&self, request: &Request) -> Arc<Round> {
-        let round = Arc::new(Round::new(self.nodes.len(), None));
-        let asking = Arc::clone(&round);
-        let is_wanted: Condition = Arc::new(move |_| !asking.is_withdrawn());
-        self.send(&round, Some(&is_wanted), |_| Some(request.clone()));
+    /// Starts a round that sends `request` to each node for whose number `condition` holds. A request that has to wait in
+    /// this process, for example for a new connection, leaves only if the condition still holds then.
+    pub(crate) fn ask_if(
+        &self,
+        condition: impl Fn(usize) -> bool + Send + Sync + 'static,
+        request: &Request,
+    ) -> Arc<Round> {
+        let round = Arc::new(Round {
+            condition: Some(Box::new(condition)),
+            ..Round::new(self.nodes.len(), None)
+        });
+        self.send(&round, |node| round.needs(node).then(|| request.clone()));
         round
     }
 
@@ -124,23 +132,12 @@ impl Nodes {
     pub(crate) fn undo(&self, round: &Arc<Round>, release: &Request) {
         round.withdraw();
         let round = Arc::clone(round);
-        let may_hold: Condition = Arc::new(move |node| round.may_hold(node));
-        let releasing = Arc::new(Round::new(self.nodes.len(), None));
-        self.send(&releasing, Some(&may_hold), |node| {
-            may_hold(node).then(|| release.clone())
-        });
+        self.ask_if(move |node| round.may_hold(node), release);
     }
 
-    fn send(
-        &self,
-        round: &Arc<Round>,
-        condition: Option<&Condition>,
-        mut ask: impl FnMut(usize) -> Option<Request>,
-    ) {
+    fn send(&self, round: &Arc<Round>, mut ask: impl FnMut(usize) -> Option<Request>) {
         for (number, node) in self.nodes.iter().enumerate() {
-            let collector = Arc::clone(round);
-            let responder = Responder::new(move |answer| collector.collect(number, answer))
-                .only_if(condition.cloned(), number);
+            let responder = Responder::to(Arc::<Round>::clone(round), number);
             match ask(number) {
                 Some(request) => node.send(request, responder),
                 None => responder.send(Err(NodeError::unsent(Cause::NotReady, "it was not asked"))),
@@ -154,20 +151,34 @@ impl Nodes {
         self.limits.node_timeout_at(slowest.unwrap_or_default())
     }
 
-    /// Waits for `until`, at most `limit`. Nodes that are silent then count as failed.
+    /// Waits like [`reach`](Self::reach), and returns the responses. Nodes that are silent count as
+    /// failed.
+    pub(crate) async fn wait(
+        &self,
+        round: &Round,
+        until: Until,
+        limit: Duration,
+        extra: Duration,
+    ) -> Verdict {
+        round.verdict(self.reach(round, until, limit, extra).await)
+    }
+
+    /// Waits for `until`, at most `limit`. Returns the limit that has applied.
     ///
     /// The wait is longer in two cases. If the node timeout of a silent node has grown beyond
     /// `limit`, that timeout applies. If a silent node had to connect or load its script meanwhile,
     /// up to `extra` is added.
-    pub(crate) async fn wait(
+    pub(crate) async fn reach(
         &self,
         round: &Round,
         until: Until,
         mut limit: Duration,
         extra: Duration,
-    ) -> Verdict {
+    ) -> Duration {
         let began = tokio::time::Instant::now();
-        // A silent node that is down has just given up connecting. Its error follows, with the cause.
+        // Give a silent node extra time if it is not connected, or has had a handshake since this
+        // wait began. That includes a node that is down: it has just given up connecting, and its
+        // error with the real cause is about to arrive.
         let needed_handshake = |status: NodeStatus| {
             status.connection != ConnectionState::Up
                 || status.handshake_at.is_some_and(|at| at > began)
@@ -177,9 +188,10 @@ impl Nodes {
             if !extra.is_zero() && self.silent(round).any(needed_handshake) {
                 let extra = extra.min(CONNECTING);
                 round.reaches(until, extra).await;
-                return round.verdict(limit.saturating_add(extra));
+                return limit.saturating_add(extra);
             }
-            // Read anew each time: in a burst, each answer takes longer than the one before.
+            // Compute the timeout again after each wait, because in a burst each response takes
+            // longer than the one before.
             let slowest = self.silent(round).map(|status| status.response_time).max();
             let grown = self.limits.node_timeout_at(slowest.unwrap_or_default());
             if grown <= limit.max(self.limits.node_timeout) {
@@ -188,16 +200,17 @@ impl Nodes {
             limit = grown;
             left = limit.saturating_sub(began.elapsed());
         }
-        round.verdict(limit)
+        limit
     }
 
-    /// Returns the status of each node that has not answered in `round`.
+    /// Returns the status of each node that has not responded in `round`.
     fn silent(&self, round: &Round) -> impl Iterator<Item = NodeStatus> {
-        let silent = (0..self.len()).filter(|node| round.answer(*node).is_none());
+        let silent = (0..self.len()).filter(|node| round.response(*node).is_none());
         silent.map(|node| self.status(node))
     }
 
-    /// Returns the error for a node that has not answered within `limit`. It names the setting, if that was the limit.
+    /// Returns the error for a node that has not responded within `limit`. It names the setting, if
+    /// that was the limit.
     pub(super) fn timeout_error(&self, limit: Duration) -> NodeError {
         let timeouts = self.limits.node_timeout..=self.limits.longest_node_timeout;
         let setting = if timeouts.contains(&limit) {
@@ -207,7 +220,7 @@ impl Nodes {
         };
         NodeError::new(
             Cause::Timeout,
-            format!("no answer within {setting}{}ms", limit.as_millis()),
+            format!("no response within {setting}{}ms", limit.as_millis()),
         )
     }
 
@@ -230,7 +243,7 @@ impl Nodes {
         join_all(scans).await
     }
 
-    /// Whether every reachable node has answered all releases, and a quorum has carried them out.
+    /// Whether every reachable node has responded to all releases, and a quorum has applied them.
     pub(crate) fn has_released(&self) -> bool {
         let mut delivered = 0;
         for status in self.statuses() {
@@ -244,8 +257,9 @@ impl Nodes {
         delivered >= self.quorum()
     }
 
-    /// Blocks until connected nodes have answered every release, at most the node timeout. Does not wait for simulated
-    /// nodes or on the background thread, because no answer could arrive meanwhile.
+    /// Blocks until connected nodes have responded to every release, at most the node timeout. Does
+    /// not wait for simulated nodes or on the background thread, because no response could arrive
+    /// meanwhile.
     pub(crate) fn flush(&self) {
         if self.clock != Clock::System || background::is_current() {
             return;

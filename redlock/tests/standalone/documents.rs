@@ -35,8 +35,6 @@ fn the_readme_shows_the_program_of_the_front_page() {
 fn the_guide_shows_the_tested_recipes() {
     for source in [
         include_str!("../support/recipes/tls.rs"),
-        include_str!("../support/recipes/sentinel.rs"),
-        include_str!("../support/recipes/cluster.rs"),
         include_str!("../support/recipes/passwords.rs"),
     ] {
         assert_shown("redlock/docs/guide.md", source);

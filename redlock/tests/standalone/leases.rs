@@ -6,5 +6,6 @@ mod healing;
 mod losses;
 mod outages;
 mod renewal;
+mod restarted_nodes;
 mod scripted;
 mod wakeups;

@@ -2,6 +2,7 @@
 
 mod any;
 mod busy_tasks;
+mod first_attempts;
 mod futures;
 mod handover;
 mod long_holds;

@@ -117,6 +117,10 @@ fn the_rest() {
             timeout: Duration::ZERO
         }
     );
+    assert_eq!(
+        refusal(one().max_hold(Duration::ZERO)),
+        ConfigError::InvalidMaxHold
+    );
     for owner in ["line\nbreak", "é", &"x".repeat(129)] {
         let error = refusal(one().owner(owner));
         assert!(matches!(error, ConfigError::InvalidOwner { .. }), "{error}");

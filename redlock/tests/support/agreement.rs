@@ -115,7 +115,7 @@ impl Operation {
             },
             Verb::Release { keep } => Request::Release {
                 claim,
-                notify: false,
+                notify: self.owner > 0,
                 keep,
                 ttl: Duration::from_secs(180),
             },
@@ -126,7 +126,7 @@ impl Operation {
 
 type Answer = Result<Reply, NodeError>;
 
-fn agree(one: &Answer, other: &Answer) -> bool {
+pub(crate) fn agree(one: &Answer, other: &Answer) -> bool {
     match (one, other) {
         (
             Ok(Reply::Held {

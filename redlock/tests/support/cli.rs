@@ -36,6 +36,7 @@ pub(crate) fn bare(args: &[&str]) -> Command {
     command
         .args(args)
         .env_remove("REDLOCK_NODES")
+        .env_remove("REDLOCK_KEY_PREFIX")
         .env_remove("REDLOCK_MAX_TTL")
         .env_remove("REDLOCK_RESTART_GUARD");
     command

@@ -1,8 +1,6 @@
 //! Code that the documents show, one file for each block.
 
-pub(crate) mod cluster;
 pub(crate) mod passwords;
-pub(crate) mod sentinel;
 pub(crate) mod tls;
 pub(crate) mod with_redlock;
 pub(crate) mod with_rslock;

@@ -2,7 +2,7 @@
 
 use rcgen::{CertificateParams, IsCa, KeyPair};
 use tempfile::TempDir;
-use testkit::{Port, RedisServer};
+use testkit::{Port, RedisBuilder, RedisServer};
 
 /// A server whose certificate for 127.0.0.1 is its own authority. Clients may show the same one.
 pub(crate) struct TlsServer {
@@ -24,7 +24,33 @@ impl TlsServer {
 
     /// Starts a server with this kind of certificate, and this `tls-auth-clients`.
     pub(crate) async fn with(is_ca: IsCa, auth_clients: &str) -> Self {
-        let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
+        let (certificate, port) = (Certificate::new(is_ca), Port::draw().unwrap());
+        let number = port.number().to_string();
+        let builder = certificate
+            .server(auth_clients)
+            .arg("--tls-port")
+            .arg(&number);
+        Self {
+            server: builder.start().await.unwrap(),
+            url: format!("rediss://127.0.0.1:{number}"),
+            cert: certificate.cert,
+            key: certificate.key,
+            _folder: certificate.folder,
+            _port: port,
+        }
+    }
+}
+
+/// The PEM files of a certificate for 127.0.0.1 that is its own authority.
+pub(crate) struct Certificate {
+    pub(crate) cert: String,
+    pub(crate) key: String,
+    folder: TempDir,
+}
+
+impl Certificate {
+    pub(crate) fn new(is_ca: IsCa) -> Self {
+        let folder = tempfile::tempdir().unwrap();
         let pair = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
         params.is_ca = is_ca;
@@ -32,24 +58,20 @@ impl TlsServer {
         let (cert, key) = (path("cert.pem"), path("key.pem"));
         std::fs::write(&cert, params.self_signed(&pair).unwrap().pem()).unwrap();
         std::fs::write(&key, pair.serialize_pem()).unwrap();
-        let number = port.number().to_string();
+        Self { cert, key, folder }
+    }
+
+    /// The settings of a server with this certificate and this `tls-auth-clients`, without a port.
+    pub(crate) fn server(&self, auth_clients: &str) -> RedisBuilder {
         let mut builder = RedisServer::builder();
         for (name, value) in [
-            ("--tls-port", number.as_str()),
-            ("--tls-cert-file", &cert),
-            ("--tls-key-file", &key),
-            ("--tls-ca-cert-file", &cert),
+            ("--tls-cert-file", self.cert.as_str()),
+            ("--tls-key-file", &self.key),
+            ("--tls-ca-cert-file", &self.cert),
             ("--tls-auth-clients", auth_clients),
         ] {
             builder = builder.arg(name).arg(value);
         }
-        Self {
-            server: builder.start().await.unwrap(),
-            url: format!("rediss://127.0.0.1:{number}"),
-            cert,
-            key,
-            _folder: folder,
-            _port: port,
-        }
+        builder
     }
 }

@@ -1,13 +1,17 @@
-//! A Sentinel for tests.
+//! Sentinels and clusters for tests.
 
+use std::net::SocketAddr;
 use std::process::Stdio;
 
+use rcgen::IsCa;
 use tempfile::TempDir;
-use testkit::{Port, Reply};
+use testkit::{Port, RedisCluster, RedisServer, Reply, eventually};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
-use crate::support::SECOND;
+use crate::support::tls::{Certificate, TlsServer};
+use crate::support::users::{rules_of_the_guide, user};
+use crate::support::{SECOND, command};
 
 /// A running Sentinel.
 pub(crate) struct Sentinel {
@@ -17,7 +21,7 @@ pub(crate) struct Sentinel {
 }
 
 impl Sentinel {
-    /// Starts a Sentinel with one more line of `settings`, and returns when it listens.
+    /// Starts a Sentinel with more lines of `settings`, and returns when it listens.
     pub(crate) async fn start(settings: &str) -> Self {
         let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
         let (file, number) = (folder.path().join("sentinel.conf"), port.number());
@@ -27,7 +31,7 @@ impl Sentinel {
         command.arg(&file).arg("--sentinel").stdout(Stdio::null());
         let process = command.kill_on_drop(true).spawn().unwrap();
         let listens = async || TcpStream::connect(("127.0.0.1", number)).await.is_ok();
-        testkit::eventually(20 * SECOND, listens).await;
+        eventually(20 * SECOND, listens).await;
         Self {
             _process: process,
             _folder: folder,
@@ -35,11 +39,128 @@ impl Sentinel {
         }
     }
 
-    pub(crate) async fn command(&self, command: &[&str]) -> Reply {
-        testkit::cli(([127, 0, 0, 1], self.port.number()).into(), command).await
+    /// Starts a Sentinel that knows `primary` as the service `locks`.
+    pub(crate) async fn of(primary: &RedisServer) -> Self {
+        let port = primary.port();
+        Self::start(&format!("sentinel monitor locks 127.0.0.1 {port} 1")).await
     }
 
+    /// Promotes `replica`, and returns when it is a primary.
+    pub(crate) async fn fail_over(&self, replica: &RedisServer) {
+        // The Sentinel refuses until it has met the replica.
+        eventually(90 * SECOND, || async {
+            self.command(&["SENTINEL", "FAILOVER", "locks"]).await == Reply::from("OK")
+        })
+        .await;
+        until_replication_shows(replica, "role:master").await;
+    }
+
+    pub(crate) async fn command(&self, command: &[&str]) -> Reply {
+        testkit::cli(self.addr(), command).await
+    }
+
+    /// The plain URL of the Sentinel itself.
     pub(crate) fn url(&self) -> String {
-        format!("redis://127.0.0.1:{}", self.port.number())
+        format!("redis://{}", self.addr())
+    }
+
+    pub(crate) fn addr(&self) -> SocketAddr {
+        self.port.addr()
+    }
+
+    /// The URL of the service `locks`.
+    pub(crate) fn service_url(&self) -> String {
+        format!("redis+sentinel://{}/locks", self.addr())
+    }
+}
+
+/// Starts a primary and its replica, and returns when the replica has the data.
+pub(crate) async fn primary_and_replica() -> [RedisServer; 2] {
+    let [primary, replica] = RedisServer::fleet(2).await.unwrap().try_into().unwrap();
+    command(
+        &primary,
+        &["CONFIG", "SET", "repl-diskless-sync-delay", "0"],
+    )
+    .await;
+    command(
+        &replica,
+        &["REPLICAOF", "127.0.0.1", &primary.port().to_string()],
+    )
+    .await;
+    until_replication_shows(&replica, "master_link_status:up").await;
+    [primary, replica]
+}
+
+/// Waits for `line` in `INFO replication`. A Sentinel may close the connection meanwhile.
+pub(crate) async fn until_replication_shows(server: &RedisServer, line: &str) {
+    eventually(90 * SECOND, || async {
+        let info = server.command(&["INFO", "replication"]).await;
+        info.is_ok_and(|info| info.text().unwrap().contains(line))
+    })
+    .await;
+}
+
+/// A cluster with TLS and a password. Its user has the permissions that the guide lists.
+pub(crate) struct SecureCluster {
+    pub(crate) cluster: RedisCluster,
+    pub(crate) certificate: Certificate,
+    pub(crate) url: String,
+}
+
+impl SecureCluster {
+    pub(crate) async fn start() -> Self {
+        let certificate = Certificate::new(IsCa::NoCa);
+        let builder = certificate.server("no").arg("--requirepass").arg("admin");
+        let cluster = RedisCluster::with_tls(builder).await.unwrap();
+        let mut rules = rules_of_the_guide();
+        rules.extend(["+cluster|slots", "+ping"].map(String::from));
+        for shard in cluster.shards() {
+            user(shard, &rules).await;
+        }
+        Self {
+            url: cluster.url().replace("//", "//locks:secret@"),
+            cluster,
+            certificate,
+        }
+    }
+}
+
+/// A primary and a Sentinel with TLS. Each has its own user and password.
+pub(crate) struct SecureSentinel {
+    pub(crate) primary: TlsServer,
+    pub(crate) url: String,
+    _sentinel: Sentinel,
+    _tls_port: Port,
+}
+
+impl SecureSentinel {
+    pub(crate) async fn start() -> Self {
+        let (primary, tls_port) = (TlsServer::start().await, Port::draw().unwrap());
+        user(&primary.server, &rules_of_the_guide()).await;
+        // Enough for the Sentinel and the test, but not for a lock.
+        command(
+            &primary.server,
+            &["ACL", "SETUSER", "default", "-@scripting"],
+        )
+        .await;
+        let TlsServer { cert, key, url, .. } = &primary;
+        let (_, primary_port) = url.rsplit_once(':').unwrap();
+        let settings = format!(
+            "tls-port {}\ntls-cert-file '{cert}'\ntls-key-file '{key}'\ntls-ca-cert-file '{cert}'\n\
+             tls-auth-clients no\ntls-replication yes\n\
+             user default off\nuser watcher on >a+b/c&d allchannels +@all\n\
+             sentinel monitor locks 127.0.0.1 {primary_port} 1",
+            tls_port.number()
+        );
+        let login = "sentinel_username=watcher&sentinel_password=a+b/c%26d";
+        Self {
+            url: format!(
+                "rediss+sentinel://locks:secret@{}/locks?{login}",
+                tls_port.addr()
+            ),
+            _sentinel: Sentinel::start(&settings).await,
+            primary,
+            _tls_port: tls_port,
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::process::Output;
 
 use testkit::RedisServer;
 use testkit::documents::Document;
+use tokio::process::Command;
 
 use crate::support::cli::{bare, output, stderr, stdout};
 use crate::support::command;
@@ -19,9 +20,9 @@ pub(crate) enum Expected<'a> {
     Refused(&'a str),
 }
 
-/// The rules in the guide's `ACL SETUSER` line, behind the password.
+/// The rules in the `ACL SETUSER` line of operating.md, behind the password.
 pub(crate) fn rules_of_the_guide() -> Vec<String> {
-    let guide = Document::read("redlock/docs/guide.md");
+    let guide = Document::read("redlock/docs/operating.md");
     let rules = guide
         .in_language("text")
         .find_map(|block| block.text.strip_prefix("ACL SETUSER locks on >secret "));
@@ -40,12 +41,17 @@ pub(crate) async fn user(server: &RedisServer, rules: &[impl AsRef<str>]) -> Str
 
 /// Runs the command against `url`, and returns when it has ended.
 pub(crate) async fn against(url: &str, args: &[&str]) -> Output {
+    output(with_url(url, args)).await
+}
+
+/// The command with the nodes at `url`, and without the restart guard.
+pub(crate) fn with_url(url: &str, args: &[&str]) -> Command {
     let (verb, rest) = args.split_at(1);
     let mut command = bare(&[verb, &["--node-timeout", "2s"], rest].concat());
     command
         .env("REDLOCK_NODES", url)
         .env("REDLOCK_RESTART_GUARD", "off");
-    output(command).await
+    command
 }
 
 /// Runs `preflight` and `run` with `options`. `run` would wait for ever, so a refusal must end it.

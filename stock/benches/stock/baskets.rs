@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::{Context as _, ensure};
 use rand::distr::Distribution as _;
 use rand::distr::weighted::WeightedIndex;
-use serde::{Deserialize, Serialize};
 
 /// The sizes of a web shop's orders, each with its share in percent.
 const WEB_SIZES: [(usize, u32); 5] = [(1, 50), (2, 25), (3, 12), (4, 8), (6, 5)];
@@ -19,7 +18,7 @@ const WEB_SKEW: f64 = 0.9;
 const LAST_ARTICLE: usize = 99_999;
 
 /// How the articles of an order are chosen.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Shape {
     /// One line. All articles sell equally well.
     OneArticle,
@@ -49,12 +48,8 @@ impl History {
         Ok(Self(orders.into()))
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
     /// How many articles the shop needs.
-    pub(super) fn articles(&self) -> u64 {
+    pub(crate) fn articles(&self) -> u64 {
         let last = self.0.iter().flatten().max();
         last.map_or(0, |last| *last as u64 + 1)
     }
@@ -66,7 +61,7 @@ fn article(word: &str) -> anyhow::Result<usize> {
 }
 
 /// The source of orders that all buyers of a measurement share.
-pub(super) enum Baskets {
+pub(crate) enum Baskets {
     OneArticle {
         articles: usize,
     },
@@ -82,7 +77,7 @@ pub(super) enum Baskets {
 }
 
 impl Baskets {
-    pub(super) fn new(shape: Shape, articles: usize, history: &History) -> anyhow::Result<Self> {
+    pub(crate) fn new(shape: Shape, articles: usize, history: &History) -> anyhow::Result<Self> {
         let sales = |rank: u32| f64::from(rank).powf(-WEB_SKEW);
         Ok(match shape {
             Shape::OneArticle => Self::OneArticle { articles },
@@ -98,7 +93,7 @@ impl Baskets {
     }
 
     /// The articles of the next order, as indexes.
-    pub(super) fn next(&self) -> Vec<usize> {
+    pub(crate) fn next(&self) -> Vec<usize> {
         match self {
             Self::OneArticle { articles } => vec![rand::random_range(0..*articles)],
             Self::Web { sizes, articles } => {
@@ -117,34 +112,5 @@ impl Baskets {
                 history.0[number % history.0.len()].clone()
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn history(text: &str) -> anyhow::Result<History> {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, text).unwrap();
-        History::read(file.path())
-    }
-
-    #[test]
-    fn a_history_is_replayed_in_its_order_and_begins_again() {
-        let history = history("3 1\r\n\r\n7\r\n").unwrap();
-        assert_eq!(history.articles(), 8);
-        let baskets = Baskets::new(Shape::History, 8, &history).unwrap();
-        let orders = [(); 3].map(|()| baskets.next());
-        assert_eq!(orders, [vec![3, 1], vec![7], vec![3, 1]]);
-    }
-
-    #[test]
-    fn a_wrong_history_is_rejected_with_its_line() {
-        assert_eq!(
-            history("1\n2 TEE-M\n").unwrap_err().to_string(),
-            "line 2: `TEE-M` is no article number from 0 to 99999"
-        );
-        assert!(history("\n").is_err());
     }
 }

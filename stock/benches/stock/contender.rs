@@ -1,42 +1,29 @@
-//! The contenders.
+//! The setups of the service that are compared.
 
-use std::fmt;
-
-use clap::ValueEnum;
-use serde::{Deserialize, Serialize};
-
-/// A repository, or something to compare it with.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
-#[serde(rename_all = "kebab-case")]
+/// A setup of the service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contender {
-    /// The repository with a transaction for each request.
-    RowLock,
-    /// The repository with shared transactions under leases.
+    /// The default: shared transactions, with lock nodes that elect the writer.
     Redlock,
+    /// The same without `REDLOCK_NODES`: each instance shares transactions among its own requests.
+    WithoutLockNodes,
+    /// A transaction for each request.
+    RowLock,
     /// The repository that takes orders in Redis.
     Resident,
-    /// `UPDATE … WHERE available_stock >= ?` and a log row, in one transaction.
-    ConditionalUpdate,
-    /// One row for each unit, claimed with `SKIP LOCKED`.
-    UnitRows,
-    /// `redlock` without `REDLOCK_NODES`: each instance shares transactions among its own requests.
-    WithoutLockNodes,
-    /// `redlock` without TLS to the database. It takes part only if the others use TLS.
-    WithoutTls,
-    /// `redlock`, whose buyers lock with `replace`. It takes part in shop-web.
-    Replace,
-    /// The floor of HTTP: axum reads and writes the same JSON, and does nothing else.
-    BareAxum,
-    /// `redlock` in the program of `--baseline`.
-    #[value(skip)]
+    /// The default, in the program of `--baseline`.
     Baseline,
 }
 
-impl fmt::Display for Contender {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Contender {
+    /// The name in the list of all figures.
+    pub(crate) const fn name(self) -> &'static str {
         match self {
-            Self::Baseline => f.write_str("baseline"),
-            _ => f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name()),
+            Self::Redlock => "redlock",
+            Self::WithoutLockNodes => "without-lock-nodes",
+            Self::RowLock => "row-lock",
+            Self::Resident => "resident",
+            Self::Baseline => "baseline",
         }
     }
 }

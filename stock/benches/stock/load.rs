@@ -1,104 +1,109 @@
-//! The clients of a scene over HTTP. They share one thread, so that they take little of the processors from the
-//! service.
+//! The clients of a turn. They share one thread, so that they take little of the processors from the service.
 
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
+use stock::request::RequestId;
+use testkit::measure::Usage;
 use tokio::task::JoinSet;
 use tokio::time::sleep_until;
 
-use super::baskets::Baskets;
-use super::connection::Connection;
-use super::network::Network;
-use super::orders::{Orders, Record};
-use super::request::{self, Checkout};
-use super::scene::Asks;
-use super::server::Server;
-use super::usage::Usage;
+use crate::baskets::Baskets;
+use crate::connection::Connection;
+use crate::feed::{self, Consumers};
+use crate::request::{self, Checkout};
+use crate::scene::{Asks, Scene};
+use crate::tally::Tally;
 
-/// Starts the instances of the contender, measures them, and stops them. Returns a record for each.
-pub(super) async fn measure(orders: &Orders) -> anyhow::Result<Vec<Record>> {
-    let Some(distance) = orders.scene.distance else {
-        return measure_servers(vec![Server::start(orders, None).await?], orders).await;
-    };
-    let network = Network::start(orders, distance).await?;
-    let hosts = network.hosts.iter();
-    let servers = try_join_all(hosts.map(|host| Server::start(&network.orders, Some(host))));
-    measure_servers(servers.await?, orders).await
+/// An instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Target {
+    pub(crate) address: SocketAddr,
+    pub(crate) process: u32,
 }
 
-async fn measure_servers(servers: Vec<Server>, orders: &Orders) -> anyhow::Result<Vec<Record>> {
-    let orders = orders.clone();
-    let (servers, mut records) = tokio::task::spawn_blocking(move || {
+/// What the clients do.
+pub(crate) struct Plan {
+    pub(crate) scene: Scene,
+    /// The variants of the articles, all in warehouse 0.
+    pub(crate) variants: Vec<u64>,
+    pub(crate) baskets: Baskets,
+    /// The time after the warm-up.
+    pub(crate) length: Duration,
+}
+
+/// Runs the clients. Returns a tally for each instance.
+pub(crate) async fn run(targets: Vec<Target>, plan: Plan) -> anyhow::Result<Vec<Tally>> {
+    let on_own_thread = move || {
         let mut builder = tokio::runtime::Builder::new_current_thread();
-        let runtime = builder.enable_all().build()?;
-        let records = runtime.block_on(rush(&servers, &orders))?;
-        anyhow::Ok((servers, records))
-    })
-    .await??;
-    let since = Instant::now();
-    try_join_all(servers.into_iter().map(Server::stop)).await?;
-    for record in &mut records {
-        record.drained_ms = since.elapsed().as_millis().try_into()?;
-    }
-    Ok(records)
+        builder.enable_all().build()?.block_on(rush(&targets, plan))
+    };
+    tokio::task::spawn_blocking(on_own_thread).await?
 }
 
 /// Connects all clients before the warm-up begins. A late first request would count as a measured one.
-async fn rush(servers: &[Server], orders: &Orders) -> anyhow::Result<Vec<Record>> {
+async fn rush(targets: &[Target], plan: Plan) -> anyhow::Result<Vec<Tally>> {
+    let clients_of_each = (plan.scene.clients / targets.len()).max(1);
     let mut groups = Vec::new();
-    for server in servers {
-        let connections = (0..orders.clients).map(|_| Connection::open(server.address));
+    for target in targets {
+        let connections = (0..clients_of_each).map(|_| Connection::open(target.address));
         groups.push(try_join_all(connections).await?);
     }
+    let began = Instant::now();
+    let start = began + plan.scene.warm_up();
     let load = Arc::new(Load {
-        baskets: Baskets::new(orders.scene.shape, orders.variants.len(), &orders.history)?,
-        began: Instant::now(),
-        period: orders.period(),
+        began,
+        period: start..start + plan.length,
         arrivals: AtomicU32::new(0),
-        orders: orders.clone(),
+        plan,
     });
-    let groups = servers.iter().zip(groups);
-    try_join_all(groups.map(|(server, connections)| run_clients(server, connections, &load))).await
+    let groups = targets.iter().zip(groups);
+    try_join_all(groups.map(|(target, connections)| run_clients(*target, connections, &load))).await
 }
 
 /// Runs the clients of one instance.
 async fn run_clients(
-    server: &Server,
+    target: Target,
     connections: Vec<Connection>,
     load: &Arc<Load>,
-) -> anyhow::Result<Record> {
+) -> anyhow::Result<Tally> {
+    let consumers = match load.plan.scene.asks {
+        Asks::FollowedUnits => Some(Consumers::start(target.address, load.period.start).await?),
+        _ => None,
+    };
     let client = |connection| Client {
         connection,
         load: load.clone(),
-        record: Record::new(),
+        tally: Tally::default(),
     };
-    let clients: JoinSet<_> = connections
-        .into_iter()
-        .map(client)
-        .map(Client::run)
-        .collect();
+    let clients = JoinSet::from_iter(connections.into_iter().map(client).map(Client::run));
     sleep_until(load.period.start.into()).await;
-    let before = Usage::of(server.id);
+    let before = Usage::of(target.process);
     sleep_until(load.period.end.into()).await;
-    let after = Usage::of(server.id);
-    let mut all = Record::new();
-    all.usage = after.zip(before).map(|(after, before)| after.since(before));
+    let mut all = Tally::default();
+    if let Some((before, after)) = before.zip(Usage::of(target.process)) {
+        all.processor = after.processor.saturating_sub(before.processor);
+        all.peak_memory = Some(after.peak_memory);
+    }
     for one in clients.join_all().await {
         all.add(one?);
+    }
+    if let Some(consumers) = consumers {
+        all.add(consumers.finish(load.plan.variants[0]).await?);
     }
     Ok(all)
 }
 
 /// What all clients share.
 struct Load {
-    orders: Orders,
-    baskets: Baskets,
+    plan: Plan,
     /// The beginning of the warm-up.
     began: Instant,
+    /// The measurement.
     period: Range<Instant>,
     /// How many arrivals of a steady rate were given to clients.
     arrivals: AtomicU32,
@@ -107,79 +112,104 @@ struct Load {
 impl Load {
     /// When the next order is due. At a steady rate that may be in the past, and the delay counts as latency.
     fn next_arrival(&self) -> Instant {
-        match self.orders.scene.arrivals {
-            0 => Instant::now(),
-            rate => {
-                let number = self.arrivals.fetch_add(1, Ordering::Relaxed);
-                self.began + Duration::from_secs(1) * number / rate
-            }
-        }
+        let Some(rate) = self.plan.scene.arrivals else {
+            return Instant::now();
+        };
+        let number = self.arrivals.fetch_add(1, Ordering::Relaxed);
+        self.began + Duration::from_secs(1) * number / rate
+    }
+
+    /// The time at which a response that arrives now is counted. At a steady rate, every order that was due during the
+    /// measurement counts, however late it ends.
+    fn counted_at(&self, due: Instant) -> Instant {
+        self.plan.scene.arrivals.map_or_else(Instant::now, |_| due)
     }
 }
 
 struct Client {
     connection: Connection,
     load: Arc<Load>,
-    record: Record,
+    tally: Tally,
 }
 
 impl Client {
-    async fn run(mut self) -> anyhow::Result<Record> {
-        let load = self.load.clone();
-        let is_steady = load.orders.scene.arrivals > 0;
+    async fn run(mut self) -> anyhow::Result<Tally> {
         loop {
-            let due = load.next_arrival();
-            if due >= load.period.end {
-                return Ok(self.record);
+            let due = self.load.next_arrival();
+            if due >= self.load.period.end {
+                return Ok(self.tally);
             }
-            if is_steady {
+            if self.load.plan.scene.arrivals.is_some() {
                 sleep_until(due.into()).await;
             }
-            let has_succeeded = if load.orders.scene.is_shop() {
-                self.buy().await?
-            } else {
-                let entries = u64::from(load.orders.scene.asks == Asks::Units);
-                self.send(&request::single(&load.orders), entries).await?
-            };
-            // At a steady rate, every order that was due counts, however late it ends.
-            let counted_at = if is_steady { due } else { Instant::now() };
-            if has_succeeded && load.period.contains(&counted_at) {
-                self.record.times.record(due.elapsed());
+            self.ask(due).await?;
+        }
+    }
+
+    async fn ask(&mut self, due: Instant) -> anyhow::Result<()> {
+        let variant = self.load.plan.variants[0];
+        let (request, entries) = match self.load.plan.scene.asks {
+            Asks::PaidOrders | Asks::ReplacedOrders => return self.buy(due).await,
+            Asks::Units => (request::lock(variant, RequestId::make()), 1),
+            Asks::FollowedUnits => (feed::timed_lock(variant, self.load.period.start), 1),
+            Asks::ReadsByIds => (request::get(&format!("stocks/{variant}/0")), 0),
+            Asks::ReadsBySku => (request::get(&format!("levels?sku=SKU-{variant}")), 0),
+        };
+        if self.send(&request, entries).await? {
+            self.count(due, 1.0);
+            if self.is_timed(due) {
+                self.tally.times.record(due.elapsed());
             }
         }
+        Ok(())
     }
 
-    /// Locks an order and pays it. Returns whether both requests have succeeded.
-    async fn buy(&mut self) -> anyhow::Result<bool> {
-        let articles = self.load.baskets.next();
-        let checkout = Checkout::new(&self.load.orders, &articles);
+    /// Locks an order and pays it. Each request counts as half an order, because buyers in a long queue move in waves:
+    /// first all of them lock, and then all of them pay.
+    async fn buy(&mut self, due: Instant) -> anyhow::Result<()> {
+        let articles = self.load.plan.baskets.next();
+        let checkout = Checkout::new(&self.load.plan, &articles);
         let entries = articles.len() as u64;
         if !self.send(&checkout.lock, entries).await? {
-            return Ok(false);
+            return Ok(());
         }
+        self.count(due, 0.5);
         let sent = Instant::now();
-        let is_paid = self.send(&checkout.payment, entries).await?;
-        if is_paid && self.load.period.contains(&sent) {
-            self.record.payments.record(sent.elapsed());
+        if self.send(&checkout.payment, entries).await? {
+            self.count(due, 0.5);
+            if self.is_timed(due) {
+                self.tally.times.record(due.elapsed());
+                self.tally.payments.record(sent.elapsed());
+            }
         }
-        Ok(is_paid)
+        Ok(())
     }
 
-    /// Sends a request that adds so many entries to the log. Returns whether it got the expected status.
+    fn count(&mut self, due: Instant, requests: f64) {
+        if self.load.period.contains(&self.load.counted_at(due)) {
+            self.tally.served += requests;
+        }
+    }
+
+    /// Whether a latency is recorded. Requests that end after the measurement are, or the slowest would be missing.
+    fn is_timed(&self, due: Instant) -> bool {
+        self.load.counted_at(due) >= self.load.period.start
+    }
+
+    /// Sends a request that adds so many entries to the log. Returns whether it has succeeded.
     async fn send(&mut self, request: &str, entries: u64) -> anyhow::Result<bool> {
-        let is_sold_out = self.load.orders.scene.asks == Asks::SoldOut;
-        let expected = if is_sold_out { 409 } else { 200 };
         let (status, body) = self.connection.ask(request).await?;
-        if status == expected {
-            self.record.done += entries;
+        // A read by SKU that finds no record has the status 200 too.
+        if status == 200 && *body != *br#"{"items":[]}"# {
+            self.tally.done += entries;
             return Ok(true);
         }
         let body = String::from_utf8_lossy(body);
         if body.contains("outcome_unknown") {
-            self.record.unknown += entries;
+            self.tally.unknown += entries;
         }
-        self.record.failed += 1;
-        self.record.error.get_or_insert_with(|| body.into_owned());
+        self.tally.failed += 1;
+        self.tally.error.get_or_insert_with(|| body.into_owned());
         Ok(false)
     }
 }

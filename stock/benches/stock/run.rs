@@ -1,81 +1,129 @@
-//! A run: in each scene the contenders take turns, round after round.
+//! A run of the service: in each round, every contender has a turn in each of its scenes.
 
-use super::contender::Contender;
-use super::database::Database;
-use super::plan::Plan;
-use super::scene::Scene;
-use super::sheet::Sheet;
-use super::turn::Turn;
+use std::collections::HashMap;
+use std::time::{Duration, Instant};
 
-/// The pool sizes that `row-lock` tries in a shop.
+use anyhow::ensure;
+use testkit::RedisServer;
+use testkit::measure::Sheet;
+
+use crate::arguments::Arguments;
+use crate::baskets::Shape;
+use crate::contender::Contender;
+use crate::database::Database;
+use crate::scene::{self, Scene};
+use crate::turn::Turn;
+
+const LOCK_NODES: usize = 3;
+
+/// The pool sizes that `row-lock` tries in a shop. Four instances stay below the 151 connections that MySQL admits.
 const POOLS: [u32; 4] = [4, 8, 16, 32];
 
-/// The connections that MySQL and MariaDB admit by default.
-const SERVER_CONNECTIONS: usize = 151;
+/// The longest trial of a pool size.
+const TRIAL: Duration = Duration::from_millis(1_500);
 
-/// Runs all scenes, with progress on standard error. Returns the figures.
-///
-/// # Errors
-///
-/// A missing database, or one without durable commits. An instance that fails. Levels that the log does not explain.
-///
-/// # Cancel safety
-///
-/// If it is dropped, it kills its instances. The records stay.
-pub(crate) async fn run(plan: &Plan) -> anyhow::Result<Sheet> {
-    let database = Database::open(&plan.database).await?;
-    let server = database.check_durable().await?;
+/// Measures the chosen scenes, with progress on standard error. The other turns still run if one fails.
+pub(crate) async fn run(arguments: &Arguments, sheet: &mut Sheet) -> anyhow::Result<()> {
+    let scenes = scenes(arguments);
+    if scenes.is_empty() {
+        return Ok(());
+    }
+    let database = match &arguments.database {
+        Some(url) => Database::open(url).await?,
+        None => Database::start(arguments.engine).await?,
+    };
+    println!("{}\n", database.check_durable().await?);
     database.check_unused().await?;
-    let has_tls = database.has_tls().await?;
-    let tls = if has_tls { "with" } else { "without" };
-    let mut sheet = Sheet::new(format!("{server}, {tls} TLS"), plan);
-    for &scene in &plan.scenes {
-        let mut turns = Vec::new();
-        for (scene, contender) in plan.round(scene, has_tls) {
-            turns.push(prepare(plan, scene, contender, &database).await?);
+    let nodes = RedisServer::fleet(LOCK_NODES).await?;
+    let mut turns = Vec::new();
+    for scene in scenes {
+        let baseline = arguments.baseline.as_ref().map(|_| &Contender::Baseline);
+        let contenders = scene.contenders.iter().chain(baseline);
+        turns.extend(contenders.map(|&contender| Turn {
+            arguments,
+            database: &database,
+            nodes: &nodes,
+            scene,
+            contender,
+            pool: None,
+            length: arguments.seconds,
+        }));
+    }
+    choose_pools(&mut turns).await?;
+    let failed = run_rounds(&turns, arguments.rounds, sheet).await;
+    ensure!(failed == 0, "{failed} turns have failed");
+    Ok(())
+}
+
+fn scenes(arguments: &Arguments) -> Vec<Scene> {
+    let mut scenes = scene::ALL.to_vec();
+    scenes.retain(|scene| arguments.includes(scene.name));
+    if arguments.orders.is_none() && scenes.iter().any(|it| it.shape == Shape::History) {
+        eprintln!("shop-history is not measured: it needs --orders FILE");
+        scenes.retain(|scene| scene.shape != Shape::History);
+    }
+    if let Some(clients) = arguments.clients {
+        for scene in scenes.iter_mut().filter(|scene| scene.clients > 1) {
+            scene.clients = clients.into();
         }
-        for round in 1..=plan.rounds {
-            for turn @ &Turn {
-                scene, contender, ..
-            } in &turns
-            {
-                let measured = turn.run(&database).await?;
-                eprintln!(
-                    "{scene}, round {round} of {}: {contender} {measured}",
-                    plan.rounds
-                );
-                sheet.add(scene, contender, measured);
+    }
+    scenes
+}
+
+/// Returns the number of turns that have failed.
+async fn run_rounds(turns: &[Turn<'_>], rounds: u16, sheet: &mut Sheet) -> usize {
+    let started = Instant::now();
+    let mut failed = 0;
+    for round in 1..=rounds {
+        for turn in turns {
+            let outcome = turn.run().await;
+            eprint!("{:.0?}, round {round}, {turn}: ", started.elapsed());
+            match outcome {
+                Ok(outcome) => {
+                    eprintln!("{outcome}");
+                    sheet.add(turn.scene.name, turn.contender.name(), outcome.figures);
+                }
+                Err(error) => {
+                    eprintln!("{error:#}");
+                    failed += 1;
+                }
             }
         }
     }
-    database.close().await;
-    Ok(sheet)
+    failed
 }
 
-/// Sets up the turn of a contender. The rate of `row-lock` depends on its pool, so it gets the size that sells most.
-async fn prepare<'a>(
-    plan: &'a Plan,
-    scene: Scene,
-    contender: Contender,
-    database: &Database,
-) -> anyhow::Result<Turn<'a>> {
-    let with_pool = |connections| Turn {
-        plan,
-        scene,
-        contender,
-        connections,
-    };
-    if contender != Contender::RowLock || !scene.scales() {
-        return Ok(with_pool(None));
-    }
-    let mut trials = Vec::new();
-    for pool in POOLS {
-        if pool as usize * scene.instances <= SERVER_CONNECTIONS {
-            let measured = with_pool(Some(pool)).run(database).await?;
-            eprintln!("{scene}, {contender} with {pool} connections: {measured}");
-            trials.push((pool, measured.rate));
+/// Gives `row-lock` in each shop the pool size that sells most, because its rate depends on the pool. Scenes with the same
+/// baskets share a trial.
+async fn choose_pools(turns: &mut [Turn<'_>]) -> anyhow::Result<()> {
+    let mut best = HashMap::new();
+    for turn in turns {
+        if turn.contender == Contender::RowLock && turn.scene.is_shop() {
+            let baskets = (turn.scene.shape, turn.scene.records);
+            let pool = match turn.arguments.pool.or(best.get(&baskets).copied()) {
+                Some(pool) => pool,
+                None => try_pools(*turn).await?,
+            };
+            best.insert(baskets, pool);
+            turn.pool = Some(pool);
         }
     }
-    let best = trials.into_iter().max_by(|a, b| a.1.total_cmp(&b.1));
-    Ok(with_pool(best.map(|(pool, _)| pool)))
+    Ok(())
+}
+
+async fn try_pools(mut trial: Turn<'_>) -> anyhow::Result<u32> {
+    trial.scene.arrivals = None;
+    trial.length = trial.length.min(TRIAL);
+    let mut best = POOLS[0];
+    let mut best_rate = 0.0;
+    for pool in POOLS {
+        trial.pool = Some(pool);
+        let outcome = trial.run().await?;
+        eprintln!("trial of {trial}: {outcome}");
+        if outcome.rate > best_rate {
+            best = pool;
+            best_rate = outcome.rate;
+        }
+    }
+    Ok(best)
 }

@@ -1,114 +1,119 @@
 //! A turn of one contender in one scene: creates records, starts instances, measures, and checks the result.
 
-use anyhow::Context;
-use futures_util::future::try_join_all;
+use std::fmt;
+use std::time::Duration;
 
-use super::baskets::Shape;
-use super::child::Instance;
-use super::contender::Contender;
-use super::database::{Database, PLENTY, new_articles};
-use super::measured::Measured;
-use super::orders::{Orders, Record};
-use super::plan::{DRAIN, Plan, warm_up};
-use super::scene::{Asks, Scene};
-use super::{STOCK, count, load, unit_rows};
+use testkit::RedisServer;
+use testkit::measure::Measure;
+
+use crate::arguments::Arguments;
+use crate::baskets::{Baskets, Shape};
+use crate::contender::Contender;
+use crate::count;
+use crate::database::Database;
+use crate::deployment::Deployment;
+use crate::load::{self, Plan};
+use crate::measures::{
+    FAILED, FEED_P99, LEAST, MEMORY, ORDER_TRIPS, P50, P99, PAYMENT_TRIPS, PROCESSOR, RATE,
+};
+use crate::scene::Scene;
+use crate::tally::Tally;
 
 /// The settings of a turn.
-pub(super) struct Turn<'a> {
-    pub(super) plan: &'a Plan,
-    pub(super) scene: Scene,
-    pub(super) contender: Contender,
-    /// The size of each instance's pool, unless it is the default.
-    pub(super) connections: Option<u32>,
+#[derive(Clone, Copy)]
+pub(crate) struct Turn<'a> {
+    pub(crate) arguments: &'a Arguments,
+    pub(crate) database: &'a Database,
+    pub(crate) nodes: &'a [RedisServer],
+    pub(crate) scene: Scene,
+    pub(crate) contender: Contender,
+    /// The connections of each instance, unless it has the default.
+    pub(crate) pool: Option<u32>,
+    /// The time after the warm-up.
+    pub(crate) length: Duration,
+}
+
+/// The result of a turn.
+pub(crate) struct Outcome {
+    pub(crate) rate: f64,
+    pub(crate) figures: Vec<(Measure, f64)>,
+    all: Tally,
 }
 
 impl Turn<'_> {
-    /// Runs the turn, and compares the answers with the database.
-    pub(super) async fn run(&self, database: &Database) -> anyhow::Result<Measured> {
-        let orders = &self.orders(database).await?;
-        let place = || format!("{} in scene `{}`", self.contender, self.scene);
-        let records = if self.scene.http {
-            let records = load::measure(orders).await;
-            database.forget_lock_nodes().await?;
-            records.with_context(place)?
-        } else {
-            self.in_instances(orders).await.with_context(place)?
+    /// Runs the turn, and compares the responses with the database.
+    pub(crate) async fn run(&self) -> anyhow::Result<Outcome> {
+        let history = self.arguments.orders.clone().unwrap_or_default();
+        let records = match self.scene.shape {
+            Shape::History => history.articles(),
+            _ => self.scene.records,
         };
-        if self.contender != Contender::BareAxum {
-            let reconciled = count::reconcile(database, orders, &records).await;
-            reconciled.with_context(place)?;
-        }
-        Ok(Measured::new(
-            &records,
-            self.scene,
-            self.plan.length(self.scene),
-        ))
-    }
-
-    /// Lets clients call the library, in processes of their own.
-    async fn in_instances(&self, orders: &Orders) -> anyhow::Result<Vec<Record>> {
-        let starting = (0..self.scene.instances).map(|_| Instance::start(orders));
-        let mut instances = try_join_all(starting).await?;
-        for (instance, _) in &mut instances {
-            instance.go().await?;
-        }
-        let work = warm_up(self.scene) + self.plan.length(self.scene) + DRAIN;
-        let instances = instances.into_iter();
-        try_join_all(instances.map(|(instance, _)| instance.record(work))).await
-    }
-
-    /// Creates the records. Returns their variants.
-    async fn new_records(&self, database: &Database) -> anyhow::Result<Vec<u64>> {
-        if self.scene.shape == Shape::History {
-            return new_articles(&self.plan.database, self.plan.history.articles()).await;
-        }
-        if self.scene.is_shop() {
-            return new_articles(&self.plan.database, self.scene.records).await;
-        }
-        let units = if self.scene.asks == Asks::SoldOut {
-            0
-        } else {
-            PLENTY
-        };
-        let variants = database.new_records(self.scene.records, units).await?;
-        if self.contender == Contender::UnitRows {
-            unit_rows::make(
-                database,
-                variants[0],
-                warm_up(self.scene) + self.plan.length(self.scene),
-            )
-            .await?;
-        }
-        Ok(variants)
-    }
-
-    /// Creates the records, and the orders for the instances.
-    async fn orders(&self, database: &Database) -> anyhow::Result<Orders> {
-        let variants = self.new_records(database).await?;
-        let program = match &self.plan.baseline {
-            Some(baseline) if self.contender == Contender::Baseline => baseline.clone(),
-            _ => STOCK.into(),
-        };
-        let millis =
-            |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        Ok(Orders {
-            database: self.plan.database.clone(),
-            nodes: self.plan.nodes.clone(),
-            redis: self.plan.redis.clone(),
-            contender: self.contender,
-            program,
+        let variants = self.database.new_articles(records).await?;
+        let plan = Plan {
             scene: self.scene,
-            lag_ms: if self.scene.behind {
-                millis(warm_up(self.scene) + self.plan.length(self.scene))
-            } else {
-                0
-            },
-            variants,
-            history: self.plan.history.clone(),
-            connections: self.connections,
-            clients: self.scene.clients_in_each(self.plan.clients),
-            warm_up_ms: millis(warm_up(self.scene)),
-            measured_ms: millis(self.plan.length(self.scene)),
-        })
+            baskets: Baskets::new(self.scene.shape, variants.len(), &history)?,
+            variants: variants.clone(),
+            length: self.length,
+        };
+        let tallies = self.serve(plan).await;
+        self.database.forget_lock_nodes().await?;
+        let outcome = self.outcome(tallies?);
+        count::reconcile(self.database, &self.scene, &variants, &outcome.all).await?;
+        Ok(outcome)
+    }
+
+    /// Returns a tally for each instance.
+    async fn serve(&self, plan: Plan) -> anyhow::Result<Vec<Tally>> {
+        let deployment = Deployment::start(self).await?;
+        let tallies = load::run(deployment.targets(), plan).await?;
+        deployment.stop().await?;
+        Ok(tallies)
+    }
+
+    fn outcome(&self, tallies: Vec<Tally>) -> Outcome {
+        let instances = tallies.len() as f64;
+        let served = tallies.iter().map(|tally| tally.served);
+        let least = served.fold(f64::INFINITY, f64::min);
+        let mut all = Tally::default();
+        tallies.into_iter().for_each(|tally| all.add(tally));
+        let rate = all.served / self.length.as_secs_f64();
+        let mut figures = vec![
+            (RATE, rate),
+            (P50, all.times.percentile(50)),
+            (P99, all.times.percentile(99)),
+            (FAILED, all.failed as f64),
+            (LEAST, least * instances / all.served),
+            (FEED_P99, all.feed_delays.percentile(99)),
+        ];
+        if let Some(memory) = all.peak_memory {
+            figures.push((PROCESSOR, all.processor.as_secs_f64() / all.served));
+            figures.push((MEMORY, memory as f64));
+        }
+        if let Some(distance) = self.scene.distance.filter(|_| self.scene.clients == 1) {
+            let both = all.times.percentile(50) / distance.as_secs_f64();
+            let payment = all.payments.percentile(50) / distance.as_secs_f64();
+            figures.extend([(ORDER_TRIPS, both - payment), (PAYMENT_TRIPS, payment)]);
+        }
+        Outcome { rate, figures, all }
+    }
+}
+
+impl fmt::Display for Turn<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, {}", self.scene.name, self.contender.name())?;
+        match self.pool {
+            Some(pool) => write!(f, " with {pool} connections"),
+            None => Ok(()),
+        }
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.0} a second", self.rate)?;
+        match &self.all.error {
+            Some(error) => write!(f, ", {} failed, the first with: {error}", self.all.failed),
+            None => Ok(()),
+        }
     }
 }

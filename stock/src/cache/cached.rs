@@ -20,11 +20,11 @@ use crate::engine::{Failure, Job, Verdict};
 use crate::finish_on_drop::FinishOnDrop;
 use crate::repository::error::RepositoryError;
 use crate::repository::{BoxFuture, Level, Read, StockRepository, public_view};
-use crate::store::{Creation, MAX_PAGE, Store};
+use crate::store::{Creation, Store};
 
 /// A record whose read took longer than this is not written to Redis. A newer version may have been cached and have expired
 /// during the read, and the old one must not take its place.
-const SLOW_READ: Duration = Duration::from_secs(5);
+pub(super) const SLOW_READ: Duration = Duration::from_secs(5);
 
 /// After this time, a transaction with an unknown outcome has ended.
 const DOUBT_ENDS: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ const DOUBT_ENDS: Duration = Duration::from_secs(30);
 #[derive(Debug, Clone)]
 pub struct Cached {
     inner: Arc<dyn StockRepository>,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     _task: Option<Arc<AbortOnDropHandle<RedisResult<Infallible>>>>,
 }
 
@@ -107,44 +107,8 @@ impl Cached {
         self.shared.local.clearings()
     }
 
-    /// Loads records into both cache levels: this process and Redis.
-    ///
-    /// # Errors
-    ///
-    /// [`RepositoryError::Store`]. If Redis does not respond, all records come from the database.
-    pub async fn warm(&self, keys: &[StockKey]) -> Result<Warmed, RepositoryError> {
-        let mut warmed = Warmed::default();
-        for keys in keys.chunks(MAX_PAGE as usize) {
-            let stamp = self.shared.local.stamp();
-            let found = self.ask_redis(keys).await;
-            found
-                .iter()
-                .flatten()
-                .for_each(|record| self.shared.local.put(*record, stamp));
-            let missing = keys
-                .iter()
-                .zip(&found)
-                .filter_map(|(key, record)| record.is_none().then_some(*key));
-            let missing: Vec<_> = missing.collect();
-            warmed.redis += keys.len() - missing.len();
-            if missing.is_empty() {
-                continue;
-            }
-            let rows = self.inner.store().read_many(&missing).await?;
-            let records: Vec<_> = rows
-                .iter()
-                .filter(|row| row.resident_epoch.is_none())
-                .map(|row| row.record)
-                .collect();
-            records.iter().for_each(|record| self.keep(*record, stamp));
-            warmed.database += records.len();
-            warmed.missing += missing.len() - records.len();
-        }
-        Ok(warmed)
-    }
-
     /// Reads these records from Redis. A record is `None` if Redis lacks it, or if this instance knows a newer version.
-    async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
+    pub(super) async fn ask_redis(&self, keys: &[StockKey]) -> Vec<Option<StockRecord>> {
         let Some((generation, mut found)) = self.shared.redis.read(keys).await else {
             return vec![None; keys.len()];
         };
@@ -168,14 +132,15 @@ impl Cached {
                 level: Level::Local,
             });
         }
-        // The future is boxed, so that a cache hit does not copy the state of a query.
+        // Box the future, so that a cache hit does not have to copy the large state of a database query.
         Box::pin(self.read_beyond_process(key)).await
     }
 
     async fn read_beyond_process(&self, key: StockKey) -> Result<Read, RepositoryError> {
         let min_version = self.shared.local.min_version(key);
         match self.shared.single_flight.join(key, self.fetch(key)).await {
-            // The caller has joined a query in flight, which may predate a version that this instance has already shown.
+            // Read the database again if the shared query returned an older version than this instance has already
+            // shown. That query was in flight before the caller joined it.
             Ok(found) if found.record.version < min_version => self.fetch_from_database(key).await,
             found => found,
         }
@@ -229,7 +194,8 @@ impl Cached {
     /// Caches the records of a verdict. Drops the records of a job whose outcome is unknown.
     async fn learn(&self, verdict: &Verdict, keys: Vec<StockKey>, stamp: ReadStamp) {
         match verdict {
-            // A retry gets the records of its first response. They may be old, so they are not cached.
+            // The request was a retry, so its response repeats the records of the first response, which may be outdated
+            // by now. Do not cache them. Note only their versions, so that later reads return nothing older.
             Ok(answer) if answer.replayed => {
                 for record in &answer.records {
                     self.note_version(record.key, record.version);
@@ -240,15 +206,17 @@ impl Cached {
                     self.committed(*record, stamp);
                 }
             }
-            Err(Failure::Refused {
+            Err(Failure::Rejected {
                 rejection: Rejection::NotFound { .. } | Rejection::Conflict { .. },
                 ..
             }) => {}
-            // A `StockRepository` from another crate does not report the records that made it reject the request.
-            Err(Failure::Refused { records, .. }) if records.is_empty() && !keys.is_empty() => {
+            // The request was rejected, perhaps as sold out, but the rejection does not include the current records.
+            // Read them again, so that the cache does not show units that are sold. This happens with a
+            // `StockRepository` from another crate, whose rejections never include records.
+            Err(Failure::Rejected { records, .. }) if records.is_empty() && !keys.is_empty() => {
                 Box::pin(self.catch_up(keys)).await;
             }
-            Err(Failure::Refused { records, .. }) => self.keep_news(records, stamp),
+            Err(Failure::Rejected { records, .. }) => self.keep_news(records, stamp),
             Err(Failure::Error(RepositoryError::OutcomeUnknown { .. })) => self.invalidate(keys),
             Err(_) => {}
         }
@@ -263,8 +231,8 @@ impl Cached {
     ///
     /// Later reads start a new query, because a query in flight may predate the record and return "not found".
     pub(crate) fn exists(&self, record: &StockRecord) {
-        // A new record has version 0, and no read can return an older version. So there is no minimum version to note.
-        // Each noted version takes a cache entry, so a large import would otherwise evict other records.
+        // Skip a new record, whose version is 0, because no read can return an older version. Each noted version takes
+        // a cache entry, so a large import would otherwise evict other records.
         if record.version > 0 {
             self.note_version(record.key, record.version);
         }

@@ -63,8 +63,8 @@ impl Local {
 
     /// Returns a stamp for a read or a change that begins now.
     pub(super) fn stamp(&self) -> ReadStamp {
-        // NOTE: `resets` must be read first, because it is raised last. A stamp with its new value then has the other new
-        // values too.
+        // NOTE: read `resets` first, because a reset raises that counter last. A stamp with the new `resets` then has
+        // the new values of the other fields too.
         let resets = self.resets.load(Ordering::SeqCst);
         ReadStamp {
             resets,
@@ -211,7 +211,7 @@ mod tests {
         local.put(record(3), stamp);
         local.raise(key(), 5);
         assert_eq!(local.get(key()), None);
-        // The record was read before the message came, and is kept after it.
+        // Offer a record that was read before the hint about version 5 arrived. The cache must not keep it.
         local.put(record(4), stamp);
         assert_eq!(local.get(key()), None);
         assert_eq!(local.min_version(key()), 5);

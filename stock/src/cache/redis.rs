@@ -28,7 +28,7 @@ const RECORDS: &str = "product_stock:[g0-9]*:[0-9]*";
 const STEP: u32 = 1_000;
 
 /// How long the server may take for a step.
-const ANSWER: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A record for Redis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,12 +90,12 @@ impl RedisLevel {
                 .arg(name(generation, key))
                 .arg(&FIELDS);
         }
-        let answers = pipeline.query_async::<Vec<Value>>(&mut link);
-        let Ok(Ok(answers)) = tokio::time::timeout(self.patience, answers).await else {
+        let responses = pipeline.query_async::<Vec<Value>>(&mut link);
+        let Ok(Ok(responses)) = tokio::time::timeout(self.patience, responses).await else {
             self.set_link(None);
             return None;
         };
-        let (stored, records) = answers.split_first()?;
+        let (stored, records) = responses.split_first()?;
         let stored = redis::from_redis_value_ref::<Option<u64>>(stored)
             .ok()?
             .unwrap_or_default();
@@ -169,9 +169,13 @@ impl RedisLevel {
 /// If the server does not respond or returns an error. Once the generation has risen, old records are not used any more, even if
 /// some are left.
 pub async fn clear(address: &RedisAddress) -> RedisResult<(u64, u64)> {
-    let mut link = Connection::open(&address.clone().into_connection_info()?, ANSWER, |_| ())
-        .await?
-        .commands;
+    let mut link = Connection::open(
+        &address.clone().into_connection_info()?,
+        RESPONSE_TIMEOUT,
+        |_| (),
+    )
+    .await?
+    .commands;
     let mut begin = redis::pipe();
     begin
         .atomic()

@@ -1,4 +1,7 @@
 //! The task of a cache: it connects to Redis, receives messages from other instances, and writes committed records.
+//!
+//! Messages and commands share one connection. So if Redis responds to a heartbeat, the messages of other instances arrive
+//! too. The heartbeat writes a key, because a Redis that rejects writes does not pass changes on either.
 
 use std::convert::Infallible;
 use std::io;
@@ -16,7 +19,7 @@ use crate::redis::connection::{Connection, Failures};
 use crate::redis_address::RedisAddress;
 
 /// Time limit for connecting, and for responses that no reader waits for.
-const ANSWER: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A session that lasts this long resets the count of connection failures.
 const RECOVERY: Duration = Duration::from_secs(10);
@@ -53,14 +56,14 @@ async fn session(
     info: &ConnectionInfo,
     settings: &Settings,
 ) -> RedisResult<Infallible> {
-    // The connection must not keep the cache alive.
+    // Give the message handler a weak reference, so that the connection does not keep the cache alive.
     let hearing = Arc::downgrade(shared);
     let hear = move |message: &str| {
         if let Some(shared) = hearing.upgrade() {
             shared.receive(message);
         }
     };
-    let mut connection = Connection::open(info, ANSWER, hear).await?;
+    let mut connection = Connection::open(info, RESPONSE_TIMEOUT, hear).await?;
     if let Some(database) = &settings.database {
         connection.compare_database(database).await;
     }
@@ -94,13 +97,14 @@ async fn write(shared: &Shared, mut link: MultiplexedConnection) -> RedisResult<
     let (written, older) = (outcomes("written"), outcomes("older"));
     loop {
         let writes = shared.pending.some(BATCH).await;
-        let Some(refused) = shared.redis.write(&mut link, &writes).await? else {
+        let Some(rejected) = shared.redis.write(&mut link, &writes).await? else {
             shared.adopt(shared.redis.heartbeat(&mut link).await?);
             continue;
         };
-        older.increment(refused);
-        written.increment((writes.len() as u64).saturating_sub(refused));
-        // If the queue has overflowed, Redis has missed changes of unknown records. So all caches are cleared.
+        older.increment(rejected);
+        written.increment((writes.len() as u64).saturating_sub(rejected));
+        // If the write queue has overflowed, some changes never reached Redis. This instance does not know which
+        // records they affected, so clear the caches of all instances.
         clear_after(&shared.dropped, shared, &mut link).await?;
         shared.pending.done(&writes);
     }

@@ -83,7 +83,8 @@ impl Shared {
         match Hint::parse(message) {
             Some(Hint::Changed(key, version)) => self.local.raise(key, version),
             Some(Hint::Doubtful(key)) => self.local.forget(key),
-            // The next heartbeat returns the new generation.
+            // Another instance has cleared the cache in Redis, so clear this in-process cache too. Clearing also
+            // changes the generation number in Redis, which the next heartbeat fetches.
             Some(Hint::Cleared) => self.clear(),
             None => tracing::debug!(
                 message,
@@ -108,8 +109,8 @@ impl Shared {
     fn clear(&self) {
         tracing::info!("the cache was cleared");
         self.local.clear();
-        // The queued records may predate a restore, so Redis must not keep them. They are still sent, already expired,
-        // so that other instances learn of the changes.
+        // Mark the records that are queued for writing to Redis as expired, because they may predate a restore of the
+        // database. The background task still sends them, so that other instances learn that they have changed.
         self.pending.expire();
     }
 }

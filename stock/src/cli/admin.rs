@@ -10,11 +10,10 @@ use redlock::Redlock;
 use super::help;
 use super::output::say;
 use crate::cache::{self, Cached, Warmed};
-use crate::domain::operation::StockKey;
 use crate::instance::lock_nodes;
 use crate::redis_address::RedisAddress;
 use crate::repository::RowLock;
-use crate::settings::{Settings, SettingsError};
+use crate::settings::{Settings, SettingsError, WarmEntry, WarmList, accept_skus};
 use crate::store::{self, DatabaseUrl, Store};
 
 /// How long to wait for the Redis of the cache.
@@ -42,10 +41,15 @@ pub(crate) struct Clear {
 }
 
 #[derive(Debug, Args)]
+#[command(mut_args = accept_skus)]
 pub(crate) struct Warm {
-    /// Records to load, as VARIANT/WAREHOUSE [default: STOCK_CACHE_WARM].
+    /// Records to load: a SKU for all its warehouses, or the ids VARIANT/WAREHOUSE [default: STOCK_CACHE_WARM].
     #[arg(value_name = "RECORD")]
-    records: Vec<StockKey>,
+    records: Vec<WarmEntry>,
+    // NOTE: keep this field before `settings`. Both fields read the flag `--cache-warm`, and clap fills them in order.
+    // This field must take the values first, because they may be SKUs, which `settings.cache_warm` cannot hold.
+    #[command(flatten)]
+    listed: WarmList,
     #[command(flatten)]
     settings: Settings,
 }
@@ -114,17 +118,16 @@ impl Cache {
                     "{removed} records removed from the cache, generation {generation} begins"
                 ))?;
             }
-            Self::Warm(Warm { records, .. }) => {
-                let records = if records.is_empty() {
-                    &settings.cache_warm
-                } else {
-                    records
-                };
+            Self::Warm(Warm {
+                records, listed, ..
+            }) => {
+                let named: WarmList = records.iter().cloned().collect();
+                let list = if named.is_empty() { listed } else { &named };
                 let Warmed {
                     redis,
                     database,
                     missing,
-                } = warm(settings, &address, records).await?;
+                } = warm(settings, &address, list).await?;
                 say(format_args!(
                     "{database} records loaded into {address}, {redis} were already there, {missing} do not exist"
                 ))?;
@@ -141,7 +144,7 @@ async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
         schema.with_context(|| url.to_string())? > 0,
         "{url} has no tables of stock, so nothing was restored there; load the backup before you start an instance"
     );
-    // The backup may be from an older version.
+    // Migrate the tables first, because the restored backup may come from an older version.
     if settings.migrates() {
         store.migrate().await.with_context(|| url.to_string())?;
     }
@@ -157,7 +160,7 @@ async fn end_cursors(settings: &Settings) -> anyhow::Result<()> {
 async fn warm(
     settings: &Settings,
     address: &RedisAddress,
-    records: &[StockKey],
+    list: &WarmList,
 ) -> anyhow::Result<Warmed> {
     let (url, store) = open_existing(settings).await?;
     let near = cache::Settings {
@@ -169,7 +172,10 @@ async fn warm(
         cache.connected(CACHE_TIMEOUT).await,
         "{address} does not answer"
     );
-    let warmed = cache.warm(records).await.with_context(|| url.to_string())?;
+    let warmed = cache
+        .warm_list(list)
+        .await
+        .with_context(|| url.to_string())?;
     anyhow::ensure!(
         cache.flush(CACHE_TIMEOUT).await,
         "the records cannot be written to {address}"
@@ -195,7 +201,8 @@ impl Locks {
             .into());
         }
         if !nodes.is_empty() {
-            // No instance could start with an invalid list.
+            // Validate the URLs by building a lock manager, because no instance could start if an invalid list were
+            // stored.
             Redlock::builder()
                 .nodes(&nodes)
                 .build()

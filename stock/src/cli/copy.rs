@@ -92,9 +92,10 @@ fn show(progress: Progress<'_>, bar: &ProgressBar) {
             "comparing both sides".to_owned()
         }
     };
-    // The copy goes on without its output. The last line reports the failure.
+    // Ignore a failure to print progress, so that the copy continues. If the output stays broken, the command reports
+    // that when it prints its final line.
     let _ = bar.suspend(|| say(line));
-    // A test lets the copy go on with each line of input.
+    // Pause until a line of input arrives, so that a test can control the progress of the copy.
     if failpoint::planted("copy-paused") {
         let _ = std::io::stdin().read_line(&mut String::new());
     }

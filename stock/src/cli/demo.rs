@@ -17,7 +17,9 @@ mod seller;
 mod stage;
 mod tally;
 mod unprotected;
+mod wrap;
 
+use std::io::IsTerminal as _;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -31,6 +33,7 @@ pub(crate) use self::arguments::Demo;
 use self::instances::Instances;
 use self::screen::Screen;
 use self::stage::Stage;
+use self::wrap::COLUMNS;
 use super::output::say;
 use super::serve::LAST_STEPS;
 use super::signals::Signals;
@@ -48,7 +51,8 @@ impl Demo {
     /// or an earlier Ctrl-C.
     pub(crate) async fn run(&self, settings: Settings) -> anyhow::Result<ExitCode> {
         let stop = stop()?;
-        // The folder is removed at the end.
+        // Without a configured database, `folder` is the temporary folder of a new SQLite file. Keep it until the demo
+        // ends, because dropping it deletes the folder.
         let (database_url, folder) = database(&settings)?;
         let settings = Settings {
             database_url,
@@ -59,7 +63,8 @@ impl Demo {
         };
         let opened = stop.run_until_cancelled(self.open(settings)).await;
         let (service, instances) = opened.context("stopped before the sale began")??;
-        // A configured database may have real records, and those of an earlier demo.
+        // In a configured database, give the demo's SKUs a random prefix, so that they do not collide with real records
+        // or with the records of an earlier demo. A temporary database is empty, and needs no prefix.
         let prefix = match folder {
             Some(_) => String::new(),
             None => format!("DEMO-{:06X}-", rand::random_range(0..1_u32 << 24)),
@@ -84,7 +89,10 @@ impl Demo {
         instance.close(LAST_STEPS).await;
         screen.show("");
         let report = report?;
-        say(&report)?;
+        // Keep each sentence on one line in a pipe or a file, so that `grep` finds it.
+        let is_terminal = std::io::stdout().is_terminal();
+        let width = if is_terminal { COLUMNS } else { usize::MAX };
+        say(report.text(width))?;
         Ok(if report.is_right() {
             ExitCode::SUCCESS
         } else {

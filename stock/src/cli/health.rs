@@ -42,15 +42,15 @@ impl Health {
         let tls = settings.tls()?;
         let path = if self.live { "/healthz" } else { "/readyz" };
         let asked = ask(address, tls.as_ref(), path);
-        let (is_well, answer) = tokio::time::timeout(Duration::from_secs(self.timeout), asked)
+        let (is_well, response) = tokio::time::timeout(Duration::from_secs(self.timeout), asked)
             .await
             .with_context(|| format!("{address} does not answer within {} s", self.timeout))?
             .with_context(|| format!("{address} cannot be reached"))?;
         if is_well {
-            say(answer)?;
+            say(response)?;
             return Ok(ExitCode::SUCCESS);
         }
-        complain(answer);
+        complain(response);
         Ok(ExitCode::FAILURE)
     }
 }
@@ -95,7 +95,8 @@ async fn speak(
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let connection = tokio::spawn(connection);
-    // Every instance accepts its address as a host name.
+    // Send the IP address as the `Host` header. The service rejects host names that it does not know, but accepts any
+    // IP address.
     let request = Request::get(path)
         .header(header::HOST, address.to_string())
         .body(Body::empty())?;

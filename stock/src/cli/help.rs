@@ -5,7 +5,7 @@ use clap::Arg;
 /// Shows only the settings whose flags start with one of `prefixes`. The command still accepts the others.
 pub(super) fn show_only_settings(prefixes: &'static [&'static str]) -> impl Fn(Arg) -> Arg {
     move |arg| {
-        // The command's own flags have no heading.
+        // Recognize a setting by its help heading, because the command's own flags have none.
         let is_setting = arg.get_help_heading().is_some();
         let is_used = arg
             .get_long()

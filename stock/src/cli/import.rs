@@ -50,7 +50,8 @@ pub(crate) struct Import {
 impl Import {
     pub(crate) async fn run(&self) -> anyhow::Result<ExitCode> {
         let file = self.open_file().with_context(|| self.file_name())?;
-        // A dry run leaves no new database behind.
+        // Use a temporary database for a dry run if the SQLite file is missing, so that the dry run does not create the
+        // file.
         let is_missing = !self.apply && command_inventory::missing_file(&self.settings)?.is_some();
         let scratch = is_missing.then(tempfile::tempdir).transpose()?;
         let mut settings = self.settings.clone();
@@ -142,7 +143,8 @@ impl Import {
             })?;
             done = report.last_line;
             screen.show(&report);
-            // Without this wait, a fast import would overflow the queue of messages.
+            // Wait until the caches have been told of this batch. Otherwise a fast import would overflow the queue of
+            // messages to Redis.
             if are_caches_told && !command_inventory::tell_caches(inventory).await {
                 are_caches_told = false;
                 screen.warn(STALE_CACHES);

@@ -20,15 +20,15 @@ pub(super) fn warn() {
     }
 }
 
-/// A better message for a value that clap has refused, if its variable ends with a carriage return.
-pub(super) fn explain_refused_value(program: &Command, error: &clap::Error) -> Option<String> {
+/// A better message for a value that clap has rejected, if its variable ends with a carriage return.
+pub(super) fn explain_rejected_value(program: &Command, error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::ValueValidation {
         return None;
     }
-    let refused = error.get(ContextKind::InvalidArg)?.to_string();
+    let rejected = error.get(ContextKind::InvalidArg)?.to_string();
     let flags = program.get_subcommands().flat_map(Command::get_arguments);
     let mut variables = flags.filter_map(|flag| flag.get_env()?.to_str());
-    explain(variables.find(|name| refused.contains(&format!("<{name}>")))?)
+    explain(variables.find(|name| rejected.contains(&format!("<{name}>")))?)
 }
 
 fn explain(variable: &str) -> Option<String> {

@@ -12,7 +12,8 @@ use crate::settings::{LogFormat, Settings, SettingsError};
 
 /// Starts the log. `default` is the filter without `RUST_LOG`.
 pub(super) fn start(settings: &Settings, default: &str) -> Result<(), SettingsError> {
-    // With a carriage return, a level would be read as the name of a target.
+    // Strip the carriage return that a file from Windows leaves. Otherwise the parser reads a level such as `info` as
+    // the name of a log target.
     let filter = settings
         .rust_log
         .as_deref()

@@ -125,7 +125,7 @@ async fn compare(instance: &Instance) -> anyhow::Result<Comparison> {
     resident.settle(LAST_STEPS).await?;
     let mut comparison = Comparison::default();
     for record in all_residents(instance).await? {
-        // The record may have been released meanwhile.
+        // Skip a record that has left Redis since the list was read.
         let Some(both) = resident.reconcile(record.key).await? else {
             continue;
         };

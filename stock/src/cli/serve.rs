@@ -8,7 +8,7 @@ use clap::Args;
 
 use super::output::say;
 use super::signals::Signals;
-use crate::instance::{Instance, Mode};
+use crate::instance::{Config, Instance, Mode};
 use crate::metrics;
 use crate::service::BoundListener;
 use crate::settings::ServiceSettings;
@@ -20,7 +20,8 @@ pub(crate) const LAST_STEPS: Duration = Duration::from_secs(10);
 ///
 /// Migrates the database, and prints `listening on http://…` when it accepts requests. SIGTERM and Ctrl-C shut it down gracefully:
 /// requests in flight are finished, and locks released. After SIGTERM, /readyz first responds with 503 for STOCK_DRAIN, while
-/// requests are still served. A second signal ends the service at once.
+/// requests are still served. A second signal ends the service at once. On Linux, SIGHUP acts like a first SIGTERM, unless it
+/// was ignored at the start.
 ///
 /// Set passwords and tokens as variables: other users of this machine can see flags.
 #[derive(Debug, Args)]
@@ -32,13 +33,13 @@ pub(crate) struct Serve {
 /// Serves until a signal comes.
 pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode> {
     let mut signals = Signals::listen()?;
-    // Must come before anything that reports metrics.
+    // Install the metrics recorder first, because metrics that are reported earlier are lost.
     metrics::install();
     let mut listener = BoundListener::bind(settings.clone())?;
     let opened = tokio::select! {
-        instance = Instance::open(&settings.base, Mode::Service) => instance.map(Some),
-        never = listener.answer_probes() => match never {},
-        // The next start finishes a migration that is cut off.
+        instance = open(settings) => instance.map(Some),
+        never = listener.serve_probes() => match never {},
+        // Stop at once on a signal, even during a migration. The next start finishes an interrupted migration.
         _ = signals.next() => Ok(None),
     };
     let Ok(Some(instance)) = opened else {
@@ -47,6 +48,8 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
     };
     let instance = Arc::new(instance);
     let service = listener.open(instance.clone(), Mode::Service);
+    let inventory = service.inventory().clone();
+    tokio::spawn(inventory.warm_up(settings.warm_list.clone()));
     let url = service.url();
     let database = instance.store().url();
     say(format_args!(
@@ -60,7 +63,8 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
             service.drain().await;
         }
         service.close().await;
-        // With a lag, there may be many orders to write.
+        // Extend the shutdown timeout by `resident_lag`. That setting lets the database lag behind Redis, so Redis may
+        // hold that many seconds of orders that must still be written to the database.
         instance
             .close(LAST_STEPS + settings.base.resident_lag)
             .await;
@@ -69,4 +73,12 @@ pub(crate) async fn serve(settings: &ServiceSettings) -> anyhow::Result<ExitCode
         () = end => Ok(ExitCode::SUCCESS),
         _ = signals.next() => Ok(ExitCode::FAILURE),
     }
+}
+
+async fn open(settings: &ServiceSettings) -> anyhow::Result<Instance> {
+    let config = Config {
+        lock_ttl: settings.lock_ttl,
+        ..Config::of(&settings.base, Mode::Service)?
+    };
+    Instance::open_with(&config).await
 }

@@ -9,26 +9,51 @@ pub(crate) struct Signals {
     interrupt: tokio::signal::unix::Signal,
     #[cfg(unix)]
     terminate: tokio::signal::unix::Signal,
+    /// `None` if SIGHUP was ignored at the start, and after the first signal.
+    #[cfg(unix)]
+    hangup: Option<tokio::signal::unix::Signal>,
 }
 
 #[cfg(unix)]
 impl Signals {
     pub(crate) fn listen() -> io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
+        let hangup = hangup_would_kill().then(|| signal(SignalKind::hangup()));
         Ok(Self {
+            hangup: hangup.transpose()?,
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
         })
     }
 
-    /// Resolves when a signal comes. True for SIGTERM, which process managers send. After Ctrl-C, a person does not
-    /// want to wait for `STOCK_DRAIN`.
+    /// Resolves when a signal comes. True for SIGTERM and SIGHUP, which process managers send. After Ctrl-C, a person
+    /// does not want to wait for `STOCK_DRAIN`.
+    ///
+    /// SIGHUP counts only as the first signal. A closed terminal can send it twice, and systemd can send it right after
+    /// SIGTERM. Neither must cut the shutdown short.
     pub(crate) async fn next(&mut self) -> bool {
-        tokio::select! {
+        use futures_util::future::OptionFuture;
+        let hangup = OptionFuture::from(self.hangup.as_mut().map(|hangup| hangup.recv()));
+        let needs_drain = tokio::select! {
+            biased;
             _ = self.interrupt.recv() => false,
             _ = self.terminate.recv() => true,
-        }
+            Some(_) = hangup => true,
+        };
+        // Stop listening for SIGHUP. Its handler stays installed, so a later SIGHUP does not interrupt the shutdown.
+        self.hangup = None;
+        needs_drain
     }
+}
+
+/// Whether SIGHUP is known not to be ignored, as it is under `nohup`. Only Linux tells that without unsafe code.
+#[cfg(unix)]
+fn hangup_would_kill() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
+    // Test the lowest bit of the mask, because SIGHUP is signal 1.
+    ignored.is_some_and(|mask| mask & 1 == 0)
 }
 
 #[cfg(not(unix))]

@@ -34,7 +34,7 @@ impl HoldState {
     /// Every state.
     pub const ALL: [Self; 3] = [Self::Open, Self::Closed, Self::Expired];
 
-    /// The name used in answers and the database.
+    /// The name used in responses and the database.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -88,8 +88,8 @@ impl Hold {
         }
     }
 
-    /// Returns the request that unlocks the expired units. It is carried out only once, even if several instances send
-    /// it. If the hold has changed meanwhile, it is refused with [`Refusal::HoldChanged`]. `None` for a hold that does
+    /// Returns the request that unlocks the expired units. It is applied only once, even if several instances send
+    /// it. If the hold has changed meanwhile, it is rejected with [`Refusal::HoldChanged`]. `None` for a hold that does
     /// not expire.
     #[must_use]
     pub fn expire(&self) -> Option<Request> {
@@ -100,7 +100,9 @@ impl Hold {
     pub(crate) fn expire_together(holds: &[Self]) -> Option<Request> {
         let first = holds.first()?;
         let (id, ended_at) = (first.id?, first.ends_at()?);
-        // Older versions unlock each hold under an id with its units.
+        // For a single hold, put the number of locked units into the request id, as older versions of this program do.
+        // If an old and a new instance both expire the hold, they use the same id. The second request then counts as a
+        // retry, so the units are unlocked only once.
         let request_id = match holds.len() {
             1 => RequestId::of_expiry(id, ended_at, first.held.locked),
             count => RequestId::of_expiry(id, ended_at, format_args!("x{count}")),
@@ -151,7 +153,7 @@ impl Hold {
             (true, Some(_)) => HoldState::Expired,
         };
         let expiry = match (held.locked, change.expires_in) {
-            // Nothing is left that could expire.
+            // Clear the expiry if no units are locked, because only locked units can expire.
             (0, _) => Expiry::Never,
             (_, Some(expires_in)) => Expiry::In(expires_in),
             (_, None) => hold.expiry,
@@ -247,8 +249,9 @@ pub(crate) fn apply(
     if change.is_mark() {
         return Ok((before, row.held, None));
     }
-    // The hold is checked first, because its errors are more precise: if it has expired, the levels may lack the units
-    // too.
+    // Check the units that this order holds before the totals of the stock record, because the first check gives the
+    // more precise error. For example, if the order's lock has expired, both checks fail, but only the hold shows that
+    // it expired.
     let hold = Hold::after(hold, row.record.id, order_id, change)?;
     if change.is_extension() {
         return Ok((before, row.held, Some(hold)));
@@ -258,7 +261,9 @@ pub(crate) fn apply(
         .held
         .apply(operation, quantity.get())
         .filter(|held| held.is_part_of(levels));
-    // Only a damaged row leads here, because the sum is at least as large as each of its parts.
+    // `row.held` is the sum of the units that all orders hold in this record. Report an overflow if the change cannot
+    // be applied to that sum. Only a damaged row causes this, because the sum includes this order's hold, which has
+    // just passed the same change.
     let held = held.ok_or(LevelsError::Overflow {
         stock: levels.stock(),
         quantity: MAX_INTEGER,

@@ -159,7 +159,7 @@ impl StockLevels {
     }
 }
 
-/// Why a change of the levels is refused. Nothing has changed.
+/// Why a change of the levels is rejected. Nothing has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]

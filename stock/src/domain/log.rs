@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_and_repeated_entries_are_noticed() {
+    fn missing_and_duplicate_entries_are_noticed() {
         let spoil: [fn(&mut Audit); 7] = [
             |audit| audit.pruned_version = 1,
             |audit| audit.held.locked = 1,

@@ -91,7 +91,7 @@ pub struct Note {
     pub reason: Option<Reason>,
     /// The document that belongs to the change.
     pub reference: Option<Reference>,
-    /// What the request asked for, if the entry does not show it. A repeated request is compared with it.
+    /// What the request asked for, if the entry does not show it. A retry is compared with it.
     pub(crate) asked: Option<String>,
 }
 
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_text_is_told_its_fault() {
+    fn a_rejected_text_is_told_its_fault() {
         for (text, fault) in [
             ("", "`reason` is empty"),
             (&"x".repeat(33), "`reason` has 33 characters"),

@@ -1,20 +1,20 @@
 //! Requests for whole orders: lock its lines, or move what it holds.
 //!
-//! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) carries them out. They are turned
+//! [`StockRepository::apply_order`](crate::repository::StockRepository::apply_order) applies them. They are turned
 //! into the seven operations while the rows are locked, and the log has those.
 
-use crate::domain::note::{Reason, Reference};
+use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 use crate::domain::request::{
-    Change, Customer, ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, OrderId,
-    Portion, Request, RequestId, Step, WholeOrder,
+    Change, Customer, ExpiresIn, InvalidRequest, MAX_ORDER_RECORDS, MAX_WAREHOUSES, Movement,
+    OrderId, OrderKind, Portion, Request, RequestId, WholeOrder,
 };
 
 /// A request for a whole order: all or nothing, for at most [`MAX_ORDER_RECORDS`] records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OrderRequest {
-    /// The repository carries the request out only once under this id. A repeated request gets the first answer, even
+    /// The repository applies the request only once under this id. A retry gets the first response, even
     /// if the order has changed since.
     pub request_id: RequestId,
     /// The order.
@@ -46,7 +46,7 @@ pub enum Verb {
         /// When the holds of these lines expire, if they are not paid by then.
         expires_in: Option<ExpiresIn>,
     },
-    /// The order was paid: reserves all its locked units. Refused if a hold has expired since the latest
+    /// The order was paid: reserves all its locked units. Rejected if a hold has expired since the latest
     /// [`Lock`](Self::Lock). With [`lines`](OrderRequest::lines), it locks expired units again and pays them.
     Reserve,
     /// The order was cancelled before it was paid: unlocks all its locked units.
@@ -55,7 +55,7 @@ pub enum Verb {
     Release,
     /// The order was shipped: deducts all its reserved units.
     Deduct,
-    /// Sets when all its locked units expire, counted from now. Refused like [`Reserve`](Self::Reserve).
+    /// Sets when all its locked units expire, counted from now. Rejected like [`Reserve`](Self::Reserve).
     Extend(ExpiresIn),
     /// Shipped units came back, and are available again. Needs [`lines`](OrderRequest::lines).
     Return,
@@ -77,7 +77,7 @@ pub struct OrderLine {
     pub quantity: Quantity,
     /// A warehouse is passed over if fewer units would stay available there.
     pub keep: Option<Quantity>,
-    /// A lock is refused if the customer would then have more units of the product. Other verbs ignore it.
+    /// A lock is rejected if the customer would then have more units of the product. Other verbs ignore it.
     pub limit: Option<Quantity>,
 }
 
@@ -184,32 +184,40 @@ impl OrderRequest {
         let mut request = Request::with_id(self.request_id.clone(), changes);
         request.order = Some(Box::new(WholeOrder {
             order_id: self.order_id.clone(),
-            step: self.step(),
-            lines: self.portions()?,
-            customer,
-            supersedes: self.replace || self.verb == Verb::Cancel,
+            kind: self.kind(customer)?,
+            note: self.note(),
             keys: Vec::new(),
         }));
         Ok(request)
     }
 
-    fn step(&self) -> Option<Step> {
-        let (operation, expires_in) = match self.verb {
-            Verb::Lock { .. } => return None,
-            Verb::Reserve => (Operation::Reserve, None),
-            Verb::Unlock | Verb::Cancel => (Operation::Unlock, None),
-            Verb::Release => (Operation::Release, None),
-            Verb::Deduct => (Operation::Deduct, None),
-            Verb::Extend(time) => (Operation::Lock, Some(time)),
-            Verb::Return => (Operation::Add, None),
-        };
-        let default_reason = || (self.verb == Verb::Return).then(Reason::returned);
-        Some(Step {
-            operation,
-            expires_in,
-            reason: self.reason.clone().or_else(default_reason),
-            reference: self.reference.clone(),
+    fn kind(&self, customer: Option<Customer>) -> Result<OrderKind, InvalidRequest> {
+        let lines = self.portions()?;
+        let moving = |movement, lines| OrderKind::Move { movement, lines };
+        Ok(match self.verb {
+            Verb::Lock { .. } if self.replace => OrderKind::Replace { customer },
+            Verb::Lock { .. } => OrderKind::Lock { customer },
+            Verb::Reserve => moving(Movement::Reserve, lines),
+            Verb::Unlock => moving(Movement::Unlock, lines),
+            Verb::Release => moving(Movement::Release, lines),
+            Verb::Deduct => moving(Movement::Deduct, lines),
+            Verb::Extend(expires_in) => OrderKind::Extend { expires_in },
+            Verb::Return => OrderKind::Return { lines },
+            Verb::Cancel => OrderKind::Cancel,
         })
+    }
+
+    fn note(&self) -> Note {
+        let reason = match self.verb {
+            Verb::Lock { .. } => return Note::default(),
+            Verb::Return => self.reason.clone().or_else(|| Some(Reason::returned())),
+            _ => self.reason.clone(),
+        };
+        Note {
+            reason,
+            reference: self.reference.clone(),
+            asked: None,
+        }
     }
 
     fn portions(&self) -> Result<Vec<Portion>, InvalidRequest> {

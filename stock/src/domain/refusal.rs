@@ -6,7 +6,7 @@ use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Id, Operation};
 use crate::domain::request::OrderId;
 
-/// Why a change is refused. Nothing has changed, and the same change may be possible later.
+/// Why a change is rejected. Nothing has changed, and the same change may be possible later.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]

@@ -14,12 +14,12 @@ pub use self::ids::{ExpiresIn, OrderId, RequestId};
 pub use self::invalid::{
     InvalidRequest, MAX_CHANGES, MAX_EXPIRES_IN, MAX_ID, MAX_ORDER_RECORDS, MAX_WAREHOUSES,
 };
-pub(crate) use self::whole_order::{Portion, Step, WholeOrder};
+pub(crate) use self::whole_order::{Movement, OrderKind, Portion, WholeOrder};
 
 /// One change or several, all or nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// The request is carried out only once under this id. If it is repeated, it gets the first answer again. Other
+    /// The request is applied only once under this id. A retry gets the first response again. Other
     /// changes under the same id are a conflict. This holds for as long as the log is kept.
     pub request_id: RequestId,
     /// 1 to [`MAX_CHANGES`] changes, in this order. Several may concern the same record.
@@ -86,7 +86,7 @@ impl Request {
     ///
     /// [`InvalidRequest`].
     pub fn check(&self) -> Result<(), InvalidRequest> {
-        if self.step().is_none() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
+        if !self.follows_holds() && !(1..=MAX_CHANGES).contains(&self.changes.len()) {
             return Err(InvalidRequest::Changes {
                 count: self.changes.len(),
             });
@@ -114,24 +114,24 @@ impl Request {
         }
     }
 
-    /// What the request does with each hold of a whole order. Such a request has no changes of its own.
-    pub(crate) fn step(&self) -> Option<&Step> {
-        self.order.as_ref()?.step.as_ref()
+    /// What the request does with its whole order. `None` for a basket.
+    pub(crate) fn order_kind(&self) -> Option<&OrderKind> {
+        Some(&self.order.as_ref()?.kind)
     }
 
-    /// The lines of its step. Without any, the step moves all that the order holds.
+    /// Whether the request has no changes of its own, because they follow from the holds of its order.
+    pub(crate) fn follows_holds(&self) -> bool {
+        self.order_kind().is_some_and(|kind| !kind.has_changes())
+    }
+
+    /// The lines of a move or a return.
     pub(crate) fn lines(&self) -> &[Portion] {
-        self.order.as_ref().map_or(&[], |order| &order.lines)
-    }
-
-    /// Whether the request replaces or cancels what its order has locked.
-    pub(crate) fn supersedes(&self) -> bool {
-        self.order.as_ref().is_some_and(|order| order.supersedes)
+        self.order_kind().map_or(&[], OrderKind::lines)
     }
 
     /// The customer that the request names.
     pub(crate) fn customer(&self) -> Option<&Customer> {
-        self.order.as_ref()?.customer.as_ref()
+        self.order_kind()?.customer()
     }
 
     /// A digest of what the request asks for and its log entries do not show. `None` if they show everything.
@@ -146,7 +146,7 @@ mod tests {
     use crate::domain::operation::{Operation, Quantity};
 
     #[test]
-    fn ids_are_checked_and_not_repeated() {
+    fn ids_are_checked_and_not_echoed() {
         let large = "x".repeat(100_000);
         for bad in ["", " ", "a b", "a\n", "ä", large.as_str(), &"x".repeat(65)] {
             for error in [
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_requests_are_refused_without_reading_records() {
+    fn invalid_requests_are_rejected_without_reading_records() {
         let key = StockKey::new(1, 0).unwrap();
         let change = |operation, units| Change::new(key, operation, Quantity::new(units).unwrap());
         let none = Quantity::new(0).unwrap();

@@ -7,7 +7,6 @@
 mod changed;
 mod done;
 mod draft;
-mod frozen;
 mod limits;
 mod lines;
 mod losses;
@@ -24,14 +23,13 @@ use self::state::{HoldSlot, RowSlot, State};
 use crate::domain::customer::CustomerRow;
 use crate::domain::hold::{Hold, Refusal};
 use crate::domain::hold_row::HoldRow;
-use crate::domain::log::Entry;
+use crate::domain::log::{Entry, LogEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::{RowWrite, StockRecord, StockRow};
-use crate::domain::request::{Change, Request, RequestId, WholeOrder};
+use crate::domain::request::{Change, OrderKind, Request, RequestId, WholeOrder};
 
 pub use self::changed::Changed;
 pub(crate) use self::done::Done;
-pub use self::frozen::Writes;
 pub(crate) use self::rejection::Rejected;
 pub use self::rejection::Rejection;
 
@@ -42,7 +40,7 @@ pub struct UnitOfWork {
     /// The entries that were in the log already, followed by those of the new changes.
     entries: Vec<Entry>,
     logged_before: usize,
-    /// The entries of each request that was carried out.
+    /// The entries of each request that was applied.
     known: HashMap<RequestId, Range<usize>>,
 }
 
@@ -57,11 +55,6 @@ impl UnitOfWork {
                 fence,
             },
         );
-    }
-
-    /// Adds a hold as it was read.
-    pub fn put_hold(&mut self, hold: Hold) {
-        self.put_hold_row(hold.into());
     }
 
     pub(crate) fn put_hold_row(&mut self, row: HoldRow) {
@@ -133,6 +126,11 @@ impl UnitOfWork {
         Ok(draft.edits)
     }
 
+    /// The number of a record in the database. `None` if there is no such record.
+    pub(crate) fn record_id(&self, key: StockKey) -> Option<u64> {
+        Some(self.state.rows.get(&key)?.now.record.id)
+    }
+
     /// The present state of those of these records that exist and are not resident.
     pub(crate) fn records(&self, keys: &[StockKey]) -> Vec<StockRecord> {
         let rows = keys.iter().filter_map(|key| self.state.rows.get(key));
@@ -173,7 +171,7 @@ impl UnitOfWork {
     /// Compares version and stock of the record with those that the caller expects.
     fn check_expected(&self, change: &Change) -> Result<(), Rejection> {
         let key = change.key;
-        // Missing records are reported later, when the change is applied.
+        // Skip the check if the record is missing. Applying the change reports that error later.
         let Some(RowSlot {
             now: StockRow { record, .. },
             ..
@@ -193,7 +191,7 @@ impl UnitOfWork {
         Err(Rejection::refused(key, reason))
     }
 
-    /// The records of the first answer, from the entries that the log has under the id of the request.
+    /// The records of the first response, from the entries that the log has under the id of the request.
     fn first_records(
         &self,
         request: &Request,
@@ -227,14 +225,12 @@ fn apply_all(draft: &mut Draft<'_>, changes: &[Change]) -> Result<(), Rejected> 
     Ok(())
 }
 
-/// Locks or replaces the lines of an order, cancels it, moves some of its units, or moves all that it holds now.
+/// Applies a request for a whole order, and checks the limits of the order's customer.
 fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
     let request = draft.request;
     let customer = draft.customer_of(order)?;
-    match &order.step {
-        None if order.supersedes => draft.replace_cart(order)?,
-        Some(step) if order.supersedes => draft.cancel(order, step)?,
-        None => {
+    match &order.kind {
+        OrderKind::Lock { .. } => {
             apply_all(draft, &request.changes)?;
             let lost_lines = draft.lost_lines(order);
             if let Some(first) = draft.edits.applied.first_mut() {
@@ -242,12 +238,11 @@ fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejecte
             }
             draft.renew_order(order)?;
         }
-        Some(step) if order.lines.is_empty() => {
-            let changes = step.changes(&order.order_id, &draft.holds_of(&order.order_id))?;
-            order.require_locked(&request.keys(), changes.iter().map(|change| change.key))?;
-            apply_all(draft, &changes)?;
-        }
-        Some(step) => draft.move_lines(order, step)?,
+        OrderKind::Replace { .. } => draft.replace_cart(order)?,
+        OrderKind::Move { lines, .. } if lines.is_empty() => change_all_holds(draft, order)?,
+        OrderKind::Move { .. } | OrderKind::Return { .. } => draft.move_lines(order)?,
+        OrderKind::Extend { .. } => change_all_holds(draft, order)?,
+        OrderKind::Cancel => draft.cancel(order)?,
     }
     match customer {
         Some(customer) => draft.check_limits(&order.order_id, &customer),
@@ -255,35 +250,33 @@ fn change_order(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejecte
     }
 }
 
+/// Moves or extends all units that the order holds now.
+fn change_all_holds(draft: &mut Draft<'_>, order: &WholeOrder) -> Result<(), Rejected> {
+    let changes = order.changes_of_holds(&draft.holds_of(&order.order_id))?;
+    let needed = changes.iter().map(|change| change.key);
+    order.require_locked(&draft.request.keys(), needed)?;
+    apply_all(draft, &changes)
+}
+
 /// Whether the request asks for the same as the one that wrote these entries.
 fn is_retry(request: &Request, entries: &[Entry]) -> bool {
     let fingerprint = request.fingerprint();
     let order = request.order.as_deref();
-    let step = request.step();
-    if let Some(fingerprint) = &fingerprint
-        && (step.is_some() || request.supersedes())
-    {
-        // These entries depend on what the order held, so their fingerprint covers the whole request.
-        let is_same = |entry: &Entry| {
-            entry
-                .note
-                .asked
-                .as_ref()
-                .is_some_and(|it| it.ends_with(fingerprint))
-        };
-        return entries.iter().all(is_same);
-    }
-    let Some((order, step)) = order.zip(step) else {
+    let Some(order) = order.filter(|order| !matches!(order.kind, OrderKind::Lock { .. })) else {
+        // The request lists its own changes, and the log has one entry for each change. So it is a retry only if each
+        // change matches the entry at the same position.
         let mut both = entries.iter().zip(&request.changes);
         return entries.len() == request.changes.len()
             && both.all(|(entry, change)| entry.is_of(change, fingerprint.as_deref()));
     };
-    entries.iter().all(|entry| {
-        let logged = &entry.change;
-        entry.is_of(
-            &step.change(&order.order_id, logged.key, logged.quantity),
-            None,
-        )
+    // The request acts on an existing order, as a payment does. Do not compare the records and quantities of the log
+    // entries. They depend on what the order held when the first request ran, and not only on the request.
+    entries.iter().all(|entry| match &fingerprint {
+        Some(fingerprint) => {
+            let asked = entry.note.asked.as_ref();
+            asked.is_some_and(|asked| asked.ends_with(fingerprint))
+        }
+        None => entry.is_of(&order.change(entry.change.key, entry.change.quantity), None),
     })
 }
 
@@ -300,13 +293,25 @@ pub(crate) struct Changeset {
     pub(crate) customer_rows: Vec<CustomerRow>,
 }
 
-/// The answer to a request.
+/// Everything that one transaction must write, as [`UnitOfWork::into_writes`] returns it to the repositories of other
+/// programs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Writes {
+    /// Rows that changed.
+    pub rows: Vec<RowWrite>,
+    /// One entry for each change, sorted by record and version.
+    pub entries: Vec<LogEntry>,
+    /// Changed and new holds.
+    pub holds: Vec<Hold>,
+}
+
+/// The response to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     /// Its id.
     pub request_id: RequestId,
     /// The record after each change, in the order of the changes.
     pub records: Vec<StockRecord>,
-    /// Whether the request had been carried out before.
+    /// Whether the request had been applied before.
     pub replayed: bool,
 }

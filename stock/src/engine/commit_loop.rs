@@ -4,7 +4,8 @@
 //! can always begin: the transaction locks their rows.
 //!
 //! If another process keeps the rows of a job locked, that process is probably frozen. Such jobs wait separately. Every
-//! few milliseconds a transaction tries them again, without waiting for any row.
+//! few milliseconds a transaction tries them again, without waiting for any row. A job also pauses while such a process
+//! has one of its unique keys.
 //!
 //! A forwarded job never waits long, because the other jobs of its message would wait with it. It fails instead, and its
 //! sender runs it.
@@ -25,6 +26,7 @@ pub(super) use self::queue::Queue;
 use self::queued::Queued;
 use super::error::RepositoryError;
 use super::leases::{Admission, LeaseKeeper, LeaseResponse, Queuing, Response};
+use super::stuck_keys;
 use super::stuck_rows::{RowWaiter, StuckRows, Versions};
 use super::transaction::{Leases, Outcome, Runner};
 use super::waits::Wait;
@@ -110,7 +112,7 @@ impl CommitLoop {
         while !self.is_closing || !self.waiting.is_empty() || !self.transaction.is_empty() {
             tokio::select! {
                 biased;
-                // If the transaction has panicked, its jobs are dropped, and their callers get `OutcomeUnknown`.
+                // Ignore a transaction that has panicked. Its jobs were dropped, so their callers get `OutcomeUnknown`.
                 Some(finished) = self.transaction.join_next() => if let Ok((selection, outcomes)) = finished {
                     self.finish(selection, outcomes);
                 },
@@ -123,7 +125,7 @@ impl CommitLoop {
                     Some(queued) => self.receive(queued),
                     None => self.is_closing = true,
                 },
-                _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.refuse_late(),
+                _ = tick.tick(), if !self.waiting.is_empty() || !self.leases.table.is_empty() => self.reject_late(),
             }
             if self.transaction.is_empty() {
                 self.gather().await;
@@ -157,7 +159,7 @@ impl CommitLoop {
     }
 
     /// Rejects jobs whose rows or leases were not free in time.
-    fn refuse_late(&mut self) {
+    fn reject_late(&mut self) {
         let now = Instant::now();
         for late in self.waiting.extract_if(.., |queued| queued.is_late(now)) {
             late.finish(Err(Cause::NotBegunInTime.into()));
@@ -232,7 +234,7 @@ impl CommitLoop {
                 queued.finish(Err(Cause::RowsLocked.into()));
                 continue;
             }
-            if is_full || is_stuck != (rows == Rows::Stuck) {
+            if is_full || queued.is_paused(now) || is_stuck != (rows == Rows::Stuck) {
                 self.waiting.push(queued);
                 continue;
             }
@@ -290,6 +292,13 @@ impl CommitLoop {
                         queued.finish(Err(error.into()));
                     }
                 }
+                Outcome::KeyTaken if queued.job.forwarded.is_some() => {
+                    queued.finish(Err(Cause::RowsLocked.into()));
+                }
+                Outcome::KeyTaken => {
+                    queued.pause_until(Instant::now() + stuck_keys::RETRY_DELAY);
+                    again.push(queued);
+                }
                 Outcome::RowsLocked(rows) => {
                     queued
                         .job
@@ -302,7 +311,7 @@ impl CommitLoop {
             }
         }
         self.waiting.splice(..0, again);
-        self.refuse_late();
+        self.reject_late();
         if let Some(key) = self.row_waiter.freed_row() {
             self.stuck_rows.remove(key);
         }
@@ -331,16 +340,20 @@ impl CommitLoop {
     /// Tells the waiting jobs how a request for a lease has ended.
     fn take_lease(&mut self, (key, response): Response) {
         match self.leases.accept(key, response) {
-            // Another program may have taken the lease before a later job arrived, so that job asks again.
+            // Another instance of this service holds the record's lease. Let the jobs run without it, because the
+            // database's row locks keep instances apart. Jobs that arrived after `asked_at` must ask again: a program
+            // outside this service may have taken the lease since, and they must wait for such a holder.
             Some(LeaseResponse::HeldByInstance { asked_at }) => {
                 self.waive_lease(key, |queued| queued.job.arrived <= asked_at);
             }
             Some(LeaseResponse::NoRecord) => {
-                // The record of a payment is only a guess. The transaction finds the right record in the order's holds.
-                self.waive_lease(key, |queued| queued.job.request.step().is_some());
+                // The record to be leased does not exist. A request for a whole order, such as a payment, names no
+                // record, so `key` was only a guess. Let it run without the lease: the transaction looks up the order's
+                // real records. All other jobs for this key fail with "not found".
+                self.waive_lease(key, |queued| queued.job.request.follows_holds());
                 self.fail_jobs(key, &Rejection::NotFound { key }.into(), |_| true);
             }
-            Some(LeaseResponse::Refused(error)) => {
+            Some(LeaseResponse::Failed(error)) => {
                 let may_wait = matches!(error, RepositoryError::LockContended { .. });
                 let now = Instant::now();
                 self.fail_jobs(key, &error, |queued| !may_wait || now >= queued.until);

@@ -32,7 +32,7 @@ pub enum RepositoryError {
         source: RedisError,
     },
     /// `retry_after` is the longest remaining time of the present lease.
-    #[error("another instance holds the lock of {key}")]
+    #[error("another program holds the lock of {key}")]
     LockContended {
         key: StockKey,
         retry_after: Duration,

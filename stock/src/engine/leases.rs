@@ -17,6 +17,7 @@ pub(super) use self::table::Admission;
 use self::table::LeaseTable;
 use super::error::RepositoryError;
 use crate::domain::operation::StockKey;
+use crate::error_chain::chain;
 use crate::metrics::Meters;
 use crate::store::Store;
 
@@ -90,16 +91,16 @@ impl LeaseKeeper {
             }
             LeaseResponse::NoQuorum(ref error) => {
                 if self.table.set_quorum(false, now) {
-                    tracing::warn!(%error, "the lock nodes have no quorum; changes go on under row locks");
+                    tracing::warn!(error = %chain(error), "the lock nodes have no quorum; changes go on under row locks");
                 }
             }
             LeaseResponse::HeldByInstance { .. }
-            | LeaseResponse::Refused(RepositoryError::LockContended { .. }) => {
+            | LeaseResponse::Failed(RepositoryError::LockContended { .. }) => {
                 self.note_quorum(now);
             }
-            LeaseResponse::NoRecord | LeaseResponse::Refused(_) => {}
+            LeaseResponse::NoRecord | LeaseResponse::Failed(_) => {}
         }
-        self.table.refuse(key);
+        self.table.give_up(key);
         Some(response)
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::domain::log::{Entry, LogEntry};
 use crate::domain::operation::StockKey;
 use crate::domain::record::RowWrite;
+use crate::error_chain::chain;
 use crate::store::{Store, StoreError};
 
 /// Time limit for finding the outcome. After that it is unknown.
@@ -14,13 +15,18 @@ const TIME_LIMIT: Duration = Duration::from_secs(5);
 const FIRST_SEARCH_DELAY: Duration = Duration::from_millis(5);
 
 /// Returns whether the transaction that wrote these entries was committed. `None` if the database does not respond in
-/// time.
+/// time. `lost` is the error of the COMMIT.
 ///
 /// `entries` must be sorted by record and version. Each attempt locks the row of one entry. If another transaction
 /// keeps that row locked, the next attempt takes the next entry.
-pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool> {
+pub(super) async fn find_commit(
+    store: &Store,
+    entries: &[Entry],
+    lost: &StoreError,
+) -> Option<bool> {
     let entries: Vec<_> = entries.iter().map(|entry| entry.change.clone()).collect();
     tracing::warn!(
+        error = %chain(lost),
         entries = entries.len(),
         "the answer to a commit was lost; checking the change log"
     );
@@ -28,7 +34,9 @@ pub(super) async fn find_commit(store: &Store, entries: &[Entry]) -> Option<bool
         for (attempt, entry) in (1..).zip(entries.iter().cycle()) {
             match are_logged(store, &entries, entry.key).await {
                 Ok(are_logged) => return Some(are_logged),
-                Err(error) => tracing::debug!(%error, attempt, "the outcome is not known yet"),
+                Err(error) => {
+                    tracing::debug!(error = %chain(&error), attempt, "the outcome is not known yet");
+                }
             }
             tokio::time::sleep(FIRST_SEARCH_DELAY * attempt.min(10)).await;
         }
@@ -55,7 +63,9 @@ async fn are_logged(
     let ids: Vec<_> = firsts.map(|entry| entry.request_id.clone()).collect();
     let mut found = transaction.find_requests(&ids).await?;
     found.sort_unstable_by_key(|entry| (entry.key, entry.version));
-    // The lost commit may be visible a moment before it is on disk. A commit of our own reaches the disk later.
+    // Rewrite the row unchanged and commit, before trusting the log entries that were found. The earlier COMMIT, whose
+    // response was lost, can be visible before it is on disk. Commits reach the disk in order, so when this commit
+    // returns, the earlier one is durable too.
     let touched: Vec<_> = rows.iter().map(|row| RowWrite::new(row, *row)).collect();
     transaction.write(&touched).await?;
     transaction.commit().await?;

@@ -55,7 +55,7 @@ impl StuckRows {
         locked: &Versions,
         now: Instant,
     ) -> Vec<StockKey> {
-        // The delay counts from the end of this retry. Otherwise slow retries would run back to back, and starve the
+        // Count the delay from the end of this retry. Otherwise slow retries would run back to back, and starve the
         // jobs for other rows.
         self.retry_at = Some(now + RETRY_DELAY);
         self.versions

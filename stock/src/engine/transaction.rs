@@ -11,10 +11,12 @@ mod steps;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Instant;
 
 use redlock::Lease;
+use tokio::time::timeout;
 
-// With `failpoints`, `planted` wraps each function of `steps`, so that tests can inject bugs.
+// With the feature `failpoints`, use `planted` instead of `steps`. It wraps each step, so that tests can inject bugs.
 #[cfg(feature = "failpoints")]
 use self::planted as steps_in_use;
 #[cfg(not(feature = "failpoints"))]
@@ -22,6 +24,7 @@ use self::steps as steps_in_use;
 use super::error::RepositoryError;
 use super::job::Job;
 use super::lost_commit::find_commit;
+use super::stuck_keys::{SEARCH_TIMEOUT, StuckKeys};
 use super::verdict::{Failure, Verdict};
 use super::waits::Wait;
 use crate::domain::log::Entry;
@@ -41,6 +44,8 @@ pub(super) enum Outcome {
     Decided(Verdict),
     /// Other transactions keep these rows locked. Each has the version from the last read.
     RowsLocked(Vec<(StockKey, u64)>),
+    /// Another transaction has inserted a unique key that the job needs, and may not have ended yet.
+    KeyTaken,
     /// The job's lease ended before the commit, or a newer lease has written the row. The job needs a new lease with a
     /// token above `fence_floor`, and fails with `error` if it may not retry.
     NeedsLease {
@@ -49,14 +54,35 @@ pub(super) enum Outcome {
     },
 }
 
+impl Outcome {
+    /// The verdict of a job that is not queued again.
+    pub(super) fn without_retry(self) -> Verdict {
+        match self {
+            Self::Decided(verdict) => verdict,
+            Self::RowsLocked(_) | Self::KeyTaken | Self::NeedsLease { .. } => {
+                Err(Cause::RowsLocked.into())
+            }
+        }
+    }
+}
+
 /// Runs transactions on a store.
 #[derive(Debug)]
 pub(super) struct Runner {
     pub(super) store: Arc<Store>,
     pub(super) meters: Meters,
+    stuck_keys: StuckKeys,
 }
 
 impl Runner {
+    pub(super) fn new(store: Arc<Store>, meters: Meters) -> Self {
+        Self {
+            store,
+            meters,
+            stuck_keys: StuckKeys::default(),
+        }
+    }
+
     /// Applies the jobs, each completely or not at all. Returns their outcomes in the same order.
     pub(super) async fn run(
         &self,
@@ -71,6 +97,7 @@ impl Runner {
         let mut batches = vec![Batch {
             store: &self.store,
             meters: &self.meters,
+            stuck_keys: &self.stuck_keys,
             lock_wait,
             leases,
             members: members.iter_mut().collect(),
@@ -104,6 +131,7 @@ struct Member<'j> {
 struct Batch<'a, 'j> {
     store: &'a Store,
     meters: &'a Meters,
+    stuck_keys: &'a StuckKeys,
     lock_wait: LockWait,
     leases: &'a Leases,
     members: Vec<&'a mut Member<'j>>,
@@ -118,18 +146,19 @@ impl Batch<'_, '_> {
         let mut transaction = steps_in_use::begin(self).await?;
         let (verdicts, entries) = match self.write(&mut transaction).await {
             Ok((verdicts, Some(entries))) => (verdicts, entries),
-            refused_or_failed => {
+            rejected_or_failed => {
                 transaction.rollback().await;
-                return refused_or_failed.map(|(verdicts, _)| verdicts);
+                return rejected_or_failed.map(|(verdicts, _)| verdicts);
             }
         };
         self.wait_for(Wait::Commit);
         match steps_in_use::commit(self, transaction).await {
             Ok(()) => {}
-            // The transaction has changed no stock, so it does not matter whether the COMMIT took effect.
+            // Return the plain error if the transaction has changed no stock, because then it does not matter whether
+            // the COMMIT took effect.
             Err(StoreError::Unknown(error)) if entries.is_empty() => return Err(*error),
             Err(StoreError::Unknown(error)) => {
-                let Some(was_committed) = find_commit(self.store, &entries).await else {
+                let Some(was_committed) = find_commit(self.store, &entries, &error).await else {
                     return Ok(self.jobs().map(|job| unknown(job, &error)).collect());
                 };
                 self.meters.settled.increment(1);
@@ -155,22 +184,48 @@ impl Batch<'_, '_> {
         self.wait_for(Wait::Rows);
         let locked = steps_in_use::lock(self, transaction).await?;
         self.wait_for(Wait::Database);
+        if self.stuck_keys.may_exist(Instant::now()) {
+            Box::pin(self.remove_jobs_with_taken_keys(&locked)).await;
+        }
         let any_row = locked.rows.first().copied();
         let (verdicts, mut changeset) = self.decide(locked);
         if changeset.rows.is_empty() {
             if verdicts.iter().all(Result::is_err) {
                 return Ok((verdicts, None));
             }
-            // No row has changed, but a job succeeds, such as a retry that was found in the log. The commit of the
-            // first request can be visible a moment before it is on disk. So this transaction rewrites one row
-            // unchanged: its commit reaches the disk later, which makes the response to the retry durable.
+            // A job has succeeded without changing a row, for example a retry whose first attempt is already in the
+            // log. Rewrite one row unchanged, so that this commit must wait for the disk. The first attempt's commit
+            // can be visible before it is on disk, but commits reach the disk in order. So the retry never confirms a
+            // change that a crash could still undo.
             changeset
                 .rows
                 .extend(any_row.map(|row| RowWrite::new(&row, row)));
         }
-        let entries = steps_in_use::save(self, transaction, changeset).await?;
+        let saved = steps_in_use::save(self, transaction, changeset).await;
+        if saved.as_ref().is_err_and(StoreError::is_lock_timeout) {
+            self.stuck_keys.note(Instant::now());
+        }
+        let entries = saved?;
         steps_in_use::check_leases(self)?;
         Ok((verdicts, Some(entries)))
+    }
+
+    /// Removes the jobs whose inserts would wait for another transaction. A removed job leaves its units to a job that
+    /// was rejected, which then inserts keys too. So the search is repeated until it removes no job.
+    ///
+    /// A search that fails or is slow is given up, because rows are locked meanwhile. The unique keys still keep the data correct.
+    async fn remove_jobs_with_taken_keys(&mut self, locked: &Locked) {
+        loop {
+            let (_, changeset) = self.decide(locked.clone());
+            let searching = timeout(SEARCH_TIMEOUT, self.store.taken_keys(&changeset));
+            let Ok(Ok(taken)) = searching.await else {
+                return;
+            };
+            if !self.remove(|job| taken.concern(&job.request).then_some(Outcome::KeyTaken)) {
+                return;
+            }
+            self.stuck_keys.note(Instant::now());
+        }
     }
 
     /// Applies the requests to the rows, in memory.
@@ -179,7 +234,8 @@ impl Batch<'_, '_> {
         for row in locked.rows {
             let lease = self.leases.get(&row.record.key);
             let token = lease.map(|lease| lease.fence().get());
-            // A lease is stale if its token is smaller than the row's token. The row then keeps its token.
+            // Ignore the fencing token of a stale lease, which is smaller than the token in the row. The row then keeps
+            // its token.
             work.put_row(row, token.filter(|token| *token >= row.fence));
         }
         for hold in locked.holds {

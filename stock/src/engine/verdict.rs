@@ -14,7 +14,7 @@ pub(crate) type Verdict = Result<Done, Failure>;
 #[derive(Debug, Clone)]
 pub enum Failure {
     /// The stock does not allow the request.
-    Refused {
+    Rejected {
         /// The cause.
         rejection: Rejection,
         /// The index of the rejected change, if a single change has caused the rejection.
@@ -41,7 +41,7 @@ impl Failure {
     pub(crate) fn rejected(rejected: Rejected, records: Vec<StockRecord>) -> Self {
         match rejected.rejection {
             Rejection::OrderChanged { order_id, keys } => Self::NeedsRows { order_id, keys },
-            rejection => Self::Refused {
+            rejection => Self::Rejected {
                 rejection,
                 line: rejected.line,
                 records,
@@ -52,7 +52,7 @@ impl Failure {
     /// Converts the failure into the error that other crates see.
     pub(crate) fn into_error(self) -> RepositoryError {
         match self {
-            Self::Refused { rejection, .. } => rejection.into(),
+            Self::Rejected { rejection, .. } => rejection.into(),
             Self::NeedsRows { order_id, keys } => Rejection::OrderChanged { order_id, keys }.into(),
             Self::OtherFence(_) => Cause::RowChanged.into(),
             Self::Error(error) => error,

@@ -43,6 +43,28 @@ pub(crate) struct Problem {
     pub(crate) column: Option<String>,
     pub(crate) value: String,
     pub(crate) cause: String,
+    /// Set for a warning whose cause differs from row to row.
+    pub(crate) topic: Option<Topic>,
+}
+
+/// What warnings have in common although each cause names another record or line. Many warnings with one topic share a
+/// message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Topic {
+    SimilarRow,
+    SecondProduct,
+    Shortage,
+    Lookalike,
+    CreatedByCount,
+    OrdersTakenTwice,
+    ShippedUnits,
+}
+
+impl Problem {
+    pub(super) fn about(mut self, topic: Topic) -> Self {
+        self.topic = Some(topic);
+        self
+    }
 }
 
 impl fmt::Display for Problem {

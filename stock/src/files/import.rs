@@ -22,7 +22,7 @@ use self::batches::{Batches, Found};
 pub(crate) use self::plan::Outcome;
 use self::repeats::{ADVICE, Verdict, contradiction};
 pub(crate) use self::survey::Survey;
-use super::error::Problem;
+use super::error::{Problem, Topic};
 use super::read::columns::Role;
 use super::read::file::StockFile;
 use super::read::options::Absent;
@@ -92,7 +92,7 @@ impl<'a> Import<'a> {
         }))
     }
 
-    /// Makes the changes of a report, and corrects it for rows that the database refuses. After an
+    /// Makes the changes of a report, and corrects it for rows that the database rejects. After an
     /// error, some of the changes may have been made.
     pub(crate) async fn apply(&self, report: &mut Report) -> anyhow::Result<()> {
         let shortages = writer::write(self.inventory, self.file, &mut report.outcomes).await?;
@@ -142,7 +142,8 @@ impl<'a> Import<'a> {
             if !self.file.options.regroup || found.other_product.is_none() {
                 return Ok(Outcome::Existing);
             }
-            // Only the product changes.
+            // Drop the row's quantities, because with `--create-only` an existing record may only move to another
+            // product.
             found.row.quantity = None;
             found.row.expected = None;
         }
@@ -161,6 +162,7 @@ impl<'a> Import<'a> {
              {ADVICE}",
             row.name
         );
-        (units.get() > 0).then(|| row.problem(self.file.columns(), Role::Quantity, cause))
+        let warning = row.problem(self.file.columns(), Role::Quantity, cause);
+        (units.get() > 0).then(|| warning.about(Topic::SimilarRow))
     }
 }

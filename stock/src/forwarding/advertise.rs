@@ -52,7 +52,7 @@ impl Advertised {
             SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
         };
         let (hosts, mut fallback) = match &config.database {
-            // All instances that share an SQLite file are on one machine.
+            // Use the loopback address, because all instances that share an SQLite file are on one machine.
             DatabaseUrl::Sqlite(_) => return Some(loopback),
             DatabaseUrl::MySql(url) if url.options.get_socket().is_some() => {
                 (Vec::new(), Some(loopback))
@@ -73,7 +73,8 @@ impl Advertised {
         for (host, port) in servers {
             match self.ip_towards(&host, port).await {
                 Some(ip) if !ip.to_canonical().is_loopback() => return Some(ip),
-                // The name of a host that is down may be unknown.
+                // Try the next server if this one is local, or if its name does not resolve, as may happen while it is
+                // down.
                 local_or_unknown => fallback = fallback.or(local_or_unknown),
             }
         }
@@ -86,10 +87,11 @@ impl Advertised {
             let any: IpAddr = match server {
                 SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
                 SocketAddr::V6(_) if self.bound.is_ipv6() => Ipv6Addr::UNSPECIFIED.into(),
-                // A listener on 0.0.0.0 cannot be reached over IPv6.
+                // Skip IPv6 servers, because other instances cannot reach a listener on 0.0.0.0 over IPv6.
                 SocketAddr::V6(_) => continue,
             };
-            // Connecting a UDP socket only chooses a route. Nothing is sent.
+            // Connect a UDP socket to learn which local address leads to the server. That only chooses a route, and
+            // sends nothing.
             let socket = UdpSocket::bind((any, 0)).await.ok()?;
             if socket.connect(server).await.is_ok() {
                 return Some(socket.local_addr().ok()?.ip());

@@ -2,10 +2,17 @@
 //!
 //! The election runs in the background, and only while this instance has requests for busy records. No request waits
 //! for it. The lease decides only where requests run. Two writers at once are slower, but the stock stays correct.
+//!
+//! `{shop}` is a random number in the table `stock_facts`. So the name is the same on every node of a database cluster,
+//! and differs between shops that share lock nodes.
+//!
+//! The writer keeps its lease while it has work. It releases the lease when it is idle, at a shutdown, when it cannot
+//! commit, and when the number of the shop changes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use metrics::gauge;
 use parking_lot::RwLock;
 use redlock::{Guard, LockState, Redlock};
 use tokio::sync::Notify;
@@ -16,14 +23,18 @@ use super::member::Member;
 use super::peer::Peer;
 use crate::domain::code::Code;
 use crate::engine::{Failure, Verdict};
+use crate::error_chain::chain;
+use crate::metrics::Counted;
+use crate::repository::RepositoryError;
 use crate::store::StoreError;
 use crate::timing::{ELECTION_INTERVAL, RESIGNATION};
 
 /// After this time without a request for a busy record, an instance releases the lease or forgets its holder.
 const IDLE: Duration = Duration::from_secs(2);
 
-/// How long the number of the shop is used before it is read again. A restore can change it.
-const SHOP_NUMBER_TTL: Duration = Duration::from_secs(30);
+/// How long the number of the shop is used before it is read again. A restore can change it, and instances with
+/// different numbers elect two writers.
+const SHOP_NUMBER_TTL: Duration = Duration::from_secs(2);
 
 /// The writer, as this instance knows it.
 #[derive(Debug, Clone)]
@@ -73,7 +84,11 @@ impl Election {
             Code::StoreFull,
             Code::OutcomeUnknown,
         ];
-        if matches!(verdict, Err(Failure::Error(error)) if cannot_commit.contains(&error.code())) {
+        let Err(Failure::Error(error)) = verdict else {
+            return;
+        };
+        let is_denied = matches!(error, RepositoryError::Store(error) if error.is_denied());
+        if is_denied || cannot_commit.contains(&error.code()) {
             self.resign();
         }
     }
@@ -102,22 +117,25 @@ impl Election {
     /// Finds the writer or becomes it, and waits until the next election is due. Returns whether there is still work.
     async fn take_part(&self, candidate: &mut Candidate) -> bool {
         let outcome = candidate.elect().await.unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot elect a writer");
+            tracing::debug!(error = %chain(&error), "cannot elect a writer");
             Outcome::Undecided
         });
         match outcome {
-            Outcome::Won(lease) => self.serve(lease, &candidate.member).await,
+            Outcome::Won(lease) => self.serve(lease, candidate).await,
             Outcome::Lost(peer) => *self.writer.write() = Writer::Other(peer),
             Outcome::Undecided => *self.writer.write() = Writer::None,
         }
-        // The pause is random, so that two instances that have split the vote do not collide again.
+        // Pause for a random time, so that two instances that have split the vote do not collide again.
         sleep(ELECTION_INTERVAL.mul_f64(rand::random_range(0.5..1.0))).await;
         self.has_work().await
     }
 
-    /// Makes this instance the writer until it is idle, loses the lease, resigns, or shuts down.
-    async fn serve(&self, lease: Guard, member: &Member) {
-        // NOTE: this must come before the check for a shutdown, or a resignation in between is missed.
+    /// Makes this instance the writer until it is idle, loses the lease, resigns or shuts down, or until the shop has
+    /// another number.
+    async fn serve(&self, lease: Guard, candidate: &mut Candidate) {
+        let member = candidate.member.clone();
+        // NOTE: subscribe to resignations before checking for a shutdown. Otherwise a resignation between the two is
+        // missed.
         let resignation = self.resignation.notified();
         let working = async {
             while !member.is_leaving() && self.has_work().await {
@@ -125,13 +143,16 @@ impl Election {
             }
         };
         tracing::debug!("this instance is the writer");
+        let in_office = Counted::new(gauge!("stock_is_writer"));
         *self.writer.write() = Writer::ThisInstance;
         let has_resigned = tokio::select! {
             () = resignation => !member.is_leaving(),
             () = working => false,
             _ = lease.lost() => false,
+            () = candidate.until_shop_changes() => false,
         };
         *self.writer.write() = Writer::None;
+        drop(in_office);
         drop(lease);
         if has_resigned {
             sleep(RESIGNATION).await;
@@ -164,7 +185,7 @@ impl Candidate {
     async fn elect(&mut self) -> Result<Outcome, StoreError> {
         let shop = self.shop_number().await?;
         let name = format!("lock:product_stock:writer:{shop}");
-        // Unlike an inspection, a watch does not wait for a node that hangs.
+        // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
         match self.redlock.watch(&*name).changed().await {
             LockState::Held { owner, .. } => self.follow(&owner, shop).await,
             LockState::Free if !self.member.is_leaving() => {
@@ -183,23 +204,45 @@ impl Candidate {
             return Ok(number);
         }
         let number = self.member.store.shop_number().await?;
+        if self.known_shop() != Some(number) {
+            // The shop's number, a random id stored in the database, is new to this instance. The database may have
+            // lost data, including the row with this instance's address. So write that row again now.
+            self.member.renew_now();
+        }
         self.shop = Some((number, Instant::now()));
         Ok(number)
+    }
+
+    fn known_shop(&self) -> Option<u64> {
+        self.shop.map(|(number, _)| number)
+    }
+
+    /// Resolves when the database has another number than the one in the name of the lease.
+    async fn until_shop_changes(&mut self) {
+        let elected = self.known_shop();
+        while self.known_shop() == elected {
+            sleep(SHOP_NUMBER_TTL).await;
+            if let Err(error) = self.shop_number().await {
+                tracing::debug!(error = %chain(&error), "cannot read the number of the shop");
+            }
+        }
     }
 
     /// Looks up the lease's holder in the database, which has the address of each instance.
     async fn follow(&mut self, owner: &str, shop: u64) -> Result<Outcome, StoreError> {
         let name = owner.strip_prefix(OWNER_PREFIX).unwrap_or_default();
         if name == self.member.identity.name() {
-            // This instance has lost the lease, and some nodes still have the key.
+            // The lock nodes name this instance as the holder, but it no longer has the lease: some nodes just still
+            // have the old key. Leave the election undecided, so that the instance does not forward requests to itself.
             return Ok(Outcome::Undecided);
         }
         if let Some(peer) = self.peer.as_ref().filter(|peer| peer.name() == name) {
             return Ok(Outcome::Lost(peer.clone()));
         }
         let Some(endpoint) = self.member.store.find_instance(name).await? else {
-            // The holder belongs to another database with the same number, such as a staging shop that was made from a
-            // backup. This shop draws a new number, and so gets a lease of its own.
+            // The lease's holder is not registered in this database. So it uses another database with the same shop
+            // number, such as a staging copy made from a backup. The number is part of the lease's name. Delete it, so
+            // that this database gets a new random number, and with it a lease of its own.
             self.member.store.forget_shop_number(shop).await?;
             self.shop = None;
             return Ok(Outcome::Undecided);

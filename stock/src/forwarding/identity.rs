@@ -3,6 +3,10 @@
 //! Each start makes a key pair. The public key is the name of the instance, in the writer's lease and in the database.
 //! So instances authenticate each other through the database: only a program that may write to it can register a key. A
 //! reader of the database learns no secret.
+//!
+//! The database has each key with the address of its instance, so a forged lease can lead only to a registered address.
+//! Before a sender uses a connection, the writer signs the sender's challenge. With TLS, the sender accepts only the
+//! certificate whose fingerprint is in the writer's row. The names in the certificate do not matter.
 
 use std::sync::Arc;
 

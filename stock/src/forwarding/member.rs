@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::sync::SetOnce;
+use tokio::sync::{Notify, SetOnce};
 
 use super::advertise::Advertised;
 use super::identity::Identity;
 use crate::instance::Config;
 use crate::store::Store;
 
-/// The pause between two renewals of this instance's row. A restored database lacks the row until then.
+/// The pause between two renewals of this instance's row.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The pause after a registration has failed.
@@ -26,6 +26,7 @@ pub(super) struct Member {
     /// Set once the database has this instance's row. Until then other instances neither reach this instance nor accept
     /// its requests.
     pub(super) registered: SetOnce<()>,
+    renewal: Notify,
     is_leaving: AtomicBool,
 }
 
@@ -37,6 +38,7 @@ impl Member {
             store,
             needs_tls: advertised.certificate.is_some(),
             registered: SetOnce::new(),
+            renewal: Notify::new(),
             is_leaving: AtomicBool::new(false),
         })
     }
@@ -48,6 +50,11 @@ impl Member {
 
     pub(super) fn is_leaving(&self) -> bool {
         self.is_leaving.load(Ordering::Relaxed)
+    }
+
+    /// Ends the pause before the next renewal of this instance's row.
+    pub(super) fn renew_now(&self) {
+        self.renewal.notify_one();
     }
 
     /// Registers this instance in the database, and renews its row periodically. Never returns.
@@ -72,7 +79,7 @@ impl Member {
             } else {
                 RENEWAL_INTERVAL
             };
-            tokio::time::sleep(pause).await;
+            let _ = tokio::time::timeout(pause, self.renewal.notified()).await;
         }
     }
 

@@ -99,7 +99,9 @@ impl Peer {
     /// Sends a job in the next message, and waits for the result. `changes` counts towards `CHANGES_PER_MESSAGE`.
     pub(super) async fn send(&self, job: WireJob, changes: usize) -> Delivery {
         let (caller, delivery) = oneshot::channel();
-        // A parcel is dropped without a result only if a task has panicked. The job may have been sent by then.
+        // Ignore a failed send. The channel for the result then closes, which counts below as "the other instance did
+        // not respond". That is the safe reading: a channel closes only if a task has panicked, and the job may have
+        // been sent before the panic.
         let _ = self.parcels.send(Parcel {
             job,
             changes,
@@ -112,7 +114,7 @@ impl Peer {
 async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
     let mut idle = Vec::new();
     let mut in_flight = JoinSet::<Sent>::new();
-    // The time of the next attempt to reconnect. Set while forwarding is suspended after a failure.
+    // `retry_at` is the time of the next attempt to reconnect. It is set while forwarding is suspended after a failure.
     let mut retry_at: Option<Instant> = None;
     loop {
         tokio::select! {
@@ -139,7 +141,8 @@ async fn run(link: Arc<Link>, mut arrivals: mpsc::UnboundedReceiver<Parcel>) {
             },
             first = arrivals.recv(), if in_flight.len() < MAX_IN_FLIGHT || retry_at.is_some() => {
                 let Some(first) = first else {
-                    // The callers of messages in flight keep the channel open, so no message is cut off.
+                    // End the task when the channel closes. That cuts off no message, because each caller keeps the
+                    // channel open while it waits.
                     return;
                 };
                 if retry_at.is_none() && !in_flight.is_empty() {

@@ -1,4 +1,8 @@
 //! The writer's side: authenticates the sender, and runs the jobs of a message.
+//!
+//! The writer gives a job back if it cannot begin the job soon, because the other jobs of the message would wait too. It
+//! also gives back failures and rare rejections, which keeps the format of responses small. The sender then runs the job
+//! itself. The writer never forwards a job further.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -51,7 +51,9 @@ impl Sender {
 
     async fn route(&self, job: Job) -> Verdict {
         job.request.check()?;
-        // The job may be the retry of a forwarded request that got no response. The fence must stop that request first.
+        // If a request that was forwarded to another instance got no response, that instance might still commit it.
+        // This job may be a retry of that request. So first raise the fence, a counter in the database: a forwarded
+        // request commits only while the counter has the value that the request carries.
         self.fence.end_doubt(self.store()).await?;
         if self.busy.lock().count(&job.keys, job.arrived) {
             self.election.note_work();

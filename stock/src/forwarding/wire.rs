@@ -3,6 +3,8 @@
 //! NOTE: instances of different versions meet during an upgrade. A change of these types needs a new version in the paths.
 
 mod request;
+#[cfg(test)]
+mod tests;
 
 use serde::{Deserialize, Serialize};
 
@@ -104,7 +106,7 @@ impl From<Verdict> for Reply {
                 records: answer.records.iter().map(of_record).collect(),
                 replayed: answer.replayed,
             },
-            Err(Failure::Refused {
+            Err(Failure::Rejected {
                 rejection: Rejection::Refused { key, reason },
                 line,
                 records,
@@ -143,12 +145,12 @@ impl Reply {
                 lost_lines: lost.into_iter().map(lost_line).collect::<Option<_>>()?,
             })),
             Self::Short {
-                key: refused,
+                key: short,
                 shortage,
                 line,
                 records,
-            } => Some(Err(Failure::Refused {
-                rejection: Rejection::refused(key(refused)?, shortage.refusal()?),
+            } => Some(Err(Failure::Rejected {
+                rejection: Rejection::refused(key(short)?, shortage.refusal()?),
                 line,
                 records: parsed(records)?,
             })),

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use super::config::Config;
 use super::requirements::{CACHE_NOTE_LASTS, note_shared_cache, prepare};
 use crate::cache::Cached;
+use crate::error_chain::chain;
 use crate::expiry::HoldExpiry;
 use crate::repository::StockRepository;
 use crate::retention;
@@ -88,7 +89,9 @@ async fn move_head(store: &Store) {
         sleep(HEAD_PAUSE).await;
         match store.feed_head(&head).await {
             Ok(newer) => head = newer,
-            Err(error) => tracing::debug!(%error, "cannot move the head of the change feed"),
+            Err(error) => {
+                tracing::debug!(error = %chain(&error), "cannot move the head of the change feed");
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use super::mode::Mode;
 use crate::domain::operation::StockKey;
 use crate::engine::Queuing;
 use crate::redis_address::RedisAddress;
-use crate::settings::{RepositoryKind, Secret, Settings, SettingsError};
+use crate::settings::{LEASE, RepositoryKind, Secret, Settings, SettingsError};
 use crate::store::DatabaseUrl;
 use crate::store::url::SqliteUrl;
 
@@ -22,6 +22,8 @@ pub(crate) struct Config {
     pub(crate) migrates: bool,
     pub(crate) repository: RepositoryKind,
     pub(crate) locks: LockSource,
+    /// The time of leases. A lock manager of the caller has its own.
+    pub(crate) lock_ttl: Duration,
     pub(crate) restart_guard: RestartGuard,
     pub(crate) redis: Option<RedisAddress>,
     pub(crate) resident_lag: Duration,
@@ -69,6 +71,7 @@ impl Default for Config {
             migrates: true,
             repository: RepositoryKind::default(),
             locks: LockSource::InProcess,
+            lock_ttl: LEASE,
             restart_guard: RestartGuard::MaxTtl,
             redis: None,
             resident_lag: Duration::ZERO,
@@ -100,6 +103,7 @@ impl Config {
             migrates: settings.migrates(),
             repository: settings.repository,
             locks,
+            lock_ttl: LEASE,
             restart_guard: settings.redlock_restart_guard,
             redis: settings.redis()?,
             resident_lag: settings.resident_lag,

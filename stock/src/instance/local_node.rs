@@ -43,10 +43,10 @@ impl LocalNode {
         self.set_network(&SimNetwork::new().loss(1.0));
     }
 
-    /// Lets it answer again.
+    /// Lets the node respond again.
     pub fn resume(&self) {
         self.set_network(&SimNetwork::new());
-        // Otherwise a client would notice the broken connection only seconds later.
+        // Reset the connections, because a client would otherwise take seconds to notice that they are broken.
         self.ways().iter().for_each(SimLink::reset);
     }
 

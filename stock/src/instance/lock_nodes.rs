@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redlock::{Redlock, SimNode};
+use redlock::{Builder, Redlock, SimNode};
 use url::Url;
 
 use super::config::{Config, LockSource};
@@ -14,9 +14,12 @@ use crate::store::LockNodes;
 /// The number of in-process nodes, if no URLs are set.
 const LOCAL_NODES: usize = 5;
 
-/// The lease time in the demo. Restarted nodes vote again after about two seconds. With the usual ten seconds, only two
+/// The lease times in the demo. Restarted nodes vote again after about two seconds. With the usual ten seconds, only two
 /// nodes could fail in a sale.
-const DEMO_LEASE: Duration = Duration::from_secs(1);
+const DEMO_LEASE: LeaseTimes = LeaseTimes {
+    ttl: Duration::from_secs(1),
+    max_ttl: Duration::from_secs(1),
+};
 
 /// The lock manager and its in-process nodes.
 #[derive(Debug)]
@@ -26,7 +29,28 @@ pub struct Locks {
     /// The in-process nodes. Empty if URLs are set.
     pub local: Vec<LocalNode>,
     urls: Vec<String>,
-    lease: Duration,
+    lease: LeaseTimes,
+}
+
+/// The time of this instance's leases, and the longest lease that it expects of any instance.
+#[derive(Debug, Clone, Copy)]
+struct LeaseTimes {
+    ttl: Duration,
+    /// A restarted lock node does not vote for this long.
+    max_ttl: Duration,
+}
+
+impl LeaseTimes {
+    /// Other instances may have the default time, so a shorter `ttl` does not shorten `max_ttl`. The lock nodes tell every
+    /// instance of a longer one.
+    fn new(ttl: Duration) -> Self {
+        let max_ttl = ttl.max(LEASE);
+        Self { ttl, max_ttl }
+    }
+
+    fn builder(self) -> Builder {
+        Redlock::builder().ttl(self.ttl).max_ttl(self.max_ttl)
+    }
 }
 
 impl Locks {
@@ -46,7 +70,7 @@ impl Locks {
         let lease = if mode == Mode::Demo && !local.is_empty() {
             DEMO_LEASE
         } else {
-            LEASE
+            LeaseTimes::new(config.lock_ttl)
         };
         let handles = local.iter().map(LocalNode::handle).collect();
         Ok(Self {
@@ -75,22 +99,17 @@ impl Locks {
             redlock,
             local: Vec::new(),
             urls: Vec::new(),
-            lease: LEASE,
+            lease: LeaseTimes::new(LEASE),
         }
     }
 
     /// Makes a lock manager for each single node, to check it. A slow node then delays only its own check.
     pub(crate) fn probes(&self, patience: Duration) -> Vec<Redlock> {
-        let builder = || {
-            Redlock::builder()
-                .ttl(self.lease)
-                .max_ttl(self.lease)
-                .node_timeout(patience)
-        };
+        let builder = || self.lease.builder().node_timeout(patience);
         let builder = || builder().restart_guard(redlock::RestartGuard::Off);
         let named = self.urls.iter().map(|url| builder().nodes([url]));
         let local = self.local.iter().map(|node| builder().node(node.handle()));
-        // These URLs were accepted before.
+        // Ignore build errors. None can occur, because the instance's own lock manager was built from the same URLs.
         named
             .chain(local)
             .filter_map(|builder| builder.build().ok())
@@ -102,10 +121,10 @@ impl Locks {
 fn manager(
     config: &Config,
     local: Vec<SimNode>,
-    lease: Duration,
+    lease: LeaseTimes,
 ) -> Result<Redlock, SettingsError> {
     let urls = config.node_urls();
-    let mut builder = Redlock::builder().ttl(lease).max_ttl(lease).nodes(&urls);
+    let mut builder = lease.builder().nodes(&urls);
     for node in local {
         builder = builder.node(node);
     }
@@ -116,6 +135,8 @@ fn manager(
 }
 
 /// The lock nodes with these URLs, as instances compare them. Passwords are removed, because they may differ.
+/// The compared value includes a lease time. It is always [`LEASE`], so that instances with different values of
+/// `STOCK_LOCK_TTL` still match.
 pub fn lock_nodes(urls: &[String]) -> LockNodes {
     if urls.is_empty() {
         return LockNodes::new(["in-process"], LEASE);
@@ -127,7 +148,7 @@ fn identity(url: &str) -> String {
     let Ok(mut parsed) = Url::parse(url) else {
         return url.to_owned();
     };
-    // This fails only for URLs without a host. They have no password.
+    // Remove the credentials. That fails only for a URL without a host, which has no credentials.
     let _ = (parsed.set_password(None), parsed.set_username(""));
     parsed.into()
 }

@@ -7,6 +7,7 @@ use anyhow::Context;
 
 use super::config::{Config, LockSource, no_redis};
 use super::lock_nodes::Locks;
+use crate::error_chain::chain;
 use crate::repository::resident::ResidentConfig;
 use crate::repository::{Redlocked, Resident, RowLock, StockRepository};
 use crate::settings::RepositoryKind;
@@ -29,7 +30,9 @@ impl Uncached {
         Ok(match (config.repository, &config.redis) {
             (RepositoryKind::RowLock, _) => Self::RowLock(Arc::new(RowLock::new(store.clone()))),
             (RepositoryKind::Redlock, _) => {
-                // A request that has begun by then has another second. A later one never begins.
+                // Let a request wait for its turn until a second before its timeout, or for half of a short timeout. A
+                // request that starts by then has time to finish. One that still waits is rejected, so it cannot change
+                // the stock after its client has timed out.
                 let timeout = config.request_timeout;
                 let wait = timeout
                     .saturating_sub(Duration::from_secs(1))
@@ -73,7 +76,7 @@ impl Uncached {
                 Ok(()) => true,
                 Err(error) => {
                     tracing::warn!(
-                        error = &error as &dyn std::error::Error,
+                        error = %chain(&error),
                         "some orders are still only in Redis"
                     );
                     false

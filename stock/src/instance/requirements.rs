@@ -7,6 +7,7 @@ use anyhow::Context;
 use super::config::{Config, LockSource};
 use super::lock_nodes::lock_nodes;
 use super::mode::Mode;
+use crate::error_chain::chain;
 use crate::settings::{RepositoryKind, SettingsError};
 use crate::store::{DatabaseUrl, Store, StoreError};
 
@@ -20,13 +21,13 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         store.migrate().await
     } else {
         match store.check_schema().await {
-            // The tables are right, and a writer may follow.
+            // Accept a read-only database, because its tables are right, and a host that takes writes may appear later.
             Ok(_) | Err(StoreError::ReadOnly(_)) => Ok(()),
             Err(error) => Err(error),
         }
     };
     tables.with_context(|| format!("the tables of {database} cannot be used"))?;
-    // The demo has its own records.
+    // Skip the other checks for the demo, because it shares no records with other instances.
     if config.mode == Mode::Demo {
         return Ok(());
     }
@@ -37,7 +38,8 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
         note_shared_cache(store).await;
     }
     match (config.repository, &config.locks) {
-        // Row locks need no lock nodes, and those of a caller's lock manager are unknown.
+        // Do not compare this instance's lock nodes with the list in the database. `RowLock` uses no lock nodes. If the
+        // caller has supplied its own lock manager, the addresses of its nodes are unknown here.
         (RepositoryKind::RowLock, _) | (_, LockSource::Caller(_)) => Ok(()),
         (_, LockSource::None) => warn_of_unused_nodes(store, database).await,
         _ => agree(&config.node_urls(), store, database).await,
@@ -47,7 +49,7 @@ pub(super) async fn prepare(config: &Config, store: &Store) -> anyhow::Result<()
 /// Tells programs without the shared cache that it is in use.
 pub(super) async fn note_shared_cache(store: &Store) {
     if let Err(error) = store.note_shared_cache().await {
-        tracing::debug!(%error, "cannot note that a shared cache is in use");
+        tracing::debug!(error = %chain(&error), "cannot note that a shared cache is in use");
     }
 }
 
@@ -75,11 +77,12 @@ async fn warn_of_unused_nodes(store: &Store, database: &DatabaseUrl) -> anyhow::
     Ok(())
 }
 
-/// Refuses lock nodes that differ from those of the other instances.
+/// Rejects lock nodes that differ from those of the other instances.
 async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyhow::Result<()> {
     let mine = lock_nodes(nodes);
     let agreed = match store.agree_on_lock_nodes(&mine).await {
-        // The database has no list yet, and cannot store one now.
+        // Skip the comparison if the database is read-only and has no list of nodes yet, because it cannot store this
+        // list now.
         Err(StoreError::ReadOnly(_)) => return Ok(()),
         agreed => agreed.with_context(|| format!("cannot query {database}"))?,
     };
@@ -105,12 +108,12 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
     })
 }
 
-/// Logs a warning if the database may lose answered changes.
+/// Logs a warning if the database may lose acknowledged changes.
 async fn warn_of_forgetfulness(store: &Store, database: &DatabaseUrl) {
     match store.durability_warnings().await {
         Ok(settings) => settings.iter().for_each(|setting| {
             tracing::warn!(%database, "COMMITS ARE NOT DURABLE, answered changes can be lost: {setting}");
         }),
-        Err(error) => tracing::warn!(%database, %error, "cannot check whether commits are durable"),
+        Err(error) => tracing::warn!(%database, error = %chain(&error), "cannot check whether commits are durable"),
     }
 }

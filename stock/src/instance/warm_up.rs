@@ -3,26 +3,30 @@
 use std::time::Duration;
 
 use crate::cache::{Cached, Warmed};
-use crate::domain::operation::StockKey;
+use crate::error_chain::chain;
 
 /// How long to wait for Redis before the cache is warmed.
 const WARM_UP: Duration = Duration::from_secs(10);
 
-/// Loads hot records into the cache before the first requests.
-pub(super) async fn warm_up(cache: Cached, keys: Vec<StockKey>) {
+/// Runs `load` as soon as messages from other instances arrive, and logs its result. Records that were loaded earlier
+/// would be dropped at that moment.
+pub(crate) async fn warm_up<E: std::error::Error + 'static>(
+    cache: &Cached,
+    load: impl Future<Output = Result<Warmed, E>>,
+) {
     if !cache.connected(WARM_UP).await {
         return tracing::warn!(
             "the cache is not warmed, because messages from other instances do not arrive"
         );
     }
-    match cache.warm(&keys).await {
+    match load.await {
         Ok(Warmed {
             redis,
             database,
             missing,
         }) => tracing::info!(redis, database, missing, "the cache is warm"),
         Err(error) => tracing::warn!(
-            error = &error as &dyn std::error::Error,
+            error = %chain(&error),
             "the cache is not warmed"
         ),
     }

@@ -12,7 +12,7 @@ use crate::redis_address::{RedisAddress, is_bare_host};
 use crate::settings::{RepositoryKind, Secret};
 use crate::store::url::{DatabaseUrl, mask};
 
-/// The shortest time for which the log is kept. Requests can be repeated safely only within that time.
+/// The shortest time for which the log is kept. Requests can be retried safely only within that time.
 const SHORTEST_RETENTION: Duration = Duration::from_secs(3_600);
 
 /// The settings of an [`Inventory`]. [`Inventory::builder`] makes one.
@@ -71,7 +71,7 @@ impl InventoryBuilder {
     }
 
     /// Deletes log entries and closed holds at this age, at least an hour. By default they are kept. A request that is
-    /// repeated after that time is carried out again.
+    /// retried after that time is applied again.
     pub fn retention(mut self, age: Duration) -> Self {
         self.config.retention = Some(age);
         self

@@ -1,7 +1,7 @@
 //! Creates records and binds SKUs, all or nothing.
 //!
 //! An attempt reads what exists, and inserts the rest in one transaction. It locks nothing before. If another creator
-//! was faster, a unique key refuses the insert, and the next attempt finds that creator's rows.
+//! was faster, a unique key rejects the insert, and the next attempt finds that creator's rows.
 
 mod bindings;
 mod new_record;
@@ -29,7 +29,7 @@ use crate::store::{Creation, NewRow, StoreError};
 /// The ids that new SKUs get. Spreadsheets show numbers of eleven digits unchanged.
 const PICKED_IDS: Range<u64> = 10_000_000_000..100_000_000_000;
 
-/// How long attempts are repeated while other creators are in the way.
+/// How long the creation is retried while other creators are in the way.
 const RETRY_FOR: Duration = Duration::from_secs(15);
 
 /// A record that was created, or existed already.
@@ -45,7 +45,7 @@ pub struct Created {
 }
 
 impl Inventory {
-    /// Creates a record with `stock` available units. Can be repeated: see [`create_all`](Self::create_all).
+    /// Creates a record with `stock` available units. Can be retried: see [`create_all`](Self::create_all).
     pub async fn create(
         &self,
         name: impl Into<RecordName>,
@@ -57,13 +57,13 @@ impl Inventory {
 
     /// Creates 1 to 1,000 records, all or nothing, and returns them in the same order.
     ///
-    /// The call can be repeated. A record that exists is left as it is, if it has the same product, and has the same
+    /// The call can be retried. A record that exists is left as it is, if it has the same product, and has the same
     /// stock or was created with it. Otherwise the code of the error is `already_exists`, as for a SKU or a variant
     /// that is bound otherwise. The error names the [line](Error::line).
     ///
     /// # Cancel safety
     ///
-    /// All records are created or none. Repeat the call to be sure.
+    /// All records are created or none. Retry the call to be sure.
     pub async fn create_all(
         &self,
         records: impl IntoIterator<Item = impl Into<NewRecord>>,
@@ -84,7 +84,7 @@ impl Inventory {
         despite_conflicts(|| self.try_to_create(&lines)).await
     }
 
-    /// Creates a single record by its ids, and keeps it in the cache. Can be repeated like
+    /// Creates a single record by its ids, and keeps it in the cache. Can be retried like
     /// [`create_all`](Self::create_all).
     pub(crate) async fn put(
         &self,
@@ -101,7 +101,7 @@ impl Inventory {
                 product_id: Some(product_id),
                 stock,
             };
-            let checked = self.check_repeats(&[(0, &line, record)]).await;
+            let checked = self.check_retries(&[(0, &line, record)]).await;
             checked.map_err(Error::without_line)?;
         }
         Ok(creation)
@@ -115,11 +115,11 @@ impl Inventory {
         let wanted = distinct_rows(lines, &keys, &products)?;
         let distinct: Vec<_> = wanted.keys().copied().collect();
         let existing = self.stored_records(&distinct).await?;
-        let repeats = lines.iter().zip(&keys).enumerate();
-        let repeats: Vec<_> = repeats
+        let retries = lines.iter().zip(&keys).enumerate();
+        let retries: Vec<_> = retries
             .filter_map(|(index, (line, key))| Some((index, line, *existing.get(key)?)))
             .collect();
-        self.check_repeats(&repeats).await?;
+        self.check_retries(&retries).await?;
 
         let missing = wanted.into_values();
         let missing: Vec<_> = missing
@@ -178,16 +178,18 @@ impl Inventory {
         Ok(ids)
     }
 
-    /// Checks that lines only repeat the creation of their records, which exist. Each line comes with its index.
-    async fn check_repeats(&self, repeats: &[(usize, &Line, StockRecord)]) -> Result<(), Error> {
+    /// Checks that lines only retry the creation of their records, which exist. Each line comes with its index.
+    async fn check_retries(&self, retries: &[(usize, &Line, StockRecord)]) -> Result<(), Error> {
         let differs = |line: &Line, record: &StockRecord| record.levels.stock() != line.stock.get();
-        let changed = repeats
+        let changed = retries
             .iter()
             .filter(|(_, line, record)| differs(line, record));
         let changed: Vec<_> = changed.map(|(_, _, record)| record.id).collect();
         let first_stocks = self.first_stocks(&changed).await?;
-        for &(index, line, record) in repeats {
-            // If the log no longer has the creation, the line may be a repeat.
+        for &(index, line, record) in retries {
+            // The record exists, and its stock may have changed since it was created. So compare the line with the
+            // record's initial stock, from the log. If that log entry was pruned, accept the line, because it may be a
+            // retry.
             let first_stock = first_stocks.get(&record.id);
             let has_other_stock = differs(line, &record)
                 && first_stock.is_some_and(|stock| *stock != line.stock.get());
@@ -199,7 +201,7 @@ impl Inventory {
     }
 }
 
-/// Repeats an attempt while other writers are in the way.
+/// Retries an attempt while other writers are in the way.
 pub(super) async fn despite_conflicts<T, F>(attempt: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,

@@ -18,7 +18,7 @@ use crate::store::StoreError;
 
 /// Why a call failed. Nothing has changed, unless the [`code`](Self::code) is `outcome_unknown`.
 ///
-/// A call may succeed later if the [status](Code::status) of its code is 503. Repeat a change with its request id.
+/// A call may succeed later if the [status](Code::status) of its code is 503. Retry a change with its request id.
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: Box<ErrorKind>,
@@ -33,7 +33,7 @@ pub struct Error {
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
 pub enum ErrorKind {
-    /// An invalid or refused request, or a failure of the database, the lock nodes or Redis.
+    /// An invalid or rejected request, or a failure of the database, the lock nodes or Redis.
     #[error(transparent)]
     Repository(#[from] RepositoryError),
     #[error(transparent)]
@@ -174,7 +174,7 @@ impl Error {
     /// The error of a request, with the line that has caused it, if one has. `keys` has the record of each line.
     pub(super) fn of_failure(failure: Failure, keys: &[StockKey]) -> Self {
         let line = match &failure {
-            Failure::Refused { line, .. } => line.filter(|line| *line < keys.len()),
+            Failure::Rejected { line, .. } => line.filter(|line| *line < keys.len()),
             _ => None,
         };
         let error = Self::from(match failure.into_error() {
@@ -194,7 +194,8 @@ impl Error {
             },
             error => error.into(),
         });
-        // A failure without a line concerns all lines of its record alike.
+        // If the failure names no line, blame the first line with the failed record. All lines of that record are
+        // affected alike.
         let first_of_record = || keys.iter().position(|key| Some(*key) == error.key());
         match line.or_else(first_of_record) {
             Some(index) => error.at(index),

@@ -177,7 +177,8 @@ impl Inventory {
         let page = self.store().history(key, cursor, size);
         let page = self.read_stored(Awaited::Record(key), page).await?;
         if page.items.is_empty() {
-            // The log is empty if it was pruned, or if there is no such record.
+            // Read the record to fail with `not_found` if it does not exist. An empty page alone could also mean that
+            // the log was pruned.
             self.repository().get(key).await?;
         }
         self.page_with_skus(page, |logged| logged.entry.key).await

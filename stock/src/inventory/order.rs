@@ -52,7 +52,7 @@ pub struct Order<'a> {
     pub(super) id: String,
 }
 
-/// The action of [`Order::lock`]. Its answer has a record for each line.
+/// The action of [`Order::lock`]. Its response has a record for each line.
 #[derive(Debug, Clone)]
 pub struct LockOrder {
     order_id: String,
@@ -62,7 +62,7 @@ pub struct LockOrder {
     replace: bool,
 }
 
-/// The action of the other methods of [`Order`]. Its answer has a record for each hold that was moved, sorted by key.
+/// The action of the other methods of [`Order`]. Its response has a record for each hold that was moved, sorted by key.
 /// With lines, it has one for each log entry.
 #[derive(Debug, Clone)]
 pub struct MoveOrder {
@@ -80,7 +80,7 @@ impl Inventory {
         }
     }
 
-    /// Carries out a request for a whole order, like [`apply`](Self::apply). [`order`](Self::order) makes such requests
+    /// Applies a request for a whole order, like [`apply`](Self::apply). [`order`](Self::order) makes such requests
     /// from SKUs.
     ///
     /// # Cancel safety
@@ -101,7 +101,9 @@ impl Inventory {
         };
         Err(match error.code() {
             Code::RequestConflict if is_lock => error.with_history(Some(CHANGED_CART.to_owned())),
-            // A late payment can also fail for lack of stock.
+            // A payment that arrives after the order has expired must take its units again, and fails with this code if
+            // they were sold in the meantime. Add the order's totals to the error, so that the caller sees what the
+            // order still has.
             Code::InsufficientStock if !is_lock => self.add_totals(error, &order_id).await,
             _ => self.explain(error).await,
         })
@@ -200,14 +202,14 @@ impl Call<'_, LockOrder> {
     /// Makes the lines all that the order has locked. If that fails, the order keeps what it had.
     ///
     /// Units that the order holds already stay its own, even if the article is sold out. Paid units are not touched. All
-    /// lines get the new expiry, and units that expired earlier are given up. The answer has a record for each line, and
+    /// lines get the new expiry, and units that expired earlier are given up. The response has a record for each line, and
     /// then one for each record that has left the cart.
     pub fn replace(mut self) -> Self {
         self.action.replace = true;
         self
     }
 
-    /// Sends the lock. Returns its answer, and the units that the order has lost by expiry and not locked again.
+    /// Sends the lock. Returns its response, and the units that the order has lost by expiry and not locked again.
     ///
     /// # Cancel safety
     ///

@@ -13,14 +13,14 @@ const REASON: &str = "regrouped";
 
 impl Inventory {
     /// Gives all records of each variant its product, all or nothing. `products` maps variants to products. The call can
-    /// be repeated.
+    /// be retried.
     pub(crate) async fn regroup(&self, products: &HashMap<Id, Id>) -> Result<(), Error> {
         let variant_ids: Vec<_> = products.keys().copied().collect();
         let records = self.records_of_variants(&variant_ids).await?;
         let mut keys: Vec<_> = records.iter().map(|record| record.key).collect();
         keys.sort_unstable();
         let outcome = despite_conflicts(|| self.try_to_regroup(&keys, products)).await;
-        // Also after an error, because the outcome of the commit may be unknown.
+        // Refresh the cache even after an error, because the commit may have taken effect.
         if let Some(cache) = self.instance.cache() {
             cache.catch_up(keys).await;
         }

@@ -12,12 +12,12 @@ impl Inventory {
     /// `from` keeps naming the variant, and is never given to another one. The code of the error is `already_exists` if
     /// another variant has or had `to`.
     ///
-    /// `from` must be the present SKU. But the call can be repeated: if `from` is a former SKU and `to` names the same
+    /// `from` must be the present SKU. But the call can be retried: if `from` is a former SKU and `to` names the same
     /// variant, nothing changes.
     ///
     /// # Cancel safety
     ///
-    /// The variant may still be renamed. Repeat the call to be sure.
+    /// The variant may still be renamed. Retry the call to be sure.
     pub async fn rename_sku(&self, from: &str, to: &str) -> Result<Sku, Error> {
         Ok(self.rename(from, to).await?.sku)
     }
@@ -27,7 +27,7 @@ impl Inventory {
         let from = Sku::new(from)?;
         let to = Sku::new(to)?;
         let renamed = despite_conflicts(|| self.try_to_rename(&from, &to)).await;
-        // Also after an error, because the outcome of the commit may be unknown.
+        // Invalidate the cached SKUs even after an error, because the commit may have taken effect.
         self.skus.note_rename();
         renamed
     }

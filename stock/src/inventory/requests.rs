@@ -1,4 +1,4 @@
-//! Carries out requests, and finds the answers to earlier ones.
+//! Applies requests, and finds the responses to earlier ones.
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use crate::domain::sku::WithSku;
 use crate::domain::unit_of_work::Answer;
 use crate::engine::Job;
 
-/// The answer to a request that was carried out earlier.
+/// The response to a request that was applied earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct EarlierAnswer {
@@ -24,14 +24,14 @@ pub struct EarlierAnswer {
 }
 
 impl Inventory {
-    /// Carries out a request completely or not at all, and answers when it is durable. If the request is repeated with
-    /// the same id, it changes nothing and gets the same answer. A refusal names the [line](Error::line) of its change.
+    /// Applies a request completely or not at all, and returns when it is durable. If the request is retried with
+    /// the same id, it changes nothing and gets the same response. A rejection names the [line](Error::line) of its change.
     ///
-    /// The resident repository answers a `lock` as soon as Redis has accepted it.
+    /// The resident repository acknowledges a `lock` as soon as Redis has accepted it.
     ///
     /// # Cancel safety
     ///
-    /// The request may still be carried out. Repeat it with the same id to learn the outcome.
+    /// The request may still be applied. Retry it with the same id to learn the outcome.
     pub async fn apply(&self, request: Request) -> Result<Answer, Error> {
         let mut keys = Vec::with_capacity(request.changes.len());
         for (index, change) in request.changes.iter().enumerate() {
@@ -46,7 +46,7 @@ impl Inventory {
         }
     }
 
-    /// Returns the answer to the request with this id. `None` if it was not carried out yet: it may still be in flight.
+    /// Returns the response to the request with this id. `None` if it was not applied yet: it may still be in flight.
     pub async fn earlier_answer(&self, id: &RequestId) -> Result<Option<EarlierAnswer>, Error> {
         let entries = self.find_request(id).await?;
         if entries.is_empty() {
@@ -68,7 +68,7 @@ impl Inventory {
         }))
     }
 
-    /// The log entries of a request that was answered, also if it still waits in Redis.
+    /// The log entries of a request that was acknowledged, also if it still waits in Redis.
     pub(super) async fn find_request(&self, id: &RequestId) -> Result<Vec<LogEntry>, Error> {
         let search = || self.store().find_requests(std::slice::from_ref(id));
         let entries = self.read_stored(Awaited::Nothing, search()).await?;

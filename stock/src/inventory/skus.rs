@@ -90,8 +90,8 @@ impl Inventory {
             .collect()
     }
 
-    /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU repeats none that was
-    /// carried out, so it is a conflict if its id is used.
+    /// Like [`keys`](Self::keys), for the request with this id. A request with an unknown SKU cannot be a retry, so it
+    /// is a conflict if its id is used.
     pub(crate) async fn keys_of_request(
         &self,
         id: &RequestId,
@@ -104,7 +104,9 @@ impl Inventory {
         {
             return keys;
         }
-        // The SKU may just have been created, and a twin of this request carried out.
+        // A SKU was unknown, yet the request id is already in the log. Look the SKUs up again before reporting a
+        // conflict. Between the two reads above, the SKU may have been created, and a concurrent retry of this same
+        // request may have succeeded.
         match self.keys(names).await {
             Err(error) if is_unknown(&error) => Err(Rejection::Conflict {
                 request_id: id.clone(),
@@ -124,7 +126,7 @@ impl Inventory {
             for (sku, binding) in Box::pin(self.store().bindings_of_skus(skus)).await? {
                 cache.keep(sku.clone(), binding.variant_id, clearings);
                 found.insert(sku, binding.variant_id);
-                // The response will show the present SKU.
+                // Cache the variant's present SKU too, because the response will need it.
                 self.skus
                     .skus
                     .keep(binding.variant_id, binding.sku, renames);
@@ -139,7 +141,7 @@ impl Inventory {
         let clearings = self.clearings_of_skus();
         let (mut found, missing) = cache.split(variant_ids, clearings);
         for variant_ids in missing.chunks(MAX_PAGE as usize) {
-            for binding in self.store().bindings_of_variants(variant_ids).await? {
+            for binding in Box::pin(self.store().bindings_of_variants(variant_ids)).await? {
                 cache.keep(binding.variant_id, binding.sku.clone(), clearings);
                 found.insert(binding.variant_id, binding.sku);
             }

@@ -17,6 +17,12 @@ enum Kind {
 
 const METRICS: &[Metric] = &[
     Metric {
+        name: "stock_build_info",
+        kind: Kind::Gauge,
+        labels: "`version`",
+        help: "always 1; the label has the version of this instance",
+    },
+    Metric {
         name: "stock_requests_total",
         kind: Kind::Counter,
         labels: "`outcome`: `done`, `refused`, `failed`",
@@ -89,6 +95,12 @@ const METRICS: &[Metric] = &[
         help: "requests rejected because too many waited already",
     },
     Metric {
+        name: "stock_is_writer",
+        kind: Kind::Gauge,
+        labels: "",
+        help: "1 while this instance is the writer, else 0; without a busy record there is no writer",
+    },
+    Metric {
         name: "stock_forwarded_total",
         kind: Kind::Counter,
         labels: "`direction`: `sent`, `received`",
@@ -128,7 +140,7 @@ const METRICS: &[Metric] = &[
         name: "stock_database_writable",
         kind: Kind::Gauge,
         labels: "",
-        help: "1 if the host in use accepts writes, else 0; on SQLite, 1 if the file can be read",
+        help: "1 if the host in use accepts writes and finishes commits, else 0; on SQLite, 1 if the file can be read",
     },
     Metric {
         name: "stock_schema_is_newer",

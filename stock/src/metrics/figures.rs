@@ -58,7 +58,7 @@ impl Figures {
             .filter_map(|key| Some((bound(key)?, self.since(then, key))))
             .collect();
         buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
-        // Prometheus also counts a value in every larger bucket.
+        // Subtract the previous bucket from each bucket, because Prometheus' buckets are cumulative.
         for index in (1..buckets.len()).rev() {
             buckets[index].1 -= buckets[index - 1].1;
         }

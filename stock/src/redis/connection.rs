@@ -11,6 +11,8 @@ use redis::{
 };
 use tokio_util::sync::CancellationToken;
 
+use crate::error_chain::chain;
+
 /// The key that names the database whose records this Redis has, by its server or cluster.
 pub(crate) const DATABASE: &str = "product_stock:identity";
 
@@ -35,11 +37,11 @@ impl Connection {
     /// Connects. `hear` is called with each message of the subscribed channels. It must not block.
     pub(crate) async fn open(
         info: &ConnectionInfo,
-        answer: Duration,
+        response_timeout: Duration,
         hear: impl Fn(&str) + Send + Sync + 'static,
     ) -> RedisResult<Self> {
-        // Only with RESP3 the client notices the end of a connection, and can subscribe and send commands on the same
-        // one.
+        // Use RESP3. Only then does the client notice a closed connection, and can subscribe and send commands on the
+        // same connection.
         let settings = info
             .redis_settings()
             .clone()
@@ -57,9 +59,9 @@ impl Connection {
             }
             Ok::<(), Infallible>(())
         };
-        let config = AsyncConnectionConfig::new().set_connection_timeout(Some(answer));
+        let config = AsyncConnectionConfig::new().set_connection_timeout(Some(response_timeout));
         let config = config
-            .set_response_timeout(Some(answer))
+            .set_response_timeout(Some(response_timeout))
             .set_push_sender(pushed);
         let commands = client
             .get_multiplexed_async_connection_with_config(&config)
@@ -71,7 +73,8 @@ impl Connection {
 
     /// Warns if the records in this Redis belong to another database. An empty Redis gets the name of this one.
     pub(crate) async fn compare_database(&mut self, database: &str) {
-        // Instances may log in with different users.
+        // Strip the user from the database's address, because instances may log in to the same database as different
+        // users.
         let database = database.rsplit('@').next().unwrap_or_default();
         let mut both = redis::pipe();
         both.cmd("SET")
@@ -90,13 +93,13 @@ impl Connection {
             ),
             Ok(_) => {}
             Err(error) => {
-                tracing::debug!(%error, "cannot check which database this Redis belongs to");
+                tracing::debug!(error = %chain(&error), "cannot check which database this Redis belongs to");
             }
         }
     }
 }
 
-/// Refuses a node of Redis Cluster, and a Sentinel. Both accept a connection, and then refuse most commands.
+/// Rejects a node of Redis Cluster, and a Sentinel. Both accept a connection, and then reject most commands.
 async fn check_mode(commands: &mut MultiplexedConnection) -> RedisResult<()> {
     let mut hello = redis::cmd("HELLO");
     let facts: HashMap<String, Value> = hello.arg(3).query_async(commands).await?;
@@ -116,7 +119,7 @@ fn without_arguments(error: RedisError) -> RedisError {
         .detail()
         .and_then(|detail| detail.split_once(", with args"))
     {
-        Some((refusal, _)) => (error.kind(), "the login is refused", refusal.to_owned()).into(),
+        Some((rejection, _)) => (error.kind(), "the login is refused", rejection.to_owned()).into(),
         None => error,
     }
 }
@@ -129,11 +132,11 @@ pub(crate) struct Failures {
 }
 
 impl Failures {
-    /// Logs each cause once. Returns how long to wait before the next attempt, so that a server that refuses its clients
+    /// Logs each cause once. Returns how long to wait before the next attempt, so that a server that rejects its clients
     /// does not get more and more logins.
     pub(crate) fn add(&mut self, redis: &ConnectionInfo, error: &RedisError) -> Duration {
         if self.causes.insert(error.to_string()) {
-            tracing::warn!(address = %redis.addr(), %error, "Redis cannot be used");
+            tracing::warn!(address = %redis.addr(), error = %chain(error), "Redis cannot be used");
         }
         let pause = FIRST_RECONNECT_DELAY * 2_u32.pow(self.number.min(DOUBLINGS));
         self.number += 1;

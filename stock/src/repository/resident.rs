@@ -3,30 +3,30 @@
 //!
 //! A record becomes resident when it is first locked here. Redis then has its newest row and counts the units of orders
 //! that the database does not have yet, the *pending* units. It promises `available_stock` minus `pending`. A script
-//! takes the units and adds the order to a stream, and the caller gets its answer. The sync task writes these orders to
+//! takes the units and adds the order to a stream, and the caller gets its response. The sync task writes these orders to
 //! the database through the normal repository.
 //!
 //! All other operations run in the database, after the orders of their records were written. Counting stock, requests
-//! that mix locks with other operations, and those that the stream cannot carry (see `route`) first end the residence of
-//! their records. Other repositories refuse every change
-//! of a resident record until it is [released](Resident::release).
+//! that mix locks with other operations, and those that the stream cannot carry (see `route`) first end the residence
+//! of their records. Other repositories reject every change of a resident record until it is
+//! [released](Resident::release).
 //!
 //! # What may be lost
 //!
-//! An answer to a lock says that *Redis* has the order. The database has it some milliseconds later, or after
-//! [`ResidentConfig::lag`]. **If Redis loses data in between, these orders are lost, although they were answered**:
+//! A response to a lock says that *Redis* has the order. The database has it some milliseconds later, or after
+//! [`ResidentConfig::lag`]. **If Redis loses data in between, these orders are lost, although they were acknowledged**:
 //! without persistence all that were not written yet, with `appendfsync everysec` about the last second of them, with
 //! `appendfsync always` none. Their units are available again. Nothing that the database has is lost, and no unit is sold
 //! twice while Redis keeps its data. All instances must use the same Redis.
 //!
-//! Answers to locks have the version that was written last.
+//! Responses to locks have the version that was written last.
 //!
 //! # Request ids
 //!
-//! An order is looked up in the log before Redis takes it, and all other requests claim their ids
-//! in Redis. So a request is repeated or refused as with the other repositories, wherever its twin
-//! is. Two cases escape: the database does not answer, or another kind of repository uses the id
-//! while the order waits. The order then keeps its units, and is logged under a new id.
+//! An order is looked up in the log before Redis takes it, and all other requests claim their ids in Redis. So a
+//! request is replayed or rejected as with the other repositories, wherever the earlier request with its id is. Two
+//! cases escape: the database does not respond, or another kind of repository uses the id while the order waits. The
+//! order then keeps its units, and is logged under a new id.
 
 mod batcher;
 mod journal;
@@ -72,7 +72,7 @@ pub struct ResidentConfig {
     pub redis: RedisResult<ConnectionInfo>,
     /// The name of the database. The repository warns if this Redis has the records of another one. Never unless set.
     pub database: Option<String>,
-    /// How many orders may wait to be written, of all instances together. More are refused as
+    /// How many orders may wait to be written, of all instances together. More are rejected as
     /// [`RepositoryError::Overloaded`]. One million unless set, which takes some 300 MB of Redis.
     pub backlog: u64,
     /// How long orders may wait before they are written. Zero unless set.
@@ -81,7 +81,7 @@ pub struct ResidentConfig {
     /// are written sooner if another operation, a log or a list of holds needs them, or if half of the `backlog` is used.
     /// If Redis loses data, all waiting orders are lost. The time of a hold begins when it is written.
     pub lag: Duration,
-    /// How long a request is tried again while Redis does not answer or a record is being loaded. Ten seconds unless set.
+    /// How long a request is tried again while Redis does not respond or a record is being loaded. Ten seconds unless set.
     pub patience: Duration,
 }
 
@@ -127,7 +127,7 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError::ResidentUnavailable`] if Redis does not answer or cannot keep records: it evicts, or it is a
+    /// [`RepositoryError::ResidentUnavailable`] if Redis does not respond or cannot keep records: it evicts, or it is a
     /// replica or a cluster. [`RepositoryError::Store`] if the journal cannot be written; it is kept then.
     pub async fn open(
         store: Arc<Store>,
@@ -157,7 +157,7 @@ impl Resident {
         })
     }
 
-    /// Waits until the database has every order that was answered before.
+    /// Waits until the database has every order that was acknowledged before.
     ///
     /// # Errors
     ///
@@ -188,7 +188,7 @@ impl Resident {
         settled
     }
 
-    /// Whether Redis answers.
+    /// Whether Redis responds.
     ///
     /// # Errors
     ///
@@ -201,7 +201,7 @@ impl Resident {
         self.redis.backlog().await.map(drop)
     }
 
-    /// Whether Redis refuses orders because it has reached `maxmemory`.
+    /// Whether Redis rejects orders because it has reached `maxmemory`.
     pub(crate) async fn is_full(&self) -> bool {
         self.redis.is_full().await
     }

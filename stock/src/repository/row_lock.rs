@@ -1,7 +1,7 @@
 //! The repository that leaves everything to the database: one request, one transaction, row locks.
 //!
 //! It takes no lease and has no fencing token. A row keeps its largest token, so holders of old leases are still
-//! refused.
+//! rejected.
 
 use std::sync::Arc;
 

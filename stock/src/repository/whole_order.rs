@@ -10,7 +10,7 @@ use super::{RepositoryError, StockRepository};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::order::OrderRequest;
-use crate::domain::request::{Portion, Request, Step, WholeOrder};
+use crate::domain::request::{OrderKind, Portion, Request, WholeOrder};
 use crate::engine::{Failure, Job, Verdict};
 use crate::store::{Store, StoreError};
 
@@ -23,9 +23,10 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     order: OrderRequest,
 ) -> Verdict {
     let request = order.request()?;
-    if request.step().is_some() || request.customer().is_some() || request.supersedes() {
-        // Resident records take orders in Redis first. Any of them may have units of this order or customer, so the
-        // database must catch up before the transaction reads the holds.
+    if request.order_kind() != Some(&OrderKind::Lock { customer: None }) {
+        // A request such as a payment must see all units that its order or customer holds. Some may be locked only in
+        // Redis so far, in any record. So first write all waiting orders to the database. Only a lock without a
+        // customer skips this.
         repository.write_back(&[]).await?;
     }
     let store = repository.store();
@@ -41,7 +42,9 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
         match repository.run(job).await {
             Err(Failure::NeedsRows { keys, .. }) => needed.extend(keys),
             contended @ Err(Failure::Error(RepositoryError::LockContended { .. })) => {
-                // The job may have waited for a record that was a wrong guess. The client's retry must not guess again.
+                // The job could not get the lock of a record. That may be the wrong record, because `likely_rows`
+                // guesses the default warehouse for a line that names none. Note whether the order has units in other
+                // warehouses, so that the client's retry looks its records up instead.
                 let holds = Box::pin(store.holds_for(&request))
                     .await
                     .unwrap_or_default();
@@ -55,16 +58,16 @@ pub(crate) async fn run_order<R: StockRepository + ?Sized>(
     repository.run(job).await
 }
 
-/// Returns the rows in which a step, such as a payment, probably moves units. Empty for a lock, whose lines name its rows.
+/// Returns the rows in which a request, such as a payment, probably moves units. Empty for a lock, whose lines name its rows.
 async fn likely_rows(store: &Store, request: &Request) -> Result<Vec<StockKey>, StoreError> {
-    let Some((order, step)) = request.order.as_deref().zip(request.step()) else {
+    let Some(order) = request.order.as_ref().filter(|_| request.follows_holds()) else {
         return Ok(Vec::new());
     };
-    if let Some(keys) = guess_rows(store, &order.lines) {
+    if let Some(keys) = guess_rows(store, order.kind.lines()) {
         return Ok(keys);
     }
     let holds = Box::pin(store.holds_for(request)).await?;
-    Ok(rows_of_holds(order, step, &Vec::from_iter(&holds)))
+    Ok(rows_of_holds(order, &Vec::from_iter(&holds)))
 }
 
 /// Returns the rows that the lines name, which saves a query. `None` if only the order's holds can tell:
@@ -86,16 +89,16 @@ fn guess_rows(store: &Store, lines: &[Portion]) -> Option<Vec<StockKey>> {
     (is_one_record || has_several_variants).then_some(keys)
 }
 
-/// Returns the rows that the step needs if the order has these holds. Returns no rows if the step would be rejected.
+/// Returns the rows that the request needs if the order has these holds. Returns no rows if the request would be rejected.
 /// The rejection is left to the transaction, because the request may be a retry.
-fn rows_of_holds(order: &WholeOrder, step: &Step, holds: &[&HoldRow]) -> Vec<StockKey> {
-    if order.is_cancellation() {
+fn rows_of_holds(order: &WholeOrder, holds: &[&HoldRow]) -> Vec<StockKey> {
+    if order.kind == OrderKind::Cancel {
         return order.records_to_end(holds);
     }
-    if !order.lines.is_empty() {
+    if !order.kind.lines().is_empty() {
         return order.records_of_lines(holds);
     }
-    let changes = step.changes(&order.order_id, holds).unwrap_or_default();
+    let changes = order.changes_of_holds(holds).unwrap_or_default();
     changes.iter().map(|change| change.key).collect()
 }
 

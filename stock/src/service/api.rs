@@ -1,19 +1,20 @@
 //! The routes of the API. Handlers turn JSON into the library's types, and call the inventory.
 //!
-//! Reading order: `input` and `numbers` (requests), `stocks`, `creation`, `skus`, `operations`, `orders`, `changes`, `answer`,
-//! `health`, `room`. `description` makes the OpenAPI description from the handlers.
+//! Reading order: `input` and `numbers` (requests), `stocks`, `levels`, `creation`, `skus`, `operations`, `orders`,
+//! `changes`, `response`, `health`, `room`. `description` makes the OpenAPI description from the handlers.
 
-mod answer;
 mod changes;
 mod creation;
 mod description;
 mod health;
 mod input;
+mod levels;
 mod lines;
 mod numbers;
 mod operation;
 mod operations;
 mod orders;
+mod response;
 mod room;
 mod skus;
 mod stocks;
@@ -35,13 +36,13 @@ pub(super) fn router(mode: Mode, needs_token: bool) -> Router<App> {
     let (router, mut description) = described(general, mode).split_for_parts();
     description::problems::describe(&mut description);
     let paths = Arc::new(description.paths.clone());
-    let refuse = async move |route: MatchedPath| {
+    let reject = async move |route: MatchedPath| {
         problem::method_not_allowed(paths.get_path_item(route.as_str()))
     };
     router
         .merge(pages::router(description::to_json(&description)))
         .fallback(problem::nothing_here)
-        .method_not_allowed_fallback(refuse)
+        .method_not_allowed_fallback(reject)
 }
 
 /// The routes that OpenAPI describes.
@@ -61,7 +62,7 @@ mod tests {
     /// The test of the scopes takes its routes from the description.
     #[test]
     fn each_route_that_needs_a_token_is_described() {
-        // axum lists its routes only in `Debug`.
+        // Parse the router's `Debug` output, because axum has no other way to list its routes.
         let router = format!("{:?}", router(Mode::Demo, true));
         let paths: Vec<_> = router.split('"').filter(|it| it.starts_with('/')).collect();
         assert!(paths.contains(&"/metrics") && paths.contains(&"/docs"));

@@ -1,4 +1,7 @@
 //! The state that all handlers share, and how they run reads and changes.
+//!
+//! A change continues if its client disconnects, and keeps its write permit until it is done. Reads have separate permits,
+//! so they never wait for changes.
 
 use std::borrow::Borrow;
 use std::panic::AssertUnwindSafe;
@@ -69,7 +72,7 @@ impl Shared {
         room: ControlRoom,
         closing: CancellationToken,
     ) -> Self {
-        // The remaining connections are for reads.
+        // Limit writes to three quarters of the client connections, so that the rest stay free for reads.
         let writes = settings
             .base
             .queue
@@ -160,7 +163,7 @@ impl Shared {
 
     /// Runs the work of the request with this id, and counts its outcome. The work continues if the client disconnects.
     /// After the request timeout its outcome is unknown.
-    pub(super) async fn carry_out<T: Borrow<Answer> + Send + 'static>(
+    pub(super) async fn apply<T: Borrow<Answer> + Send + 'static>(
         &self,
         permit: WritePermit,
         id: RequestId,
@@ -177,7 +180,7 @@ impl Shared {
         });
         match self.begin(permit, work).await {
             Some(Ok(answer)) => Ok(answer?),
-            // A panic may come after the commit.
+            // Report a panic as an unknown outcome, because it may have happened after the commit.
             Some(Err(_)) => Err(Problem::unknown(
                 &id,
                 "the request was interrupted; repeat it with the same id",

@@ -49,7 +49,7 @@ impl BodyMemory {
 }
 
 impl Allowance {
-    /// Takes what a buffer of this size needs, or refuses the request as `overloaded`.
+    /// Takes what a buffer of this size needs, or rejects the request as `overloaded`.
     pub(super) fn grow_to(&self, size: usize) -> Result<(), Problem> {
         self.take_in_all(size.saturating_sub(BYTES_OF_EACH))
     }

@@ -69,7 +69,7 @@ fn control_room() -> Router<App> {
         .fold(Router::new(), |router, (path, text)| {
             let headers = [
                 (CONTENT_TYPE, content_type(path)),
-                // Another version of the program may have another page.
+                // Make browsers revalidate the file, because it can change with an upgrade of the program.
                 (CACHE_CONTROL, "no-cache"),
                 (CONTENT_SECURITY_POLICY, POLICY),
             ];

@@ -22,6 +22,7 @@ use crate::domain::operation::{Id, StockKey};
 use crate::domain::request::{InvalidRequest, RequestId};
 use crate::domain::sku::Sku;
 use crate::domain::unit_of_work::Rejection;
+use crate::error_chain::chain;
 use crate::inventory::{Error, ErrorKind};
 use crate::repository::error::RepositoryError;
 
@@ -199,14 +200,14 @@ impl IntoResponse for Problem {
         let mut response = (status, [(CONTENT_TYPE, MEDIA_TYPE)], text).into_response();
         let headers = response.headers_mut();
         if let Some(after) = retry_after {
-            // Whole seconds, at least one.
+            // Round up to whole seconds, and to at least one, because `Retry-After` has no fractions.
             let seconds = after.as_secs() + u64::from(after.subsec_nanos() > 0);
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds.max(1)));
         }
         if status == StatusCode::UNAUTHORIZED {
             headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
-        // For the layers that log and count the response.
+        // Attach the error code to the response, for the layers that log and count it.
         response.extensions_mut().insert(body.code);
         response
     }
@@ -261,7 +262,7 @@ impl From<RepositoryError> for Problem {
     fn from(error: RepositoryError) -> Self {
         let code = Code::from(error.code());
         if code.status >= 500 {
-            tracing::warn!(error = &error as &dyn std::error::Error, code = %code.name, "a request failed");
+            tracing::warn!(error = %chain(&error), code = %code.name, "a request failed");
         }
         let mut problem = Self::new(code, error.to_string());
         problem.retry_after = match &error {

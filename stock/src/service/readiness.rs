@@ -1,4 +1,8 @@
 //! Checks whether the database, the lock nodes and the Redis of resident records work.
+//!
+//! The check takes a lock, because a node can respond and still reject every lock. If lock nodes fail, all instances are
+//! affected alike and go on selling, so they stay ready. `/readyz` needs no token, so its response names no address, and
+//! quotes no server's error.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -8,6 +12,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::domain::code::Code;
+use crate::error_chain::chain;
 use crate::instance::{Instance, LockSource};
 use crate::repository::RepositoryError;
 use crate::settings::RepositoryKind;
@@ -42,7 +47,7 @@ pub(super) struct Condition {
 /// A part that does not work.
 #[derive(Debug, Clone)]
 pub(super) struct Fault {
-    /// The part and its state, for the answer.
+    /// The part and its state, for the response.
     pub(super) why: String,
     /// The full cause, for the log.
     cause: String,
@@ -101,25 +106,26 @@ async fn check_parts(instance: &Instance) -> Condition {
     let mut is_schema_newer = false;
     let mut missing_grants = Vec::new();
     let schema = async {
-        let schema = instance.store().check_schema().await;
-        // A missing grant may be the cause of an error of the schema check, so both always run.
+        let schema = instance.store().check_migrations().await;
+        // Check the grants even if the schema check has failed, because a missing grant may be the cause.
         let grants = instance.store().missing_grants(FOR_ORDERS).await;
-        // The server may refuse further prepared statements, and still run those of orders.
+        // If the query for the database privileges fails, assume that none is missing. A server that has reached its
+        // limit of prepared statements rejects that query, but can still process orders.
         missing_grants = grants.unwrap_or_default();
         is_schema_newer = schema?;
         Ok(())
     };
-    let database = answers("database", instance.store().url(), schema);
-    let (database, commits, background, levels, locks) = tokio::join!(
+    let database = fault_of("database", instance.store().url(), schema);
+    let (database, writes, background, levels, locks) = tokio::join!(
         database,
-        commits(instance),
+        writes(instance),
         background_grants(instance),
         levels(instance),
         locks(instance)
     );
     let database = Fault::of_grants(&missing_grants, Effect::Fatal)
         .or(database)
-        .or(commits);
+        .or(writes);
     let (votes, missing) = locks.map_or((None, None), |(votes, fault)| (Some(votes), fault));
     let faults = [database, background, levels, missing]
         .into_iter()
@@ -132,14 +138,24 @@ async fn check_parts(instance: &Instance) -> Condition {
     }
 }
 
-/// The problem of a database that answers, but finishes no commit. Errors are left to the check of the schema.
-async fn commits(instance: &Instance) -> Option<Fault> {
+/// The problem of a database that rejects writes, or finishes none. Reads may work all the same.
+async fn writes(instance: &Instance) -> Option<Fault> {
     let store = instance.store();
-    timeout(TIME_LIMIT, store.try_commit()).await.err()?;
+    let trial = async {
+        store.try_to_write().await?;
+        // Check only that a test commit finishes in time, and ignore its error. The database user may lack the
+        // privilege for the table that the test writes, and orders do not need that table.
+        let _ = store.try_commit().await;
+        Ok(())
+    };
+    if let Ok(tried) = timeout(TIME_LIMIT, trial).await {
+        return Some(Fault::of_error("database", store.url(), &tried.err()?));
+    }
     Some(Fault {
         why: "database: commits do not finish".to_owned(),
         cause: format!(
-            "{}: a commit takes longer than {TIME_LIMIT:?}; the server may have lost its replica, or most of its cluster",
+            "{}: a commit takes longer than {TIME_LIMIT:?}; the server may have lost its replica or most of its cluster, \
+             or a backup may have locked the tables",
             store.url()
         ),
         retry_after: Duration::from_secs(1),
@@ -157,13 +173,14 @@ async fn background_grants(instance: &Instance) -> Option<Fault> {
 async fn levels(instance: &Instance) -> Option<Fault> {
     let resident = instance.resident()?;
     let mut is_full = false;
-    let answer = async {
+    let response = async {
         resident.ping().await?;
         is_full = resident.is_full().await;
         Ok(())
     };
-    let silent = answers("levels", &"their Redis", answer).await;
-    // Reads still work, and other instances have the same Redis.
+    let silent = fault_of("levels", &"their Redis", response).await;
+    // If Redis is out of memory, report only that writes fail, and not that this instance is unusable. Reads still
+    // work. All instances share this Redis, so sending clients to another instance would not help.
     let full = is_full.then(|| Fault {
         why: "levels: Redis is full".to_owned(),
         cause: "the Redis of resident records has reached maxmemory, and refuses orders".to_owned(),
@@ -174,33 +191,20 @@ async fn levels(instance: &Instance) -> Option<Fault> {
 }
 
 /// The problem of a part, if it has one.
-async fn answers(
+async fn fault_of(
     part: &str,
     address: &(dyn Display + Sync),
-    answer: impl Future<Output = Result<(), RepositoryError>>,
+    response: impl Future<Output = Result<(), RepositoryError>>,
 ) -> Option<Fault> {
-    let (state, cause) = match timeout(TIME_LIMIT, answer).await {
-        Ok(Ok(())) => return None,
-        Ok(Err(error)) => (
-            error.code().name(),
-            format!("{address}: {:#}", anyhow::Error::from(error)),
-        ),
-        Err(_) => ("no answer", format!("{address}: no answer")),
-    };
-    // Reads still work.
-    let is_fatal = ![Code::StoreReadOnly, Code::StoreFull]
-        .iter()
-        .any(|code| code.name() == state);
-    Some(Fault {
-        why: format!("{part}: {state}"),
-        cause,
-        retry_after: Duration::from_secs(1),
-        effect: if is_fatal {
-            Effect::Fatal
-        } else {
-            Effect::NoWrites
-        },
-    })
+    match timeout(TIME_LIMIT, response).await {
+        Ok(response) => Some(Fault::of_error(part, address, &response.err()?)),
+        Err(_) => Some(Fault {
+            why: format!("{part}: no answer"),
+            cause: format!("{address}: no answer"),
+            retry_after: Duration::from_secs(1),
+            effect: Effect::Fatal,
+        }),
+    }
 }
 
 /// How many lock nodes vote, how many are needed, and the problem if they are too few. `None` if no lock is needed.
@@ -236,6 +240,21 @@ async fn locks(instance: &Instance) -> Option<((usize, usize), Option<Fault>)> {
 }
 
 impl Fault {
+    fn of_error(part: &str, address: &dyn Display, error: &RepositoryError) -> Self {
+        let code = error.code();
+        let leaves_reads_working = [Code::StoreReadOnly, Code::StoreFull].contains(&code);
+        Self {
+            why: format!("{part}: {}", code.name()),
+            cause: format!("{address}: {}", chain(error)),
+            retry_after: Duration::from_secs(1),
+            effect: if leaves_reads_working {
+                Effect::NoWrites
+            } else {
+                Effect::Fatal
+            },
+        }
+    }
+
     /// `None` if no grant is missing.
     fn of_grants(missing: &[String], effect: Effect) -> Option<Self> {
         let why = format!("the database user lacks {}", missing.join(" and "));

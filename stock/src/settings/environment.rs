@@ -6,11 +6,13 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches as _};
 use redlock::node::mask_urls;
 
+use super::warm_list::has_unwanted_skus;
 use super::{DEFAULT_DATABASE, ServiceSettings, Settings, Tokens};
 use crate::store::url::mask;
 
 /// Ignores variables without a usable value: empty ones, and those like `REDIS_PORT=tcp://…`, which Kubernetes sets for
-/// a service called `redis`. The defaults apply then.
+/// a service called `redis`. The defaults apply then. [`Settings`] cannot hold SKUs, so a `STOCK_CACHE_WARM` with a SKU is
+/// ignored too. Only `stock serve` and `stock cache warm` load such a list.
 #[must_use]
 pub fn without_unusable_variables(command: Command) -> Command {
     let command = named(command).mut_args(|arg| {
@@ -18,7 +20,11 @@ pub fn without_unusable_variables(command: Command) -> Command {
             .get_env()
             .and_then(|name| Some((name.to_owned(), std::env::var_os(name)?)));
         match value {
-            Some((name, value)) if says_nothing(&name, &value) => arg.env(None::<&'static str>),
+            Some((name, value))
+                if says_nothing(&name, &value) || has_unwanted_skus(&arg, &value) =>
+            {
+                arg.env(None::<&'static str>)
+            }
             _ => arg,
         }
     });
@@ -72,7 +78,8 @@ pub fn shown(matches: &ArgMatches) -> Vec<Shown> {
     let settings = command
         .get_arguments()
         .filter(|arg| arg.get_id() != "no_migrate")
-        // The command of a library user may have only those of `Settings`.
+        // Skip the settings that `matches` does not know. A library user's command may have only the fields of
+        // `Settings`.
         .filter(|arg| matches.try_contains_id(arg.get_id().as_str()).is_ok())
         .map(|arg| {
             let id = arg.get_id().as_str();

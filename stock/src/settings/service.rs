@@ -1,11 +1,13 @@
 //! The settings that the service works with.
 
 use std::num::NonZeroU16;
+use std::time::Duration;
 
 use url::Host;
 
-use super::tokens::{Scope, Token, Tokens, refused};
-use super::{SHORTEST_TOKEN, Settings, SettingsError};
+use super::tokens::{Scope, Token, Tokens, rejected};
+use super::values::seconds;
+use super::{LEASE, SHORTEST_TOKEN, Settings, SettingsError, WarmList, accept_skus};
 
 /// All settings of `stock serve`.
 ///
@@ -13,7 +15,12 @@ use super::{SHORTEST_TOKEN, Settings, SettingsError};
 /// manual then have it. [`new`](Self::new) gives it its default for programs that use the library.
 #[derive(Debug, Clone, clap::Args)]
 #[command(next_help_heading = "Settings (each is also a variable)")]
+#[command(mut_args = accept_skus)]
 pub(crate) struct ServiceSettings {
+    // NOTE: keep this field before `base`. Both fields read the flag `--cache-warm`, and clap fills them in order. This
+    // field must take the values first, because they may be SKUs, which `base.cache_warm` cannot hold.
+    #[command(flatten)]
+    pub(crate) warm_list: WarmList,
     #[command(flatten)]
     pub(crate) base: Settings,
     #[command(flatten)]
@@ -22,6 +29,9 @@ pub(crate) struct ServiceSettings {
     /// nor takes them [default: the bound address; for 0.0.0.0 and ::, the local address that leads to the database, or else to a lock node]
     #[arg(long, env = "STOCK_ADVERTISE", value_parser = advertise)]
     pub(crate) advertise: Option<Advertise>,
+    /// How long a lease lasts unless it is renewed, 2 to 60 seconds. Instances may have different values
+    #[arg(long, env = "STOCK_LOCK_TTL", default_value = "10", value_parser = seconds(2..=60))]
+    pub(crate) lock_ttl: Duration,
 }
 
 /// A value of `STOCK_ADVERTISE`.
@@ -36,9 +46,11 @@ impl ServiceSettings {
     /// The settings from the public types.
     pub(crate) fn new(base: Settings, tokens: Tokens) -> Self {
         Self {
+            warm_list: WarmList::default(),
             base,
             tokens,
             advertise: None,
+            lock_ttl: LEASE,
         }
     }
 
@@ -53,7 +65,7 @@ impl ServiceSettings {
             let mut same = accepted.iter().filter(|it| it.secret == token.secret);
             if let Some(other) = same.find(|it| it.scope != token.scope) {
                 let reason = format!("also has the scope {}; use another token", other.scope);
-                return Err(refused(number, &reason));
+                return Err(rejected(number, &reason));
             }
             accepted.push(token);
         }
@@ -76,7 +88,7 @@ impl ServiceSettings {
                     "has a token of {length} characters; {SHORTEST_TOKEN} are needed, because other \
                      machines can connect to STOCK_BIND"
                 );
-                return Err(refused(number, &reason));
+                return Err(rejected(number, &reason));
             }
         }
         Ok(())

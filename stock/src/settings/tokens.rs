@@ -81,7 +81,7 @@ impl Tokens {
         let entries = self.tokens.iter().flat_map(|it| it.reveal().split(','));
         (1..)
             .zip(entries)
-            .map(|(number, entry)| parse(entry).map_err(|reason| refused(number, &reason)))
+            .map(|(number, entry)| parse(entry).map_err(|reason| rejected(number, &reason)))
             .collect()
     }
 }
@@ -106,6 +106,6 @@ fn parse(entry: &str) -> Result<Token, String> {
     Ok(Token { scope, secret })
 }
 
-pub(super) fn refused(number: usize, reason: &str) -> SettingsError {
+pub(super) fn rejected(number: usize, reason: &str) -> SettingsError {
     SettingsError::new(VARIABLE, "***", format!("entry {number} {reason}"))
 }

@@ -126,15 +126,15 @@ pub(super) fn host(text: &str) -> Result<String, String> {
 
 /// Parses one of several origins of pages.
 pub(super) fn origin(text: &str) -> Result<HeaderValue, String> {
-    let refused = || {
+    let rejected = || {
         "expected origins such as https://shop.example, separated by commas, without paths"
             .to_owned()
     };
-    let url = Url::parse(text.trim()).map_err(|_| refused())?;
+    let url = Url::parse(text.trim()).map_err(|_| rejected())?;
     let is_origin = matches!(url.scheme(), "http" | "https")
         && url.as_str() == format!("{}/", url.origin().ascii_serialization());
     HeaderValue::from_str(&url.origin().ascii_serialization())
         .ok()
         .filter(|_| is_origin)
-        .ok_or_else(refused)
+        .ok_or_else(rejected)
 }

@@ -14,7 +14,7 @@ use crate::domain::log::Entry;
 use crate::domain::operation::StockKey;
 use crate::domain::record::StockRow;
 use crate::domain::request::Request;
-use crate::domain::unit_of_work::{Changeset, Writes};
+use crate::domain::unit_of_work::Changeset;
 
 /// What a transaction has to lock and read.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +28,7 @@ pub(crate) struct Needs<'a> {
 }
 
 /// The locked rows, and the other data that a transaction reads to decide its requests.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Locked {
     pub(crate) rows: Vec<StockRow>,
     /// A hold can appear twice: the later entry is newer. The holds of records that are not locked may change at any time.
@@ -146,12 +146,6 @@ impl Transaction {
             }
             saved => saved,
         }
-    }
-
-    /// [`write`](Self::write), [`append`](Self::append) and [`write_holds`](Self::write_holds), if possible in fewer round
-    /// trips.
-    pub async fn put(&mut self, writes: &Writes) -> Result<(), StoreError> {
-        self.save(&writes.into()).await
     }
 }
 

@@ -61,7 +61,8 @@ async fn check_in_passes(
     let schema = store.schema_version().await?;
     ensure!(schema > 0, "it has no tables of stock");
     let snapshot = match Snapshot::open(store, schema).await {
-        // The usual advice, to migrate, does not bring a lost table back.
+        // Report a missing table without the usual advice to migrate, because a migration does not bring a lost table
+        // back.
         Err(StoreError::MissingTable(cause)) => anyhow::bail!("a table is missing: {cause}"),
         opened => opened?,
     };

@@ -3,7 +3,7 @@
 use super::conflict::Cause;
 use super::records::writes::{self, NewRow};
 use super::skus::{self, Binding};
-use super::{Creation, Store, StoreError, Transaction};
+use super::{Creation, Store, StoreError, Transaction, log};
 use crate::domain::levels::StockLevels;
 use crate::domain::log::LogEntry;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
@@ -28,7 +28,7 @@ impl Store {
         };
         match self.insert(&[], &[row]).await {
             Ok(mut records) => Ok(Creation::Created(records.pop().ok_or(Cause::RowMissing)?)),
-            // Another writer may have been faster.
+            // Return the existing record after a conflict, because another writer may have created it first.
             Err(error @ StoreError::Conflict(_)) => {
                 let row = self.read(key).await?.ok_or(error)?;
                 Ok(Creation::Existing(row.record))
@@ -77,7 +77,9 @@ impl Store {
         let mut transaction = self.begin().await?;
         let row = transaction.lock_rows(&[record.key]).await?.pop();
         if let Some(row) = row {
-            // The lost commit may be visible a moment before it is on disk. This one reaches the disk later.
+            // The response to the insert's COMMIT was lost, and the row exists. That commit may be visible but not yet
+            // on disk. So rewrite the row unchanged: commits reach the disk in order, so this commit makes the earlier
+            // one durable too.
             transaction.write(&[RowWrite::new(&row, row)]).await?;
         }
         transaction.commit().await?;
@@ -95,7 +97,7 @@ impl Transaction {
         statements.extend(writes::insert(rows));
         self.execute_all(statements).await?;
         let skus: Vec<_> = bindings.iter().map(|binding| &binding.sku).collect();
-        self.refuse_former_skus(&skus).await?;
+        self.reject_former_skus(&skus).await?;
         if rows.is_empty() {
             return Ok(Vec::new());
         }
@@ -105,8 +107,8 @@ impl Transaction {
             return Err(Cause::RowMissing.into());
         }
         let records: Vec<_> = inserted.into_iter().map(|row| row.record).collect();
-        let entries: Vec<_> = records.iter().map(first_entry).collect();
-        self.append(&entries).await?;
+        let entries: Vec<_> = records.iter().map(first_entry).map(Into::into).collect();
+        self.execute_all(log::append(&entries)).await?;
         Ok(records)
     }
 }

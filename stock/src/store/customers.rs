@@ -1,7 +1,7 @@
 //! The table `stock_customer_orders`: the customer of an order, the checks of its limits, and the
 //! [revisions](CustomerRow::revision) of its cart.
 //!
-//! A check adds a row with the customer's next turn, which the database refuses if another transaction has taken that
+//! A check adds a row with the customer's next turn, which the database rejects if another transaction has taken that
 //! turn. So checks exclude each other, also on different nodes of a cluster.
 //!
 //! A transaction keeps shared locks on the rows that it has read, so that pruning waits for it. Otherwise an order could
@@ -15,7 +15,7 @@ use super::db::row::Row;
 use super::db::statement::{Hex, Sql, Statement, Value, unhex};
 use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold_row::HoldRow;
-use crate::domain::request::{Customer, OrderId, Request};
+use crate::domain::request::{Customer, OrderId, OrderKind, Request};
 
 /// Makes a statement that finds and locks rows by one column, from that column and its index.
 ///
@@ -86,7 +86,7 @@ impl<'a> CustomerSearch<'a> {
     /// The statement for the revisions of the carts that the requests replace, if there are any.
     pub(super) fn of_revisions(&self) -> Option<Statement<'static>> {
         let orders = self.requests.iter().filter_map(|it| it.order.as_ref());
-        let replaced = orders.filter(|order| order.is_replacement());
+        let replaced = orders.filter(|order| matches!(order.kind, OrderKind::Replace { .. }));
         let names = BTreeSet::from_iter(replaced.map(|order| order.order_id.of_revisions()));
         let rows = names.iter().map(|name| [Hex(name.as_str())]);
         (!names.is_empty()).then(|| Statement::new(&OF_ORDERS, []).rows(rows))
@@ -122,7 +122,7 @@ impl<'a> CustomerSearch<'a> {
             for order in self.requests.iter().filter_map(|it| it.order.as_ref()) {
                 let id = &order.order_id;
                 let may_be_late = order.is_payment_of_lines() && lost.contains(id);
-                if may_be_late || (order.step.is_none() && bound.contains(id)) {
+                if may_be_late || (order.kind.has_changes() && bound.contains(id)) {
                     self.orders.insert(id);
                 }
             }

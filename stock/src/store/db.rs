@@ -5,7 +5,7 @@ mod literals;
 pub(super) mod migrations;
 pub(super) mod mysql;
 pub(super) mod pool;
-mod refusals;
+mod rejections;
 pub(super) mod row;
 pub(super) mod session;
 pub(super) mod setbacks;

@@ -15,7 +15,7 @@ use crate::domain::code::Code;
 #[derive(Debug, Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// The server does not answer, or cannot work now. Try again later.
+    /// The server does not respond, or cannot work now. Try again later.
     #[error("the database is unavailable")]
     Unavailable(#[source] Arc<Driver>),
     /// The disk is full, or the part of it that the database may use.
@@ -28,10 +28,10 @@ pub enum StoreError {
     /// which conflict it was.
     #[error("a conflict with another transaction")]
     Conflict(#[source] Option<Arc<Driver>>),
-    /// Another transaction has carried out a request with this id. Rolled back; search the log.
+    /// Another transaction has applied a request with this id. Rolled back; search the log.
     #[error("another transaction has carried out one of the requests")]
     DuplicateRequest(#[source] Arc<Driver>),
-    /// The answer to COMMIT was lost. The change may have been made. Repeat the request: it is carried out only once.
+    /// The response to COMMIT was lost. The change may have been made. Retry the request: it is applied only once.
     #[error("the answer to the commit was lost, so the outcome is unknown; repeat the request")]
     Unknown(#[source] Box<StoreError>),
     /// The server is too old.
@@ -110,10 +110,20 @@ impl StoreError {
         let Self::Conflict(Some(error)) = self else {
             return false;
         };
-        let answer = error
-            .as_database_error()
-            .and_then(|answer| answer.try_downcast_ref::<MySqlDatabaseError>());
-        answer.is_some_and(|answer| STATEMENT_TIMEOUTS.contains(&answer.number()))
+        mysql_number(error).is_some_and(|number| STATEMENT_TIMEOUTS.contains(&number))
+    }
+
+    /// Whether a statement on MySQL or MariaDB has waited in vain for a lock of another session.
+    pub(crate) fn is_lock_timeout(&self) -> bool {
+        matches!(self, Self::Conflict(Some(error)) if mysql_number(error) == Some(LOCK_TIMEOUT))
+    }
+
+    /// Whether the database user lacks a right on a table or a column.
+    pub(crate) fn is_denied(&self) -> bool {
+        let Self::Other(error) = self else {
+            return false;
+        };
+        mysql_number(error).is_some_and(|number| DENIALS.contains(&number))
     }
 
     /// Whether the server or a proxy has closed the connection.
@@ -123,7 +133,8 @@ impl StoreError {
         };
         match &**error {
             Driver::Io(error) => error.kind() != std::io::ErrorKind::TimedOut,
-            // A server that ends a session may say why.
+            // An error that the server has sent is a disconnect too, because a server may send its reason, such as a
+            // shutdown, before it closes the connection.
             error => error.as_database_error().is_some(),
         }
     }
@@ -149,7 +160,7 @@ impl From<Driver> for StoreError {
             | Driver::PoolClosed
             | Driver::WorkerCrashed
             | Driver::BeginFailed => Self::Unavailable,
-            Driver::Database(answer) => sort(answer.as_ref()),
+            Driver::Database(reported) => sort(reported.as_ref()),
             _ => Self::Other,
         };
         sort(Arc::new(error))
@@ -172,75 +183,93 @@ impl From<MigrateError> for StoreError {
     }
 }
 
-/// Turns an answer into an error.
+/// Turns a response into an error.
 type Sort = fn(Arc<Driver>) -> StoreError;
 
 /// A statement took longer than it was allowed to, in MariaDB and in MySQL.
 const STATEMENT_TIMEOUTS: [u16; 2] = [1969, 3024];
 
-fn sort(answer: &(dyn DatabaseError + 'static)) -> Sort {
-    if let Some(answer) = answer.try_downcast_ref::<MySqlDatabaseError>() {
-        return sort_mysql(answer.number(), answer.message());
-    }
-    let code = answer
-        .try_downcast_ref::<SqliteError>()
-        .and_then(|answer| answer.code()?.parse().ok());
-    sort_sqlite(code.unwrap_or(0), answer.message())
+/// `ER_LOCK_WAIT_TIMEOUT`, for rows and for tables.
+const LOCK_TIMEOUT: u16 = 1205;
+
+/// `ER_TABLEACCESS_DENIED_ERROR` and `ER_COLUMNACCESS_DENIED_ERROR`.
+const DENIALS: [u16; 2] = [1142, 1143];
+
+/// The number of the error, if it is a response of MySQL or MariaDB.
+fn mysql_number(error: &Driver) -> Option<u16> {
+    let response = error.as_database_error()?;
+    Some(response.try_downcast_ref::<MySqlDatabaseError>()?.number())
 }
 
-/// Sorts the answers of MySQL, MariaDB, Galera and proxies by number. Some numbers have several meanings, so the text
+fn sort(reported: &(dyn DatabaseError + 'static)) -> Sort {
+    if let Some(reported) = reported.try_downcast_ref::<MySqlDatabaseError>() {
+        return sort_mysql(reported.number(), reported.message());
+    }
+    let code = reported
+        .try_downcast_ref::<SqliteError>()
+        .and_then(|reported| reported.code()?.parse().ok());
+    sort_sqlite(code.unwrap_or(0), reported.message())
+}
+
+/// Sorts the responses of MySQL, MariaDB, Galera and proxies by number. Some numbers have several meanings, so the text
 /// decides.
 fn sort_mysql(number: u16, message: &str) -> Sort {
     let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
     match number {
-        // Record changed since last read, lock wait timeout, locks given up, deadlock.
+        // These conflicts mean: record changed since last read, lock wait timeout, locks given up, or deadlock.
         1020 | 1205 | 1206 | 1213 | 1689 | 3058 | 3572 => conflict,
-        // Temporary error, table definition changed, statement to be prepared again, rolled back by the cluster.
+        // These conflicts mean: temporary error, table definition changed, statement must be prepared again, or rolled
+        // back by the cluster.
         1297 | 1412 | 1615 | 3101 => conflict,
-        // The savepoint is gone, so the server has rolled the transaction back.
+        // Treat a missing savepoint as a conflict, because it shows that the server has rolled the transaction back.
         1305 if says(&["SAVEPOINT"]) => conflict,
         number if STATEMENT_TIMEOUTS.contains(&number) => conflict,
         1290 if says(&["read-only", "read_only"]) => StoreError::ReadOnly,
         1792 | 1836 | 1874 => StoreError::ReadOnly,
         1062 if says(&["product_stock_logs_request"]) => StoreError::DuplicateRequest,
-        // Two Galera nodes that both count in steps of 1 can give two rows the same number.
+        // Treat a duplicate primary key as a conflict, because two Galera nodes that both count in steps of 1 can give
+        // two rows the same id.
         1062 if message.ends_with("PRIMARY'") => conflict,
         1046 | 1049 => StoreError::MissingDatabase,
         1054 | 1146 => StoreError::MissingTable,
-        // Disk full, error writing a file, table full, undo log full; error 28 is "no space left on device".
+        // The server has no space: disk full, error writing a file, table full, or undo log full. Error 28 is "no space
+        // left on device".
         3 | 20 | 1021 | 1026 | 1114 | 3019 => StoreError::Full,
         1030 if says(&["error 28"]) => StoreError::Full,
-        // Out of memory or threads, too many connections, statements or transactions, limits of the user.
+        // The server is overloaded: out of memory or threads, too many connections, statements or transactions, or a
+        // limit of the user.
         5 | 1037 | 1038 | 1040 | 1041 | 1135 | 1203 | 1226 | 1461 | 1637 => StoreError::Unavailable,
-        // Shutting down, offline, session ended, statement killed, idle for too long.
+        // The server has ended the work: it is shutting down or offline, has killed the session or the statement, or
+        // the session was idle for too long.
         1053 | 1077 | 1079 | 1080 | 1184 | 1317 | 1927 | 3032 | 3168 | 3169 | 4031 => {
             StoreError::Unavailable
         }
-        // The network between server and client, or between proxy and server.
+        // The network has failed between the client and the server, or between a proxy and the server.
         1042 | 1043 | 1129 | 1152 | 1156..=1161 | 2002..=2006 | 2012 | 2013 | 2055 => {
             StoreError::Unavailable
         }
-        // Galera: not prepared yet, or "Got error … during COMMIT". Group replication: the group refuses now.
+        // The cluster cannot work now: a Galera node is not ready or has failed during COMMIT, or group replication
+        // rejects the transaction.
         1047 if says(&["WSREP", "wsrep"]) => StoreError::Unavailable,
         1180 | 3100 => StoreError::Unavailable,
-        // ProxySQL reaches no server.
+        // ProxySQL cannot reach any server.
         9001 | 9002 | 9004 => StoreError::Unavailable,
         _ => StoreError::Other,
     }
 }
 
-/// Sorts the answers of SQLite by the primary result code, which is the low byte of the extended one.
+/// Sorts the responses of SQLite by the primary result code, which is the low byte of the extended one.
 fn sort_sqlite(code: u32, message: &str) -> Sort {
     match code & 0xff {
-        // BUSY, LOCKED, PROTOCOL: a conflict with another process.
+        // SQLITE_BUSY, SQLITE_LOCKED and SQLITE_PROTOCOL mean a conflict with another process.
         5 | 6 | 15 => conflict,
-        // READONLY.
+        // SQLITE_READONLY means that the file cannot be written.
         8 => StoreError::ReadOnly,
-        // NOMEM, IOERR, CANTOPEN.
+        // SQLITE_NOMEM, SQLITE_IOERR and SQLITE_CANTOPEN mean that memory or the file is not available now.
         7 | 10 | 14 => StoreError::Unavailable,
-        // FULL.
+        // SQLITE_FULL means that the disk or the database is full.
         13 => StoreError::Full,
-        // CONSTRAINT.
+        // SQLITE_CONSTRAINT on the log's request id means that another transaction has applied the request.
         19 if message.contains("product_stock_logs.request_id") => StoreError::DuplicateRequest,
         1 if message.starts_with("no such table") => StoreError::MissingTable,
         1 if message.starts_with("no such column") || message.contains("has no column") => {

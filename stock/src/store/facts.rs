@@ -33,9 +33,9 @@ impl Store {
     /// finishes a commit. Further trials then wait for the row, and give up, so they do not fill the server.
     #[cfg(feature = "service")]
     pub(crate) async fn try_commit(&self) -> Result<(), StoreError> {
-        // SQLite would wait for its turn to write.
+        // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if matches!(self.url, super::DatabaseUrl::MySql(_)) {
-            // Uses a connection for reads, because those for writes may all wait for rows.
+            // Use a connection of the read pool, because all write connections may be waiting for locked rows.
             let mut session = self.reads.session().await?;
             session.execute(write("trial", now_in_micros())).await?;
             session.back();

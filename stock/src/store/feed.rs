@@ -21,7 +21,7 @@ use crate::domain::log::NotedEntry;
 pub(crate) use self::cursor::ChangeCursor;
 pub(super) use self::setback::Seen;
 
-/// Most entries of one answer.
+/// Most entries of one response.
 const PAGE: usize = 1_000;
 
 /// SQLite remembers the newest number of an empty log. Its numbers have no gaps, and its commits are on disk before they
@@ -67,7 +67,8 @@ impl Store {
 
     /// Returns the present head. `earlier` is an earlier result, or the default: it saves a commit if nothing is new.
     pub(crate) async fn feed_head(&self, earlier: &Head) -> Result<Head, StoreError> {
-        // One connection for everything: if the server restarts between a read and the commit, the call fails.
+        // Use one connection for all steps, so that the call fails if the server restarts between a read and the
+        // commit.
         let mut session = self.reads.session().await?;
         let mut head = self.checked_head(&mut session).await?;
         if self.has_log_gaps() {
@@ -107,7 +108,8 @@ impl Store {
         if let Some(last) = changes.entries.get(PAGE - 1) {
             changes.next = after.union(&head.decided.up_to(last.id));
         }
-        // Entries may have been pruned since the head was read.
+        // Check for pruned entries after reading the page, because entries may have been pruned since the head was
+        // read.
         let pruned = if self.has_log_gaps() {
             pruned::numbers(&mut session, &head.decided).await?
         } else {

@@ -40,7 +40,7 @@ impl LockNodes {
         nodes.sort_unstable();
         let mut hash = Sha256::new();
         for node in nodes {
-            // Each node is preceded by its length, so different lists cannot become the same text.
+            // Hash each node's length before its text, so that different lists cannot become the same bytes.
             hash.update(node.len().to_be_bytes());
             hash.update(node);
         }

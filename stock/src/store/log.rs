@@ -81,7 +81,7 @@ const DELETE: Sql = Sql {
 
 impl Store {
     /// The log entries of these requests: those of one request together and in order. Locks nothing, so a request that is
-    /// being carried out may appear a moment later.
+    /// being applied may appear a moment later.
     pub async fn find_requests(&self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
     }
@@ -99,15 +99,9 @@ impl Store {
 
 impl Transaction {
     /// The log entries of these requests: those of one request together and in order. If the rows are locked before, no other
-    /// transaction can carry one of them out.
+    /// transaction can apply one of them.
     pub async fn find_requests(&mut self, ids: &[RequestId]) -> Result<Vec<LogEntry>, StoreError> {
         Ok(without_notes(self.find(of_requests(ids), entry).await?))
-    }
-
-    /// Adds entries to the log. [`StoreError::DuplicateRequest`] if another transaction has carried out one of the requests.
-    pub async fn append(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
-        let entries: Vec<_> = entries.iter().cloned().map(Entry::from).collect();
-        self.execute_all(append(&entries)).await
     }
 }
 

@@ -1,4 +1,4 @@
-//! Pages of lists, so that no answer is too large.
+//! Pages of lists, so that no response is too large.
 
 use crate::domain::operation::Id;
 

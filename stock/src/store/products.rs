@@ -26,7 +26,7 @@ const SET_PRODUCTS: Sql = Sql {
 };
 
 impl Store {
-    /// Gives each of these records the product that `products` has for its variant, all or nothing. Can be repeated.
+    /// Gives each of these records the product that `products` has for its variant, all or nothing. Can be retried.
     /// A resident record is rejected, because Redis would keep its old product.
     pub(crate) async fn regroup(
         &self,
@@ -44,7 +44,9 @@ impl Store {
         }
         if let Err(error) = transaction.regroup(&rows, products, reason).await {
             transaction.rollback().await;
-            // An order has taken the customer's next turn.
+            // Moving records to another product can insert rows for the purchase limits of customers. A duplicate key
+            // means that a simultaneous order has inserted such a row first. Report a conflict, so that the caller
+            // retries.
             if error.is_unique_violation() {
                 return Err(Cause::RowChanged.into());
             }

@@ -22,7 +22,7 @@ const OLDEST_LOGS: Sql = Sql {
 
 impl Store {
     /// Removes all log entries from before this time, and all holds that were closed before it. The requests of these
-    /// entries are forgotten: if one is repeated, it is carried out again.
+    /// entries are forgotten: if one is retried, it is applied again.
     ///
     /// Returns how many log entries and how many holds there were.
     pub async fn prune(&self, before: SystemTime) -> Result<(u64, u64), StoreError> {
@@ -43,7 +43,8 @@ impl Store {
     pub async fn prune_logs(&self, before: SystemTime, size: PageSize) -> Result<u64, StoreError> {
         let head = self.feed_head(&Head::default()).await?.decided;
         let mut session = self.transactions.session().await?.begin().await?;
-        // Without gaps, the oldest entry tells the change feed what was pruned.
+        // The change feed must know which log ids were pruned. On MySQL, a missing id may also just be unused, so
+        // record the pruned ids in `Account`. SQLite uses every id, so all ids below its oldest entry were pruned.
         let account = if self.has_log_gaps() {
             Some(Account::lock(&mut session, &head).await?)
         } else {

@@ -107,6 +107,25 @@ impl Store {
         self.find(READ.of(keys), stock_row).await
     }
 
+    /// The rows of those records that exist, in the order of `keys`. Callers that wait together share the query.
+    pub(crate) async fn read_together(
+        &self,
+        keys: &[StockKey],
+    ) -> Result<Vec<StockRow>, StoreError> {
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let read = |keys: Vec<_>| async move {
+            let rows = self.read_many(&distinct(keys.into_iter())).await?;
+            Ok(rows.into_iter().map(|row| (row.record.key, row)).collect())
+        };
+        let found = self.shared.rows.run(keys, read).await?;
+        Ok(keys
+            .iter()
+            .filter_map(|key| found.get(key).copied())
+            .collect())
+    }
+
     /// Whether a record exists. Callers that wait together share the query.
     pub(crate) async fn has_record(&self, key: StockKey) -> Result<bool, StoreError> {
         let read = |keys: Vec<_>| async move {
@@ -138,33 +157,29 @@ impl Transaction {
     /// Locks the rows of those records that exist, until the transaction ends. Waits for other writers;
     /// [`StoreError::Conflict`] if one of them takes too long.
     pub async fn lock_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(lock(keys, LockWait::Long), stock_row).await
+        self.lock_rows_with(keys, LockWait::Long).await
     }
 
-    /// Like [`lock_rows`](Self::lock_rows), but waits for 300 ms in all. Returns `None` if rows are still locked then. The
-    /// transaction continues, and may have locked some of the rows.
-    pub async fn lock_rows_soon(
+    /// Like [`lock_rows`](Self::lock_rows), with this wait.
+    pub(crate) async fn lock_rows_with(
         &mut self,
         keys: &[StockKey],
-    ) -> Result<Option<Vec<StockRow>>, StoreError> {
-        self.lock_rows_within(keys, LockWait::Short).await
+        wait: LockWait,
+    ) -> Result<Vec<StockRow>, StoreError> {
+        self.find(lock(keys, wait), stock_row).await
     }
 
-    /// Like [`lock_rows_soon`](Self::lock_rows_soon), with this wait.
+    /// Like [`lock_rows_with`](Self::lock_rows_with), but returns `None` if rows are still locked after a short or medium
+    /// wait. The transaction continues, and may have locked some of the rows.
     pub(crate) async fn lock_rows_within(
         &mut self,
         keys: &[StockKey],
         wait: LockWait,
     ) -> Result<Option<Vec<StockRow>>, StoreError> {
-        match self.find(lock(keys, wait), stock_row).await {
+        match self.lock_rows_with(keys, wait).await {
             Err(error) if error.is_statement_timeout() => Ok(None),
             found => found.map(Some),
         }
-    }
-
-    /// Like [`lock_rows`](Self::lock_rows), but does not wait: rows that other transactions have locked are left out.
-    pub async fn lock_free_rows(&mut self, keys: &[StockKey]) -> Result<Vec<StockRow>, StoreError> {
-        self.find(lock(keys, LockWait::None), stock_row).await
     }
 
     /// The rows of those records that exist, as they were last committed. Locks nothing and does not wait.

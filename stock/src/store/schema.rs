@@ -12,7 +12,7 @@ use super::{Store, StoreError};
 /// The number of the row among the migrations that marks an unfinished `stock copy`.
 pub(super) const COPY_MARK: u64 = 0;
 
-/// Changes nothing. A server that refuses writes refuses this one too.
+/// Changes nothing. A server that rejects writes rejects this one too.
 const TRY_TO_WRITE: Sql = Sql::same("UPDATE stock_lock_nodes SET id = id WHERE id = 0");
 
 /// The migrations that were begun.
@@ -42,7 +42,7 @@ impl Store {
     /// others wait for the first one.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let first = match self.check_migrations().await {
-            // A newer version has migrated, and may still be at it.
+            // Do nothing if a newer version has migrated the tables. That version may still be migrating.
             Ok(true) => return Ok(()),
             Err(error @ (StoreError::NewerSchema { .. } | StoreError::Migration(_))) => {
                 return Err(error);
@@ -62,7 +62,7 @@ impl Store {
 
     /// Whether an instance of this version can work here: the tables are right, and the server accepts writes.
     ///
-    /// Migrations of newer versions are no reason to refuse, unless their names begin with `breaking`. True if there are any.
+    /// Migrations of newer versions are no reason to fail, unless their names begin with `breaking`. True if there are any.
     pub async fn check_schema(&self) -> Result<bool, StoreError> {
         let is_newer = self.check_migrations().await?;
         self.try_to_write().await?;
@@ -70,10 +70,10 @@ impl Store {
     }
 
     /// Fails if the server rejects writes. Changes nothing.
-    pub(super) async fn try_to_write(&self) -> Result<(), StoreError> {
-        // SQLite would wait for its turn to write.
+    pub(crate) async fn try_to_write(&self) -> Result<(), StoreError> {
+        // Skip the trial on SQLite, where it would have to wait behind the real writes.
         if let Pool::MySql(..) = &self.transactions {
-            // Uses a connection for reads, because those for writes may all wait for rows.
+            // Use a connection of the read pool, because all write connections may be waiting for locked rows.
             let mut session = self.reads.session().await?;
             session.execute(Statement::new(&TRY_TO_WRITE, [])).await?;
             session.back();
@@ -81,7 +81,8 @@ impl Store {
         Ok(())
     }
 
-    async fn check_migrations(&self) -> Result<bool, StoreError> {
+    /// The part of [`check_schema`](Self::check_schema) that only reads.
+    pub(crate) async fn check_migrations(&self) -> Result<bool, StoreError> {
         let found = self.find(Statement::new(&MIGRATIONS, []), begun).await?;
         if found.iter().any(|it| it.version == COPY_MARK) {
             let reason = "a `stock copy` into it is unfinished; run that command again";

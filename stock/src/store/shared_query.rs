@@ -52,15 +52,43 @@ impl<K: Clone, V> SharedQuery<K, V> {
     where
         F: Future<Output = Result<V, StoreError>>,
     {
+        self.run_after(MAX_WAIT, keys, query).await
+    }
+
+    /// Like [`run`](Self::run), but always waits for the query in flight. This is for a write, which can wait seconds for
+    /// a lock. Each further write would wait too, and take another connection. The price: if the connection
+    /// of the query in flight has died in silence, all callers wait for its timeout.
+    pub(super) async fn run_exclusively<F>(
+        &self,
+        keys: &[K],
+        query: impl Fn(Vec<K>) -> F,
+    ) -> Result<Arc<V>, StoreError>
+    where
+        F: Future<Output = Result<V, StoreError>>,
+    {
+        self.run_after(Duration::MAX, keys, query).await
+    }
+
+    /// Runs the query when the query in flight has ended, or after `max_wait`.
+    async fn run_after<F>(
+        &self,
+        max_wait: Duration,
+        keys: &[K],
+        query: impl Fn(Vec<K>) -> F,
+    ) -> Result<Arc<V>, StoreError>
+    where
+        F: Future<Output = Result<V, StoreError>>,
+    {
         let batch = self.join(keys);
         let shared = || async {
-            let _turn = tokio::time::timeout(MAX_WAIT, self.in_flight.lock()).await;
+            let _turn = tokio::time::timeout(max_wait, self.in_flight.lock()).await;
             self.open.lock().take_if(|open| Arc::ptr_eq(open, &batch));
             let keys = batch.keys.lock().clone();
             query(keys).await.map(Arc::new)
         };
         match batch.found.get_or_init(shared).await {
-            // The damaged row may be that of another caller.
+            // The query that served several callers at once has failed on a damaged row. Query again with only this
+            // caller's keys, because that row may be one that only another caller asked for.
             Err(StoreError::Damaged { .. }) => Box::pin(query(keys.to_vec())).await.map(Arc::new),
             found => found.clone(),
         }

@@ -5,6 +5,7 @@ use super::conflict::Cause;
 use super::db::row::Row;
 use super::db::session::Session;
 use super::db::statement::Statement;
+use crate::error_chain::chain;
 
 /// A transaction that writes. It is rolled back if it is dropped.
 ///
@@ -26,16 +27,19 @@ impl Transaction {
         committed.map_err(|error| match error {
             StoreError::Conflict(_) | StoreError::ReadOnly(_) | StoreError::Full(_) => error,
             error if error.is_unique_violation() => Cause::RowChanged.into(),
+            // The database user lacks a privilege. COMMIT needs none, so one of `checks` was denied, and the server has
+            // skipped the COMMIT after it. So report a definite failure, not an unknown outcome.
+            error if error.is_denied() => error,
             error => StoreError::Unknown(Box::new(error)),
         })
     }
 
-    /// Undoes everything. Waits until that is done, so that no lock outlives the call. A database that does not answer is not
+    /// Undoes everything. Waits until that is done, so that no lock outlives the call. A database that does not respond is not
     /// awaited: it undoes everything by itself later.
     pub async fn rollback(self) {
-        // If this fails, the connection is closed, which has the same effect.
+        // Only log a failure, because the connection is then closed, which also rolls the transaction back.
         if let Err(error) = self.session.rollback().await {
-            tracing::debug!(%error, "rollback");
+            tracing::debug!(error = %chain(&error), "rollback");
         }
     }
 

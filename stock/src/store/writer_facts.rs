@@ -2,6 +2,10 @@
 //!
 //! A forwarded request names the value of the fence that its sender knows. It commits only while the fence has that
 //! value. So a sender that raises the fence stops all its earlier requests, wherever they still wait.
+//!
+//! The writer checks the fence with a write, because only writes conflict between Galera nodes. The check shares the round
+//! trip of the COMMIT, so a writer that hangs inside its transaction has no lock on the fence. Only a failed check keeps
+//! the row locked, until the writer closes the connection or the server ends its session.
 
 use super::db::row::Row;
 use super::db::statement::{Sql, Statement};
@@ -53,7 +57,7 @@ impl Store {
     }
 
     /// Raises the forwarding fence above a value. Afterwards a request that names this value has either
-    /// committed, or never will.
+    /// committed, or never will. Only one statement is in flight, so reads keep their connections while the tables are locked.
     pub(crate) async fn raise_fence_above(&self, value: u64) -> Result<(), StoreError> {
         let raise = |values: Vec<u64>| async move {
             let least = values.into_iter().max().unwrap_or_default() + 1;
@@ -61,13 +65,18 @@ impl Store {
             if matches!(self.url, DatabaseUrl::Sqlite(_)) {
                 return self.execute(raise).await.map(drop);
             }
-            // The statement commits by itself, so an instance that freezes cannot keep the row locked.
+            // Run the statement with autocommit, so that an instance that freezes cannot keep the row locked.
             let mut session = self.reads.session().await?;
             session.execute(raise).await?;
             session.back();
             Ok(())
         };
-        self.shared.fence.run(&[value], raise).await.map(drop)
+        let values = [value];
+        self.shared
+            .fence
+            .run_exclusively(&values, raise)
+            .await
+            .map(drop)
     }
 }
 

@@ -11,6 +11,7 @@ use self::sale::Sale;
 use crate::support::cluster::{self, Cluster, ELECTION, Kind};
 use crate::support::program::Service;
 use crate::support::service::Client;
+use crate::support::shop::SOON;
 
 #[derive(Debug, Clone, Copy)]
 enum Fault {
@@ -84,11 +85,17 @@ async fn a_primary_that_is_left_alone_is_degraded(servers: &[&SqlServer]) {
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
     let client = Client::new(service.url());
     client.until_readyz_contains(r#""status":"ready""#).await;
+    let writable = async || service.figure("stock_database_writable").await;
+    eventually(ELECTION, async || writable().await == 1.0).await;
     for other in &servers[1..] {
         other.pause().await.unwrap();
     }
     let response = client.until_readyz_contains("commits do not finish").await;
     assert_eq!(response.ok()["status"], "degraded");
+    eventually(SOON, async || writable().await == 0.0).await;
+    // The alert for rejected writes needs a host that is up.
+    let up = format!(r#"stock_database_up{{host="{}"}}"#, servers[0].addr());
+    assert_eq!(service.figure(&up).await, 1.0);
 }
 
 mod system {
@@ -118,7 +125,7 @@ mod system {
         assert_eq!(client.get("/readyz").await.status, 503);
         let [former, present] = [0, 1].map(|host| cluster.servers[host].addr());
         let both = format!("{former} and {present} both take writes");
-        eventually(ELECTION, async || service.said().contains(&both)).await;
+        eventually(ELECTION, async || service.log().contains(&both)).await;
 
         cluster::run(&cluster.servers[0], "SET GLOBAL read_only = ON").await;
         eventually(ELECTION, async || add().await.status == 200).await;

@@ -1,17 +1,14 @@
 //! Ends `stock serve` in the middle of each migration, and checks that the next start finishes it.
 
-use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, SqliteConnection};
 use tempfile::TempDir;
-use testkit::{SqlDatabase, eventually};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::process::Child;
+use testkit::{Child, SqlDatabase, StockServer, eventually};
 
 use crate::support::backends::migrated;
-use crate::support::command::{Program, command};
+use crate::support::program::{STOCK, Service};
 
 const LONG: Duration = Duration::from_secs(120);
 
@@ -63,7 +60,11 @@ impl Empty {
                 ),
                 Self::Server(_) => format!("SHOW CREATE TABLE {name}"),
             };
-            let rows = format!("SELECT CAST(COUNT(*) AS CHAR) FROM {name}");
+            let mut rows = format!("SELECT CAST(COUNT(*) AS CHAR) FROM {name}");
+            if name == "stock_facts" {
+                // A running service writes this row, to see whether commits hang.
+                rows += " WHERE name <> 'trial'";
+            }
             for text in [self.texts(&definition).await, self.texts(&rows).await].concat() {
                 // A rolled-back row uses up a number.
                 let words = text
@@ -85,37 +86,28 @@ pub(crate) struct Held {
 impl Held {
     pub(crate) fn start(url: &str, bind: &str, moment: &str, version: usize) -> Self {
         let folder = TempDir::new().unwrap();
-        let child = command(&folder, &["serve", "--bind", bind])
+        let mut command = StockServer::command(STOCK);
+        command
+            .current_dir(&folder)
+            .env("STOCK_BIND", bind)
             .env("DATABASE_URL", url)
             .env("STOCK_REPOSITORY", "row-lock")
-            .env("STOCK_BUGS", format!("{moment}-migration-{version}"))
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+            .env("STOCK_BUGS", format!("{moment}-migration-{version}"));
         Self {
-            child,
+            child: Child::spawn_with_log(&mut command).unwrap(),
             _folder: folder,
         }
     }
 
     /// Waits for a line of its log.
-    pub(crate) async fn says(&mut self, words: &str) {
-        let mut lines = BufReader::new(self.child.stderr.as_mut().unwrap()).lines();
-        let mut said = String::new();
-        while !said.contains(words) {
-            let line = tokio::time::timeout(LONG, lines.next_line()).await;
-            let Ok(Ok(Some(line))) = line else {
-                panic!("it does not say {words:?}, but: {said}")
-            };
-            said += &line;
-        }
+    pub(crate) async fn says(&self, words: &str) {
+        self.child.logged(words, LONG).await.unwrap();
     }
 
-    async fn end(mut self, signal: Signal) {
-        let id = i32::try_from(self.child.id().unwrap()).unwrap();
-        kill_process(Pid::from_raw(id).unwrap(), signal).unwrap();
-        let status = tokio::time::timeout(LONG, self.child.wait()).await;
-        assert_eq!(status.unwrap().unwrap().success(), signal == Signal::TERM);
+    async fn end(self, signal: Signal) {
+        self.child.signal(signal).unwrap();
+        let status = self.child.ended(LONG).await.unwrap();
+        assert_eq!(status.success(), signal == Signal::TERM);
     }
 }
 
@@ -142,7 +134,7 @@ pub(crate) async fn cut_off_each(moment: &str, empty: impl AsyncFn() -> Empty) {
                 gate.insert(next).until_later_session_runs(&own).await;
                 held
             } else {
-                let mut held = start();
+                let held = start();
                 held.says(&format!("paused {moment} migration {version}"))
                     .await;
                 held
@@ -152,7 +144,7 @@ pub(crate) async fn cut_off_each(moment: &str, empty: impl AsyncFn() -> Empty) {
         drop(gate);
         let variables = [("DATABASE_URL", &*url), ("STOCK_REPOSITORY", "row-lock")];
         let folder = TempDir::new().unwrap();
-        let _serving = Program::start(&folder, &variables).await;
+        let _serving = Service::start_in(&folder, &variables).await;
         assert_eq!(database.finished().await.len(), count);
         assert_eq!(database.tables().await, undisturbed.tables().await);
     }

@@ -148,6 +148,16 @@ impl Project {
         self.run(shell).await
     }
 
+    /// Runs the documented import in a container of this project.
+    async fn import(&self) {
+        let command = documented_command("docker compose exec");
+        let (command, file) = command.split_once('<').unwrap();
+        let args: Vec<_> = command.split_whitespace().skip(2).collect();
+        let mut import = compose(&self.name, self.context.path(), &args);
+        import.stdin(std::fs::File::open(root().join(file.trim())).unwrap());
+        self.run(import).await;
+    }
+
     /// Runs compose, and returns its output.
     async fn compose(&self, args: &[&str]) -> String {
         self.run(compose(&self.name, self.context.path(), args))
@@ -290,6 +300,7 @@ fn compose(name: &str, context: &Path, args: &[&str]) -> Command {
         "MYSQL_ROOT_PASSWORD",
         "STOCK_REPOSITORY",
         "STOCK_HOSTS",
+        "STOCK_LOCK_TTL",
     ] {
         command.env_remove(unset);
     }
@@ -427,6 +438,10 @@ async fn compose_brings_up_a_system_that_works() {
         rooms.iter().any(|room| room["writers"] != json!([]))
     })
     .await;
+
+    project.import().await;
+    let mugs = second.get("/v1/stocks?sku=MUG").await;
+    assert_eq!(mugs["items"][0]["available_stock"], 40, "{mugs}");
 
     let demo = project.demo().await;
     assert!(demo.contains("Protected, nothing was oversold"), "{demo}");

@@ -3,6 +3,7 @@
 mod answers;
 mod clearing;
 pub(crate) mod deployments;
+mod levels;
 mod outages;
 mod reads;
 mod suite;

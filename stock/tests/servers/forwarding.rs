@@ -5,6 +5,7 @@ mod election;
 mod failures;
 mod fence;
 mod intruders;
+mod lock_ttl;
 mod orders;
 mod record_leases;
 mod responses;

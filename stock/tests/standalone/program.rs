@@ -4,6 +4,8 @@ mod closed_output;
 mod commands;
 mod demo;
 mod files;
+#[cfg(target_os = "linux")]
+mod hangup;
 mod logging;
 mod settings;
 mod tokens;

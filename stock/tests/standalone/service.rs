@@ -9,6 +9,7 @@ mod health;
 mod http2;
 mod input;
 mod large_orders;
+mod levels;
 mod limits;
 mod operations;
 mod order_lines;

@@ -1,23 +1,19 @@
 //! Runs `stock demo`, and reads its table.
 
 use std::process::{Command, Output};
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
-use tokio::io::AsyncBufReadExt as _;
+use rustix::process::Signal;
+use testkit::Child;
 
-use crate::support::program::STOCK;
+use crate::support::program::{STOCK, run};
+
+/// The time in which the demo reaches any of its states, even on a busy machine.
+const LONG: Duration = Duration::from_secs(300);
 
 /// Runs `stock demo` with these arguments, and with only these variables.
 pub(crate) async fn demo(args: &[&str], variables: &[(&str, &str)]) -> Output {
-    let mut command = Command::new(STOCK);
-    command
-        .arg("demo")
-        .args(args)
-        .env_clear()
-        .envs(variables.iter().copied());
-    tokio::task::spawn_blocking(move || command.output().unwrap())
-        .await
-        .unwrap()
+    run(&[&["demo"], args].concat(), variables).await
 }
 
 /// A row of the table.
@@ -101,11 +97,7 @@ pub(crate) fn assert_only_the_first_oversold(output: &Output) {
 }
 
 /// A demo that runs until Ctrl-C.
-pub(crate) struct Playing {
-    child: tokio::process::Child,
-    lines: tokio::io::Lines<tokio::io::BufReader<tokio::process::ChildStderr>>,
-    said: String,
-}
+pub(crate) struct Playing(Child);
 
 impl Playing {
     pub(crate) fn start() -> Self {
@@ -117,53 +109,18 @@ impl Playing {
         let mut command = Command::new(STOCK);
         command.args(["demo", "--seconds", "3600"]).args(args);
         command.env_clear().envs(variables.iter().copied());
-        command
-            .stdout(std::process::Stdio::piped())
-            .stderr(std::process::Stdio::piped());
-        let mut child = tokio::process::Command::from(command)
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let lines = tokio::io::BufReader::new(child.stderr.take().unwrap()).lines();
-        Self {
-            child,
-            lines,
-            said: String::new(),
-        }
+        Self(Child::spawn_with_log(&mut command).unwrap())
     }
 
     /// Waits for this text. Returns the rest of its line.
-    pub(crate) async fn says(&mut self, text: &str) -> String {
-        loop {
-            let line = self.lines.next_line().await.unwrap();
-            let line = line.unwrap_or_else(|| panic!("{} lacks {text}", self.said));
-            self.said += &format!("{line}\n");
-            if let Some((_, rest)) = line.split_once(text) {
-                return rest.to_owned();
-            }
-        }
-    }
-
-    /// Keeps reading the output in the background, so that a full pipe cannot block the demo.
-    #[cfg(feature = "server-tests")]
-    pub(crate) fn unattended(mut self) -> tokio::process::Child {
-        tokio::spawn(async move { while let Ok(Some(_)) = self.lines.next_line().await {} });
-        self.child
+    pub(crate) async fn says(&self, text: &str) -> String {
+        let line = self.0.logged(text, LONG).await.unwrap();
+        line.split_once(text).unwrap().1.to_owned()
     }
 
     /// Sends Ctrl-C.
-    pub(crate) async fn end(mut self) -> Output {
-        let id = i32::try_from(self.child.id().unwrap()).unwrap();
-        kill_process(Pid::from_raw(id).unwrap(), Signal::INT).unwrap();
-        let rest = async {
-            while let Some(line) = self.lines.next_line().await.unwrap() {
-                self.said += &format!("{line}\n");
-            }
-        };
-        let (output, ()) = tokio::join!(self.child.wait_with_output(), rest);
-        Output {
-            stderr: self.said.into_bytes(),
-            ..output.unwrap()
-        }
+    pub(crate) async fn end(self) -> Output {
+        self.0.signal(Signal::INT).unwrap();
+        self.0.output(LONG).await.unwrap()
     }
 }

@@ -1,88 +1,49 @@
 //! `stock serve` on a fixed port, and HAProxy in front of several instances.
 
 use std::fmt::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::{Port, Process, RedisServer, eventually};
-use tokio::process::Child;
 
 use crate::support::http::http_client;
-use crate::support::program::STOCK;
+use crate::support::program::Service;
 
 const START: Duration = Duration::from_secs(30);
 
-/// One instance. It is killed when dropped.
+/// An instance that keeps its port when it is started again. It is killed when dropped.
 pub(crate) struct Instance {
-    port: Port,
-    folder: TempDir,
-    child: Child,
+    pub(crate) service: Service,
+    pub(crate) port: Port,
 }
 
 impl Instance {
-    pub(crate) async fn start(settings: &[(String, String)]) -> Self {
-        let (port, folder) = (Port::draw().unwrap(), TempDir::new().unwrap());
-        let child = serve(&port, &folder, settings);
-        let instance = Self {
-            port,
-            folder,
-            child,
-        };
-        instance.until_ready().await;
-        instance
-    }
-
-    pub(crate) fn url(&self) -> String {
-        format!("http://{}", self.port.addr())
+    pub(crate) async fn start(settings: &[(&str, String)]) -> Self {
+        let port = Port::draw().unwrap();
+        let service = ready_service(&port, settings).await;
+        Self { service, port }
     }
 
     /// Sends SIGTERM, and returns the exit status.
-    pub(crate) async fn terminate(&mut self) -> Option<i32> {
-        let id = i32::try_from(self.child.id().unwrap()).unwrap();
-        kill_process(Pid::from_raw(id).unwrap(), Signal::TERM).unwrap();
-        tokio::time::timeout(START, self.child.wait())
-            .await
-            .unwrap()
-            .unwrap()
-            .code()
+    pub(crate) async fn terminate(&self) -> Option<i32> {
+        self.service.signal(Signal::TERM);
+        self.service.ended().await
     }
 
-    pub(crate) async fn kill(&mut self) {
-        self.child.kill().await.unwrap();
-    }
-
-    pub(crate) async fn start_again(&mut self, settings: &[(String, String)]) {
-        self.child = serve(&self.port, &self.folder, settings);
-        self.until_ready().await;
-    }
-
-    async fn until_ready(&self) {
-        let url = format!("{}/readyz", self.url());
-        eventually(START, async || {
-            http_client()
-                .get(&url)
-                .send()
-                .await
-                .is_ok_and(|answer| answer.status() == 200)
-        })
-        .await;
+    pub(crate) async fn start_again(&mut self, settings: &[(&str, String)]) {
+        self.service = ready_service(&self.port, settings).await;
     }
 }
 
-fn serve(port: &Port, folder: &TempDir, settings: &[(String, String)]) -> Child {
-    let mut command = tokio::process::Command::new(STOCK);
-    command
-        .args(["serve", "--bind", &port.addr().to_string()])
-        .current_dir(folder)
-        .env_clear();
-    command
-        .envs(settings.iter().cloned())
-        .stdout(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap()
+async fn ready_service(port: &Port, settings: &[(&str, String)]) -> Service {
+    let bind = port.addr().to_string();
+    let mut all = vec![("STOCK_BIND", &*bind)];
+    all.extend(settings.iter().map(|(name, value)| (*name, &**value)));
+    let service = Service::start(&all).await;
+    eventually(START, async || service.get("/readyz").await.status() == 200).await;
+    service
 }
 
 /// HAProxy, which checks the readiness of each instance.
@@ -148,17 +109,14 @@ impl Balancer {
     }
 }
 
-/// The settings of every instance.
-pub(crate) fn settings(database: &str, nodes: &[RedisServer]) -> Vec<(String, String)> {
+/// The settings of every instance. A later value of a name replaces an earlier one.
+pub(crate) fn settings(database: &str, nodes: &[RedisServer]) -> Vec<(&'static str, String)> {
     let nodes: Vec<_> = nodes.iter().map(RedisServer::url).collect();
-    let pairs = [
-        ("DATABASE_URL", database),
-        ("REDLOCK_NODES", &nodes.join(",")),
-        ("REDLOCK_RESTART_GUARD", "off"),
-        ("STOCK_DRAIN", "2"),
-        ("RUST_LOG", "warn"),
-    ];
-    pairs
-        .map(|(name, value)| (name.to_owned(), value.to_owned()))
-        .into()
+    vec![
+        ("DATABASE_URL", database.into()),
+        ("REDLOCK_NODES", nodes.join(",")),
+        ("REDLOCK_RESTART_GUARD", "off".into()),
+        ("STOCK_DRAIN", "2".into()),
+        ("RUST_LOG", "warn".into()),
+    ]
 }

@@ -6,7 +6,8 @@ use stock::inventory::{Inventory, Selection};
 use stock::store::PageSize;
 use tempfile::TempDir;
 
-use crate::support::command::{Program, run};
+use crate::support::command::run;
+use crate::support::program::Service;
 
 /// A folder for files, and the settings of all commands in it.
 pub(crate) struct Shop {
@@ -76,8 +77,8 @@ impl Shop {
         variables.map(|(name, value)| (&**name, &**value)).collect()
     }
 
-    pub(crate) async fn serve(&self) -> Program {
-        Program::start(&self.folder, &self.variables()).await
+    pub(crate) async fn serve(&self) -> Service {
+        Service::start_in(&self.folder, &self.variables()).await
     }
 
     pub(crate) async fn run(&self, args: &[&str]) -> Said {

@@ -1,25 +1,25 @@
 //! A process with the resident repository. It sells a record until it is stopped, and reports the
 //! answers. The process is this test program, started again with only the test `process`.
 
-use std::process::Stdio;
+use std::process::Command;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use nix::sys::signal::raise;
-use redlock::{Redlock, RestartGuard};
-use rustix::process::{Pid, Signal, kill_process};
+use nix::sys::signal::{SIGKILL, SIGSTOP};
 use stock::operation::{Operation, StockKey};
 use stock::repository::resident::ResidentConfig;
 use stock::repository::{Resident, StockRepository};
 use stock::request::{Change, Request, RequestId};
 use stock::store::Access;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, ChildStdin, Command};
-use tokio::task::JoinHandle;
+use testkit::Child;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::support::backends::leased_with;
+use crate::support::failpoints::signal_once_at;
 use crate::support::records;
+use crate::support::worker::{TTL, short_locks};
 
 /// Variables of the process: the database and the Redis.
 const DATABASE: &str = "STOCK_SELLER_DATABASE";
@@ -31,8 +31,8 @@ const READY: &str = "seller: ready";
 
 const ANSWERED: &str = "seller: answered ";
 
-/// The lease time. It is short, so that tests need not wait long for its end.
-pub(crate) const TTL: Duration = Duration::from_secs(2);
+/// The time limit for each step of the process.
+const SOON: Duration = Duration::from_secs(60);
 
 /// The number of concurrent requests.
 pub(crate) const CLIENTS: usize = 8;
@@ -53,17 +53,9 @@ impl Place {
             },
         )
         .await;
-        let locks = Redlock::builder()
-            .nodes([&*self.redis])
-            .ttl(TTL)
-            .restart_guard(RestartGuard::Off);
-        Resident::open(
-            store,
-            locks.build().unwrap(),
-            ResidentConfig::new(&*self.redis),
-        )
-        .await
-        .unwrap()
+        let config = ResidentConfig::new(&*self.redis);
+        let resident = Resident::open(store, short_locks(&self.redis), config);
+        resident.await.unwrap()
     }
 }
 
@@ -76,11 +68,8 @@ pub(crate) enum Fate {
 
 /// The handle of the process. It is killed when dropped.
 pub(crate) struct Seller {
-    child: Child,
-    input: ChildStdin,
-    answered: Arc<Mutex<Vec<RequestId>>>,
-    reading: JoinHandle<()>,
-    fate: Option<Fate>,
+    child: Arc<Child>,
+    answered: AbortOnDropHandle<Vec<RequestId>>,
 }
 
 impl Seller {
@@ -90,102 +79,54 @@ impl Seller {
         command
             .env(DATABASE, &place.database)
             .env(REDIS, &place.redis);
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let input = child.stdin.take().unwrap();
-        while !lines
-            .next_line()
-            .await
-            .unwrap()
-            .expect("the process has ended")
-            .contains(READY)
-        {}
-        let answered = Arc::new(Mutex::new(Vec::new()));
-        let told = answered.clone();
-        let reading = tokio::spawn(async move {
-            while let Ok(Some(line)) = lines.next_line().await {
-                if let Some(id) = line.strip_prefix(ANSWERED) {
-                    told.lock().unwrap().push(RequestId::new(id).unwrap());
-                }
-            }
-        });
-        Self {
-            child,
-            input,
-            answered,
-            reading,
-            fate: None,
-        }
+        let child = Arc::new(Child::spawn(&mut command).unwrap());
+        child.line_after(READY, SOON).await.unwrap();
+        let answered = AbortOnDropHandle::new(tokio::spawn(answered_by(child.clone())));
+        Self { child, answered }
     }
 
     /// Starts to sell single units.
-    pub(crate) async fn sell(&mut self, key: StockKey) {
-        self.say(&format!("sell {}", key.variant_id)).await;
+    pub(crate) async fn sell(&self, key: StockKey) {
+        let line = format!("sell {}", key.variant_id);
+        self.child.say(&line).await.unwrap();
     }
 
-    /// Chooses the point at which the process is killed or paused.
-    pub(crate) async fn meet(&mut self, moment: &str, fate: Fate) {
-        self.say(&format!("{fate:?} {moment}")).await;
-        self.fate = Some(fate);
-    }
-
-    /// Waits until the process has reached the point.
-    pub(crate) async fn has_met(&mut self) {
-        let wanted = if self.fate == Some(Fate::Killed) {
-            ['Z', 'X']
-        } else {
-            ['T', 't']
-        };
-        let stat = format!("/proc/{}/stat", self.pid().as_raw_nonzero());
-        let is_so = async || match tokio::fs::read_to_string(&stat).await {
-            Ok(stat) => stat
-                .rsplit(')')
-                .next()
-                .unwrap()
-                .trim_start()
-                .starts_with(wanted),
-            Err(_) => true,
-        };
-        testkit::eventually(Duration::from_secs(20), is_so).await;
+    /// Waits until the process has been killed or paused at this point.
+    pub(crate) async fn meet(&self, moment: &str, fate: Fate) {
+        self.child.say(&format!("{fate:?} {moment}")).await.unwrap();
+        let within = Duration::from_secs(20);
+        match fate {
+            Fate::Killed => assert!(!self.child.ended(within).await.unwrap().success()),
+            Fate::Stopped => self.child.paused(within).await.unwrap(),
+        }
     }
 
     pub(crate) fn resume(&self) {
-        kill_process(self.pid(), Signal::CONT).unwrap();
+        self.child.resume().unwrap();
     }
 
-    /// Stops the sale, if possible, and returns the answered requests.
+    /// Ends the sale, and returns the answered requests.
     pub(crate) async fn end(&mut self) -> Vec<RequestId> {
-        if self.fate != Some(Fate::Killed) {
-            self.say("end").await;
-        }
-        tokio::time::timeout(Duration::from_secs(60), self.child.wait())
-            .await
-            .unwrap()
-            .unwrap();
-        (&mut self.reading).await.unwrap();
-        std::mem::take(&mut self.answered.lock().unwrap())
-    }
-
-    async fn say(&mut self, line: &str) {
-        self.input
-            .write_all(format!("{line}\n").as_bytes())
-            .await
-            .unwrap();
-    }
-
-    fn pid(&self) -> Pid {
-        let id = i32::try_from(self.child.id().expect("the process has not been awaited")).unwrap();
-        Pid::from_raw(id).unwrap()
+        self.child.close_input().await;
+        self.child.ended(SOON).await.unwrap();
+        (&mut self.answered).await.unwrap()
     }
 }
 
-/// The work of the process.
-pub(crate) async fn work() {
+/// Reads the lines of the process until it ends.
+async fn answered_by(child: Arc<Child>) -> Vec<RequestId> {
+    let mut answered = Vec::new();
+    while let Some(line) = child.line().await {
+        if let Some(id) = line.strip_prefix(ANSWERED) {
+            answered.push(RequestId::new(id).unwrap());
+        }
+    }
+    answered
+}
+
+/// The process itself. Does nothing in a normal test run.
+#[tokio::test(flavor = "multi_thread")]
+async fn process() {
     let Ok(database) = std::env::var(DATABASE) else {
         return;
     };
@@ -205,9 +146,9 @@ pub(crate) async fn work() {
                 (0..CLIENTS)
                     .for_each(|_| drop(clients.spawn(buy(resident.clone(), key, is_over.clone()))));
             }
-            Some(("Killed", moment)) => once(moment, nix::sys::signal::SIGKILL),
-            Some(("Stopped", moment)) => once(moment, nix::sys::signal::SIGSTOP),
-            _ => break,
+            Some(("Killed", moment)) => drop(signal_once_at(moment, SIGKILL)),
+            Some(("Stopped", moment)) => drop(signal_once_at(moment, SIGSTOP)),
+            _ => panic!("unknown command: {line}"),
         }
     }
     is_over.store(true, Ordering::SeqCst);
@@ -228,22 +169,4 @@ async fn buy(resident: Arc<Resident>, key: StockKey, is_over: Arc<AtomicBool>) {
         // A pause between requests, because the test reads every line.
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-}
-
-/// Sends a signal to this thread when it first reaches a point. Another thread of the process could get the signal too
-/// late.
-fn once(moment: &str, signal: nix::sys::signal::Signal) {
-    let done = AtomicBool::new(false);
-    let send = move || {
-        if !done.swap(true, Ordering::SeqCst) {
-            raise(signal).unwrap();
-        }
-    };
-    fail::cfg_callback(moment, send).unwrap();
-}
-
-/// The process itself. Does nothing in a normal test run.
-#[tokio::test(flavor = "multi_thread")]
-async fn process() {
-    work().await;
 }

@@ -270,6 +270,13 @@ impl Answer {
         assert!(self.headers.contains_key("x-request-id"));
     }
 
+    /// Checks that the detail of a problem contains this text.
+    #[track_caller]
+    pub(crate) fn has_detail(&self, text: &str) {
+        let detail = self.body["detail"].as_str().unwrap_or_default();
+        assert!(detail.contains(text), "{self:?}");
+    }
+
     /// The body of an answer to a repeated request, without the fields that a first answer does not have.
     #[track_caller]
     pub(crate) fn replayed(self) -> Value {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
-use testkit::{Port, Proxy, RedisServer, SqlDatabase, eventually};
+use testkit::{Port, Proxy, RedisServer, SqlDatabase, SqlServer, eventually};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::support::backends::locks;
@@ -42,6 +42,15 @@ impl Shop {
         Self {
             nodes: Arc::new(nodes.unwrap()),
             database: database.unwrap(),
+        }
+    }
+
+    /// A shop for a test that uses the global locks or the users of its database server.
+    pub(crate) async fn on_own_server() -> Self {
+        let (nodes, server) = tokio::join!(RedisServer::fleet(3), SqlServer::start());
+        Self {
+            nodes: Arc::new(nodes.unwrap()),
+            database: SqlDatabase::on(server.unwrap()).await.unwrap(),
         }
     }
 

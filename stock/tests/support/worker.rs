@@ -1,23 +1,22 @@
 //! A process with a repository, which pauses itself (SIGSTOP) at a given point. The process is this
 //! test program, started again with only the test `process`.
 
-use std::process::Stdio;
+use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use nix::sys::signal::raise;
+use nix::sys::signal::SIGSTOP;
 use redlock::{Redlock, RestartGuard};
-use rustix::process::{Pid, Signal, kill_process};
 use stock::operation::{Operation, StockKey};
 use stock::repository::{Redlocked, RowLock, StockRepository};
 use stock::request::{Change, Request};
 use stock::store::{self, Access};
-use testkit::RedisServer;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use testkit::{Child, RedisServer};
+use tokio::io::{AsyncBufReadExt, BufReader};
 
 use crate::support::backends::leased_with;
+use crate::support::failpoints::signal_once_at;
 use crate::support::records;
 
 /// Variables of the process: the database, the lock nodes (none for row locks), and the planted bug, if any.
@@ -61,11 +60,7 @@ pub(crate) async fn repository(database: &str, nodes: &str) -> Redlocked {
 }
 
 /// The handle of the process. It is killed when dropped.
-pub(crate) struct Worker {
-    child: Child,
-    input: ChildStdin,
-    lines: Lines<BufReader<ChildStdout>>,
-}
+pub(crate) struct Worker(Child);
 
 impl Worker {
     /// Starts a process with row locks, and with the session settings of production.
@@ -78,78 +73,44 @@ impl Worker {
         command
             .args(["--exact", "support::worker::process", "--nocapture"])
             .env(DATABASE, database)
-            .env(NODES, nodes);
-        planted.iter().for_each(|planted| {
-            command.env(PLANTED, planted);
-        });
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let input = child.stdin.take().unwrap();
-        let mut worker = Self {
-            child,
-            input,
-            lines,
-        };
+            .env(NODES, nodes)
+            .envs(planted.map(|planted| (PLANTED, planted)));
+        let worker = Self(Child::spawn(&mut command).unwrap());
         assert_eq!(worker.answer().await, "ready");
         worker
     }
 
     /// Tells the process to lock single units of these records until it was paused at this point, but `most` at most.
     /// The answer comes after that.
-    pub(crate) async fn lock(&mut self, keys: &[StockKey], at: &str, most: u64) {
+    pub(crate) async fn lock(&self, keys: &[StockKey], at: &str, most: u64) {
         let variants: Vec<_> = keys.iter().map(|key| key.variant_id.to_string()).collect();
-        let line = format!("{} {at} {most}\n", variants.join(","));
-        self.input.write_all(line.as_bytes()).await.unwrap();
+        let line = format!("{} {at} {most}", variants.join(","));
+        self.0.say(&line).await.unwrap();
     }
 
     /// Waits until the process is paused.
     pub(crate) async fn stopped(&self) {
-        let stat = format!("/proc/{}/stat", self.pid().as_raw_nonzero());
-        let is_stopped = async || {
-            let stat = tokio::fs::read_to_string(&stat).await.unwrap();
-            stat.rsplit(')')
-                .next()
-                .unwrap()
-                .trim_start()
-                .starts_with('T')
-        };
-        testkit::eventually(Duration::from_secs(20), is_stopped).await;
+        self.0.paused(Duration::from_secs(20)).await.unwrap();
     }
 
     pub(crate) fn resume(&self) {
-        kill_process(self.pid(), Signal::CONT).unwrap();
+        self.0.resume().unwrap();
     }
 
     /// Waits for the answer: the number of locked units of each record.
-    pub(crate) async fn locked(&mut self) -> u64 {
-        let answer = tokio::time::timeout(Duration::from_secs(30), self.answer())
-            .await
-            .unwrap();
-        answer.parse().unwrap_or_else(|_| panic!("{answer}"))
+    pub(crate) async fn locked(&self) -> u64 {
+        self.answer().await.parse().unwrap()
     }
 
-    async fn answer(&mut self) -> String {
-        while let Some(line) = self.lines.next_line().await.unwrap() {
-            if let Some((_, answer)) = line.split_once(ANSWER) {
-                return answer.to_owned();
-            }
-        }
-        panic!("the worker has ended");
-    }
-
-    fn pid(&self) -> Pid {
-        let id = i32::try_from(self.child.id().unwrap()).unwrap();
-        Pid::from_raw(id).unwrap()
+    async fn answer(&self) -> String {
+        let answer = self.0.line_after(ANSWER, Duration::from_secs(30));
+        answer.await.unwrap()
     }
 }
 
-/// The work of the process.
-pub(crate) async fn work() {
+/// The process itself. Does nothing in a normal test run.
+#[tokio::test(flavor = "multi_thread")]
+async fn process() {
     let Ok(database) = std::env::var(DATABASE) else {
         return;
     };
@@ -173,7 +134,7 @@ pub(crate) async fn work() {
         let changes: Vec<_> = keys
             .map(|key| Change::new(key, Operation::Lock, records::quantity(1)))
             .collect();
-        let stopped = stop_once_at(words[1]);
+        let stopped = signal_once_at(words[1], SIGSTOP);
         let (mut locked, most) = (0, words[2].parse::<u64>().unwrap());
         while locked < most && !stopped.load(Ordering::SeqCst) {
             repository
@@ -184,25 +145,4 @@ pub(crate) async fn work() {
         }
         println!("{ANSWER}{locked}");
     }
-}
-
-/// Pauses the process once at this point. Returns whether this has happened.
-fn stop_once_at(moment: &str) -> Arc<AtomicBool> {
-    let stopped = Arc::new(AtomicBool::new(false));
-    let flag = stopped.clone();
-    // The signal goes to this thread. Sent to the process, it could reach another thread, and this one would continue
-    // for a moment.
-    let stop = move || {
-        if !flag.swap(true, Ordering::SeqCst) {
-            raise(nix::sys::signal::SIGSTOP).unwrap();
-        }
-    };
-    fail::cfg_callback(moment, stop).unwrap();
-    stopped
-}
-
-/// The process itself. Does nothing in a normal test run.
-#[tokio::test(flavor = "multi_thread")]
-async fn process() {
-    work().await;
 }

@@ -131,7 +131,25 @@ tests:
         alertname: StockDatabaseRejectsWrites
         exp_alerts:
           - exp_labels: { severity: critical, instance: a }
-            exp_annotations: { summary: "a reaches the database, but cannot write to it" }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, locked, or finishes no commit without its replica" }
+  - name: one commit is slow, and later the semi-synchronous replica is lost
+    interval: 1m
+    input_series:
+      - series: stock_database_up{instance="a", host="db1"}
+        values: 1+0x30
+      - series: stock_database_up{instance="a", host="db2"}
+        values: 1+0x8 0+0x20
+      - series: stock_database_writable{instance="a"}
+        values: 1 0 1+0x6 0+0x20
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: StockDatabaseRejectsWrites
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: "a cannot write to the database: it is read-only, locked, or finishes no commit without its replica" }
   - name: one lock node of three fails, and later a second one
     interval: 1m
     input_series:
@@ -175,7 +193,25 @@ tests:
         alertname: StockRequestsFail
         exp_alerts:
           - exp_labels: { severity: critical }
-            exp_annotations: { summary: "More than one request in a hundred fails" }
+            exp_annotations: { summary: "More than one request in a hundred fails, or more than one change in a hundred" }
+  - name: a few orders fail beside 150 reads for each order, and later all orders fail
+    interval: 1m
+    input_series:
+      - series: stock_http_requests_total{method="GET", route="/v1/stocks", status="200"}
+        values: 0+30000x30
+      - series: stock_http_requests_total{method="POST", route="/v1/orders/{order_id}/lock", status="200"}
+        values: 0+199x15 2985+0x14
+      - series: stock_http_requests_total{method="POST", route="/v1/orders/{order_id}/lock", status="500"}
+        values: 0+1x15 215+200x14
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: StockRequestsFail
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: StockRequestsFail
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "More than one request in a hundred fails, or more than one change in a hundred" }
   - name: only reads of the feed take long, and later changes do too
     interval: 1m
     input_series:

@@ -96,7 +96,7 @@ async fn outlast<'a>(limits: &str, bytes: impl Fn(usize) -> &'a [u8]) -> String 
     drop(crowd);
     let serves_others = async || service.get("/v1/stocks/1/0").await.status() == 200;
     eventually(PATIENCE, serves_others).await;
-    let log = service.said();
+    let log = service.log();
     assert!(!log.contains("Too many open files"), "{log}");
     log
 }

@@ -1,8 +1,11 @@
-//! `stock demo` during long outages.
+//! `stock demo` in a terminal, and during long outages.
+
+use std::process::Command;
 
 use testkit::{RedisServer, SqlServer};
 
 use crate::support::demo::{assert_only_the_first_oversold, assert_says, demo, everything, figure};
+use crate::support::program::STOCK;
 
 /// Freshly started lock nodes do not vote yet. The demo must say what it waits for.
 #[tokio::test]
@@ -29,6 +32,22 @@ async fn lock_nodes_that_were_just_started_are_waited_for_and_it_says_so() {
         "{}",
         everything(&output)
     );
+}
+
+#[test]
+fn in_a_terminal_it_says_what_is_coming_and_no_row_passes_80_columns() {
+    // `script` gives the demo a terminal. The log is off, because its lines are not wrapped.
+    let line = format!("RUST_LOG=off '{STOCK}' demo --seconds 1 --buyers 16 --stock 500");
+    let mut script = Command::new("script");
+    script.args(["--quiet", "--return", "-c", &line, "/dev/null"]);
+    let path = std::env::var_os("PATH").unwrap();
+    let output = script.env_clear().env("PATH", path).output().unwrap();
+    assert!(output.status.success(), "{}", everything(&output));
+    assert_says(&output, &["about to begin", "paid orders"]);
+    let printed = String::from_utf8_lossy(&output.stdout).replace("\x1b[2K", "");
+    for row in printed.split(['\r', '\n']) {
+        assert!(row.chars().count() <= 80, "{row}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 Prints a line for each variable that the manifest sets: `env NAME=VALUE`, and for each series that alerts and dashboard ask
 for: `series NAME LABEL…`, with the labels that it needs. Other lines have the arguments, variables and readiness probe of
-a lock node, the pods that may reach it, and the tokens of Prometheus.
+a lock node, the pods that may reach it, the tokens of Prometheus, and the folders in which an instance can write.
 """
 
 import json
@@ -72,6 +72,11 @@ parts = {variable["name"] for variable in instance["env"] if "valueFrom" in vari
 for name, value in (resources["ConfigMap"]["data"] | environment(instance)).items():
     if name not in parts:
         print("env", f"{name}={value}")
+
+scratch = {volume["name"] for volume in pods["Deployment"]["spec"].get("volumes", []) if "emptyDir" in volume}
+for mount in instance.get("volumeMounts", []):
+    if mount["name"] in scratch and not mount.get("readOnly"):
+        print("writable", mount["mountPath"])
 
 for name, value in environment(node).items():
     print("node-env", f"{name}={value}")

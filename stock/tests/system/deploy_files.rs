@@ -167,6 +167,11 @@ fn the_manifest_sets_variables_that_exist() {
     }
 }
 
+#[test]
+fn an_instance_of_the_manifest_can_copy_the_input_of_an_import() {
+    assert_eq!(told("writable"), ["/tmp"]);
+}
+
 /// Checks that a token can read the metrics of a service with these `STOCK_TOKENS`, and change nothing.
 async fn assert_only_monitors(token: &str, tokens: &str) {
     assert!(token.len() >= stock::settings::SHORTEST_TOKEN, "{token}");

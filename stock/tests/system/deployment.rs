@@ -1,19 +1,17 @@
 //! Several instances as in deployments: behind a proxy, updated one after another, with servers
 //! that fail over.
 
-mod consumer;
-
 use std::time::Duration;
 
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use testkit::{Proxy, RedisServer, SqlDatabase, SqlServer};
 
+use crate::support::consumer::{Consumer, Reading};
 use crate::support::deployment::{Balancer, Instance, settings};
 use crate::support::followed::insert;
 use crate::support::http::http_client;
 use crate::support::load::Load;
-use crate::system::deployment::consumer::Consumer;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -50,9 +48,7 @@ async fn a_rolling_update_behind_a_proxy_fails_no_request() {
         balancer.until_ready(3).await;
         load.until_answered(100).await;
     }
-    let answered = load.end().await;
-    assert!(answered.failures.is_empty(), "{:?}", answered.failures);
-    answered.is_all_there(balancer.url()).await;
+    assert_eq!(load.end().await, [""; 0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,19 +68,16 @@ async fn a_lock_node_that_fails_over_behind_one_address_delays_no_change() {
         nodes[1].url(),
         nodes[2].url(),
     ];
-    settings.retain(|(name, _)| name != "REDLOCK_NODES");
-    settings.push(("REDLOCK_NODES".to_owned(), urls.join(",")));
+    settings.push(("REDLOCK_NODES", urls.join(",")));
     let instance = Instance::start(&settings).await;
-    let load = Load::start(&instance.url()).await;
+    let load = Load::start(instance.service.url()).await;
     load.until_answered(100).await;
     nodes[0].kill().await.unwrap();
     replica.command(&["REPLICAOF", "NO", "ONE"]).await.unwrap();
     address.lead_to(replica.addr());
     address.reset_connections();
     load.until_answered(200).await;
-    let answered = load.end().await;
-    assert!(answered.failures.is_empty(), "{:?}", answered.failures);
-    answered.is_all_there(&instance.url()).await;
+    assert_eq!(load.end().await, [""; 0]);
 }
 
 /// Makes this many changes, two in each request, while instances and the database fail. Each request is sent twice.
@@ -135,27 +128,23 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
     for _ in 0..4 {
         instances.push(Instance::start(&settings).await);
     }
-    let urls: Vec<_> = instances.iter().map(Instance::url).collect();
-    let http = http_client();
+    let urls: Vec<_> = instances
+        .iter()
+        .map(|it| it.service.url().to_owned())
+        .collect();
     for variant in 1..=5 {
-        let record = json!({"product_id": 7, "stock": 0});
-        let made = http
-            .put(format!("{}/v1/stocks/{variant}/0", urls[0]))
-            .json(&record)
-            .send()
-            .await
-            .unwrap();
-        assert_eq!(made.status(), 201);
+        instances[0].service.client.make(variant, 0).await;
     }
-    let consumers = [false, true, false].map(|by_events| Consumer::start(urls.clone(), by_events));
+    let readings = [Reading::LongPolls, Reading::Events, Reading::LongPolls];
+    let consumers = readings.map(|reading| Consumer::start(urls.clone(), reading));
     let rollbacks = tokio::spawn(roll_back_for_ever(database.url("test")));
     let work = tokio::spawn(make_changes(urls, CHANGES));
     for number in 0..6 {
         consumers[0]
-            .until_received((number + 1) * CHANGES / 8)
+            .until_received((number + 1) * CHANGES / 8, 100 * SECOND)
             .await;
         if number % 2 == 0 {
-            instances[number / 2].kill().await;
+            instances[number / 2].service.kill();
             instances[number / 2].start_again(&settings).await;
         } else {
             database.restart().await.unwrap();
@@ -177,19 +166,15 @@ async fn consumers_of_changes_agree_with_the_log_while_servers_are_killed() {
         .collect();
     assert_eq!(log.len(), CHANGES + 5);
     for consumer in consumers {
-        // If changes are missing, the comparison says so.
-        let _ = tokio::time::timeout(20 * SECOND, consumer.until_received(log.len())).await;
-        let mut received = consumer.end().await;
+        consumer.until_received(log.len(), 20 * SECOND).await;
+        let received = consumer.end().await;
         for variant in 1..=5 {
-            let versions = received
-                .iter()
-                .filter(|change| change[1] == variant)
-                .map(|change| change[2]);
             assert!(
-                versions.is_sorted(),
+                received.versions(variant).is_sorted(),
                 "the changes of record {variant} are not in order"
             );
         }
+        let mut received = received.changes;
         received.sort_unstable();
         assert!(
             received == log,

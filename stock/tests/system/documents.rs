@@ -12,6 +12,7 @@ use crate::support::program;
 const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("ARCHITECTURE.md", "", "none: drawings"),
     ("README.md", "rust", "examples/quickstart"),
+    ("README.md", "toml", "examples/quickstart"),
     ("redlock/README.md", "rust,no_run", "examples/quickstart"),
     ("redlock/README.md", "sql", "this file"),
     ("redlock/README.md", "toml", "examples/quickstart"),
@@ -19,7 +20,8 @@ const ELSEWHERE: &[(&str, &str, &str)] = &[
     ("redlock/docs/command.md", "ini", "redlock's tests"),
     ("redlock/docs/comparison.md", "rust", "redlock's tests"),
     ("redlock/docs/guide.md", "rust", "doc tests"),
-    ("redlock/docs/guide.md", "text", "redlock's tests"),
+    ("redlock/docs/guide.md", "rust,ignore", "examples/web"),
+    ("redlock/docs/operating.md", "text", "redlock's tests"),
     ("stock/README.md", "rust", "doc tests"),
     ("stock/README.md", "toml", "this file"),
     ("stock/docs/backup.md", "sh", "restore.rs"),
@@ -62,10 +64,10 @@ fn shell_with_stock(port: &Port) -> String {
 #[test]
 fn a_shop_loads_counts_and_sells_its_stock_with_nothing_but_the_program() {
     for path in [
-        "README.md",
         "stock/README.md",
         "stock/docs/files.md",
         "stock/docs/orders.md",
+        "stock/docs/recipes.md",
     ] {
         let port = Port::draw().unwrap();
         let here = format!(":{}", port.number());

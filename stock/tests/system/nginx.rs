@@ -40,8 +40,8 @@ impl Nginx {
         let mut block = manual.in_language("nginx").next().unwrap().text.clone();
         for (theirs, ours) in [
             ("8000", port.addr().to_string()),
-            ("10.0.1.1:8080", instances[0].url().replace("http://", "")),
-            ("10.0.1.2:8080", instances[1].url().replace("http://", "")),
+            ("10.0.1.1:8080", instances[0].port.addr().to_string()),
+            ("10.0.1.2:8080", instances[1].port.addr().to_string()),
         ] {
             assert!(block.contains(theirs), "{block}");
             block = block.replace(theirs, &ours);
@@ -128,7 +128,7 @@ async fn no_order_is_lost_through_a_rolling_restart_and_a_kill() {
         instance.start_again(&settings).await;
     }
     sale.until_more_is_paid().await;
-    instances[0].kill().await;
+    instances[0].service.kill();
     sale.until_more_is_paid().await;
     sale.is_over.store(true, SeqCst);
     for buyer in buyers {

@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rustix::process::Signal;
 use serde_json::json;
 use testkit::{SqlServer, eventually};
 
@@ -49,8 +48,7 @@ async fn back_up_during_a_sale(operator: &Operator) -> Range<u64> {
         before
     };
     let (_, sold_before) = tokio::join!(join_all(VARIANTS.map(buy)), back_up);
-    program.signal(Signal::KILL);
-    program.ended().await;
+    program.kill();
     sold_before..sold.load(SeqCst)
 }
 

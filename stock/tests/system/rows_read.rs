@@ -119,6 +119,7 @@ async fn reads(jobs: &mut Jobs, client: &Client) {
         ("/v1/stocks?sku=10050000", 1),
         ("/v1/stocks?sku=unknown", 0),
         ("/v1/stocks?sku=10000005&sku=10050000&sku=unknown", 2),
+        ("/v1/levels?sku=10000006&sku=10050001&sku=unknown", 2),
         ("/v1/stocks?sku_prefix=100", 100),
         ("/v1/stocks?sku_prefix=100&cursor=50000", 100),
         ("/v1/stocks?sku_prefix=100&warehouse_id=0", 100),

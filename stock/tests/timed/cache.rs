@@ -130,8 +130,8 @@ async fn is_named_once(spoil: &[&str], password: &str, cause: &str) {
         seen - before,
         since.elapsed()
     );
-    eventually(SOON, async || service.said().contains(UNUSABLE)).await;
-    let said = service.said();
+    eventually(SOON, async || service.log().contains(UNUSABLE)).await;
+    let said = service.log();
     let lines: Vec<_> = said
         .lines()
         .filter(|line| line.contains(UNUSABLE))
@@ -181,11 +181,11 @@ async fn hot_records_are_at_hand_from_the_beginning() {
     let mut with_list = settings.to_vec();
     with_list.push(("STOCK_CACHE_WARM", "2/0, 3/0"));
     let service = Service::start(&with_list).await;
-    eventually(SOON, async || service.said().contains("the cache is warm")).await;
+    eventually(SOON, async || service.log().contains("the cache is warm")).await;
     for (variant, level) in [(1, "redis"), (2, "local"), (3, "local")] {
         let answer = service.get(&format!("/v1/stocks/{variant}/0")).await;
         assert_eq!(answer.headers()["x-cache"], level, "variant {variant}");
     }
-    let wrong = run(&["cache", "warm", "1"], &settings).await;
+    let wrong = run(&["cache", "warm", ""], &settings).await;
     assert_eq!(wrong.status.code(), Some(2), "{wrong:?}");
 }

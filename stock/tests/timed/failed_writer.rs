@@ -6,11 +6,16 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use crate::support::service::Client;
-use crate::support::shop::{Pair, until_forwarded};
+use crate::support::shop::{Pair, Shop, until_forwarded};
 
 const SALE_GOES_ON: Duration = Duration::from_secs(3);
 
 const ROWS_ARE_FREE: Duration = Duration::from_secs(13);
+
+/// The writer has the longest leases, which must not delay the sender.
+async fn with_long_leases() -> Pair {
+    Pair::in_shop(Shop::open().await, &[("STOCK_LOCK_TTL", "60")], &[]).await
+}
 
 /// Locks a unit. Returns how many are locked then.
 async fn buy(client: &Client, variant: u64, request_id: &str) -> u64 {
@@ -25,7 +30,7 @@ async fn buy(client: &Client, variant: u64, request_id: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sale_goes_on_after_the_writer_is_killed_or_frozen() {
     for signal in [Signal::KILL, Signal::STOP] {
-        let mut pair = Pair::open().await;
+        let mut pair = with_long_leases().await;
         until_forwarded(&pair.sender.client, 1).await;
         pair.writers_buyer = None;
         pair.writer.service.signal(signal);
@@ -46,7 +51,7 @@ async fn the_sale_goes_on_after_the_writer_is_killed_or_frozen() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_that_hangs_in_a_transaction_delays_only_the_requests_for_its_rows() {
-    let mut pair = Pair::open().await;
+    let mut pair = with_long_leases().await;
     let gate = pair.shop.gate("in-doubt").await;
     let sender = &pair.sender.client;
     until_forwarded(sender, 2).await;

@@ -1,12 +1,9 @@
 //! Writes work again within seconds after a failover of the database.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use stock::operation::{Id, StockKey};
 use testkit::{Proxy, RedisServer, SqlServer, eventually};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
 
 use crate::servers::store::server_settings::both;
 use crate::support::backends::migrated;
@@ -88,27 +85,11 @@ async fn a_database_that_fails_over_behind_one_address_is_used_again_within_ten_
     let nodes = RedisServer::fleet(3).await.unwrap();
     let settings = settings(&format!("mysql://stock@{}/test", address.addr()), &nodes);
     let instance = Instance::start(&settings).await;
-    let mut load = Load::start(&instance.url()).await;
+    let load = Load::start(instance.service.url()).await;
     load.until_answered(100).await;
     fail_over(&primary, &replica, &address).await;
     load.until_well_for(2 * SECOND, 10 * SECOND).await;
-    load.end().await.is_all_there(&instance.url()).await;
-}
-
-/// Forwards connections to the present primary, like a balancer or a changed DNS name.
-async fn balancer(writer: watch::Receiver<SocketAddr>) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = listener.accept().await {
-            let writer = *writer.borrow();
-            tokio::spawn(async move {
-                let mut server = TcpStream::connect(writer).await.unwrap();
-                let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
-            });
-        }
-    });
-    port
+    load.end().await;
 }
 
 /// The old primary becomes read-only and keeps its connections. New connections lead to the new primary.
@@ -134,11 +115,8 @@ async fn writes_work_again_seconds_after_a_failover() {
             .await
             .unwrap();
     }
-    let (writer, writers) = watch::channel(old.addr());
-    let url = format!(
-        "mysql://clerk:hush@127.0.0.1:{}/test",
-        balancer(writers).await
-    );
+    let balancer = Proxy::start(old.addr()).await;
+    let url = format!("mysql://clerk:hush@{}/test", balancer.addr());
     let repositories = both(&url).await;
     for repository in &repositories {
         // Several connections. The first one finds out that the server is read-only.
@@ -159,7 +137,7 @@ async fn writes_work_again_seconds_after_a_failover() {
             "an instance that cannot write is not ready"
         );
     }
-    writer.send(new.addr()).unwrap();
+    balancer.lead_to(new.addr());
     for repository in &repositories {
         eventually(Duration::from_secs(5), async || {
             repository.change(lock(key, 1)).await.is_ok()

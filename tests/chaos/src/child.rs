@@ -1,153 +1,102 @@
-//! A child process that gets commands and returns results, as lines of text.
+//! A child process of a round. The record notes if it ends by itself.
 
-use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
-use testkit::Process;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{ChildStdin, ChildStdout};
-use tokio::sync::{Mutex, watch};
-use tokio::time::{sleep, timeout};
+use anyhow::{Context, ensure};
+use testkit::StockServer;
+use tokio::sync::watch;
+use tokio::time::timeout;
 
 use crate::record::Record;
 
 /// The line of a child that is ready.
 pub(crate) const READY: &str = "ready";
 
+/// How long a child may take to start. It may have to wait for the quarantine of the nodes.
+const PATIENCE: Duration = Duration::from_secs(60);
+
 /// The kind of program.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Manners {
+#[derive(Debug)]
+enum Program {
     /// A part of this suite: it reads its orders, prints [`READY`], and ends with its input.
-    Ours,
-    /// A service: it gets its orders as variables, prints its address, and ends at SIGTERM.
-    Service,
+    Ours(testkit::Child),
+    /// `stock serve`, which ends at SIGTERM.
+    Service(StockServer),
 }
 
-impl Manners {
-    /// The beginning of the line that a ready child prints.
-    fn greeting(self) -> &'static str {
+impl Program {
+    fn process(&self) -> &testkit::Child {
         match self {
-            Self::Ours => READY,
-            Self::Service => "listening on ",
+            Self::Ours(child) => child,
+            Self::Service(server) => server,
         }
     }
 }
 
-/// How long a child may take to start. It may have to wait for the quarantine of the nodes.
-const PATIENCE: Duration = Duration::from_secs(60);
-
 /// A running child, killed when dropped.
 #[derive(Debug)]
 pub(crate) struct Child {
-    process: Mutex<Process>,
-    id: u32,
-    manners: Manners,
-    /// The rest of the first line: the address of a service.
-    place: String,
-    input: Mutex<Option<ChildStdin>>,
+    program: Arc<Program>,
     /// Whether the child was told to end.
     wanted: Arc<AtomicBool>,
+    /// Becomes true after the last line of the child.
     ended: watch::Receiver<bool>,
 }
 
 impl Child {
-    /// Starts `command`, sends `orders`, and returns when the child is ready. `heard` gets its later lines. If the
-    /// child ends by itself, the record says so.
+    /// Starts `command`, sends `orders`, and returns when the child is ready. `heard` gets its later lines.
     pub(crate) async fn start(
-        command: Command,
+        mut command: Command,
         name: &str,
         orders: &str,
         record: Arc<Record>,
         heard: impl Fn(String) + Send + 'static,
     ) -> anyhow::Result<Arc<Self>> {
-        Self::begin(command, Manners::Ours, name, Some(orders), record, heard).await
+        let child = testkit::Child::spawn(&mut command)?;
+        // Sent over standard input, because other users can see arguments, and URLs may have passwords.
+        child.say(orders).await?;
+        child.line_after(READY, PATIENCE).await?;
+        Ok(Self::watch(Program::Ours(child), name, record, heard))
     }
 
-    /// The same for a service, which gets its orders as variables.
-    pub(crate) async fn serve(
-        command: Command,
-        name: &str,
-        record: Arc<Record>,
-    ) -> anyhow::Result<Arc<Self>> {
-        Self::begin(command, Manners::Service, name, None, record, |_| {}).await
+    /// The same for a service that already listens.
+    pub(crate) fn of_service(server: StockServer, name: &str, record: Arc<Record>) -> Arc<Self> {
+        Self::watch(Program::Service(server), name, record, |_| {})
     }
 
-    async fn begin(
-        mut command: Command,
-        manners: Manners,
+    fn watch(
+        program: Program,
         name: &str,
-        orders: Option<&str>,
         record: Arc<Record>,
         heard: impl Fn(String) + Send + 'static,
-    ) -> anyhow::Result<Arc<Self>> {
-        let mut process = Process::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()))?;
-        let input = process.take_input().context("a child without input")?;
-        let output = process.take_output().context("a child without output")?;
-        let mut input = ChildStdin::from_std(input)?;
-        let mut lines = BufReader::new(ChildStdout::from_std(output)?).lines();
-        if let Some(orders) = orders {
-            // Sent over standard input, because other users can see arguments, and URLs may have passwords.
-            input.write_all(format!("{orders}\n").as_bytes()).await?;
-        }
-        let line = timeout(PATIENCE, lines.next_line())
-            .await
-            .context("a child does not begin")??;
-        let place = line
-            .as_deref()
-            .and_then(|line| line.strip_prefix(manners.greeting()))
-            .map(str::to_owned);
-        let place = place.with_context(|| format!("a child did not begin but said {line:?}"))?;
+    ) -> Arc<Self> {
         let (end, ended) = watch::channel(false);
-        let wanted = Arc::new(AtomicBool::new(false));
-        let (name, is_wanted) = (name.to_owned(), wanted.clone());
+        let child = Self {
+            program: Arc::new(program),
+            wanted: Arc::default(),
+            ended,
+        };
+        let (program, wanted) = (child.program.clone(), child.wanted.clone());
+        let name = name.to_owned();
         tokio::spawn(async move {
-            listen(lines, heard).await;
-            if !is_wanted.load(Ordering::SeqCst) {
+            while let Some(line) = program.process().line().await {
+                heard(line);
+            }
+            if !wanted.load(Ordering::SeqCst) {
                 record.broke(format!("{name} has ended by itself"));
             }
             let _ = end.send(true);
         });
-        let id = process.id();
-        let (process, input) = (Mutex::new(process), Mutex::new(Some(input)));
-        Ok(Arc::new(Self {
-            process,
-            id,
-            manners,
-            place,
-            input,
-            wanted,
-            ended,
-        }))
+        Arc::new(child)
     }
 
-    /// Its process id.
-    pub(crate) fn id(&self) -> u32 {
-        self.id
-    }
-
-    /// The address of a service.
-    pub(crate) fn place(&self) -> &str {
-        &self.place
-    }
-
-    /// Sends a line to the child.
-    ///
-    /// # Errors
-    ///
-    /// If it has ended.
-    pub(crate) async fn say(&self, line: &str) -> anyhow::Result<()> {
-        let mut input = self.input.lock().await;
-        let input = input.as_mut().context("the child was told to end")?;
-        input
-            .write_all(format!("{line}\n").as_bytes())
-            .await
-            .context("the child has ended")
+    /// The process, for lines to it and for signals.
+    pub(crate) fn process(&self) -> &testkit::Child {
+        self.program.process()
     }
 
     /// Tells the child to end, and waits for its last lines.
@@ -157,78 +106,40 @@ impl Child {
     /// If the child does not end within that time, or fails.
     pub(crate) async fn finish(&self, within: Duration) -> anyhow::Result<()> {
         self.wanted.store(true, Ordering::SeqCst);
-        match self.manners {
-            Manners::Ours => drop(self.input.lock().await.take()),
-            Manners::Service => kill_process(self.pid()?, Signal::TERM)?,
-        }
-        let mut ended = self.ended.clone();
-        let status = timeout(within, async {
-            let _ = ended.wait_for(|ended| *ended).await;
-            self.exit_status().await
-        });
-        let status = status
+        let status = async {
+            let status = match &*self.program {
+                Program::Service(server) => server.stop().await,
+                Program::Ours(child) => {
+                    child.close_input().await;
+                    child.ended(within).await
+                }
+            };
+            self.last_line().await;
+            status
+        };
+        let status = timeout(within, status)
             .await
             .with_context(|| format!("does not end within {within:?}"))??;
-        match status {
-            Some(0) => Ok(()),
-            Some(status) => bail!("ends with status {status}"),
-            None => bail!("is ended by a signal"),
-        }
-    }
-
-    /// Waits for the end. Returns `None` if a signal ended the child. Its id is not reused until [`Process`] releases
-    /// it.
-    async fn exit_status(&self) -> anyhow::Result<Option<i32>> {
-        let pid = self.pid()?;
-        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | WaitIdOptions::NOHANG;
-        loop {
-            if let Some(status) = waitid(WaitId::Pid(pid), options)? {
-                return Ok(status.exit_status());
-            }
-            sleep(Duration::from_millis(5)).await;
-        }
-    }
-
-    fn pid(&self) -> anyhow::Result<Pid> {
-        i32::try_from(self.id)
-            .ok()
-            .and_then(Pid::from_raw)
-            .context("a process without an id")
-    }
-
-    /// Whether the process is paused.
-    pub(crate) fn is_stopped(&self) -> bool {
-        // The name before the state is in brackets, and may have any characters.
-        let state = |stat: String| {
-            stat.rsplit_once(") ")
-                .is_some_and(|(_, state)| state.starts_with('T'))
-        };
-        fs::read_to_string(format!("/proc/{}/stat", self.id)).is_ok_and(state)
-    }
-
-    /// Pauses the process.
-    pub(crate) async fn pause(&self) -> anyhow::Result<()> {
-        Ok(self.process.lock().await.pause().await?)
-    }
-
-    /// Resumes the process.
-    pub(crate) async fn resume(&self) -> anyhow::Result<()> {
-        Ok(self.process.lock().await.resume()?)
+        ensure!(status.success(), "ends with {status}");
+        Ok(())
     }
 
     /// Kills the process. Its earlier lines still arrive.
     pub(crate) async fn kill(&self) {
         self.wanted.store(true, Ordering::SeqCst);
-        self.process.lock().await.kill();
-        let mut ended = self.ended.clone();
-        let _ = ended.wait_for(|ended| *ended).await;
+        self.process().kill();
+        self.last_line().await;
+    }
+
+    async fn last_line(&self) {
+        let _ = self.ended.clone().wait_for(|ended| *ended).await;
     }
 }
 
 impl Drop for Child {
-    /// Dropping the handle kills the process.
     fn drop(&mut self) {
         self.wanted.store(true, Ordering::SeqCst);
+        self.process().kill();
     }
 }
 
@@ -237,10 +148,4 @@ pub(crate) fn again(program: &Path, role: &str) -> Command {
     let mut command = Command::new(program);
     command.arg(role);
     command
-}
-
-async fn listen(mut lines: Lines<BufReader<ChildStdout>>, heard: impl Fn(String)) {
-    while let Ok(Some(line)) = lines.next_line().await {
-        heard(line);
-    }
 }

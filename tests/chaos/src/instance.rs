@@ -19,7 +19,8 @@ use stock::unit_of_work;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 pub(crate) use self::orders::{
-    Answer, Ask, Key, Kind, Levels, Line, NO_ANSWER, Orders, Outcome, Part, Question, WholeOrder,
+    Answer, Ask, Call, Cart, Checkout, Key, Kind, Levels, Line, NO_ANSWER, Orders, Outcome, Part,
+    Question, WholeOrder,
 };
 use crate::child::READY;
 use crate::client::plant;
@@ -86,16 +87,11 @@ async fn open(orders: &Orders) -> anyhow::Result<Repository> {
     if orders.kind == Kind::RowLock {
         return Ok(Repository::RowLock(RowLock::new(store)));
     }
-    let guard = if orders.quarantine {
-        RestartGuard::MaxTtl
-    } else {
-        RestartGuard::Off
-    };
     let builder = Redlock::builder()
         .nodes(&orders.nodes)
         .ttl(ttl)
         .max_ttl(ttl)
-        .restart_guard(guard);
+        .restart_guard(RestartGuard::MaxTtl);
     let redlock = builder.owner(&orders.name).build()?;
     Ok(Repository::Redlocked(
         Redlocked::new(store, redlock.clone()).wait(WAIT),
@@ -118,6 +114,9 @@ async fn answer(repository: Arc<Repository>, number: u64, question: Question) {
             .await
         }
         Question::Read { variant } => read(repository.face(), variant).await,
+        Question::Checkout(_) | Question::List { .. } => Outcome::Refused {
+            code: "only a service is asked this".to_owned(),
+        },
         Question::StopAt { moment } => stop_once_at(&moment),
         Question::GoOn { moment } => {
             fail::remove(moment);

@@ -1,6 +1,7 @@
 //! The invariants, one file each. They must hold under every fault. Each checks the record of a run, and returns its
 //! violations.
 
+mod checkout;
 mod exclusion;
 mod holds;
 mod levels;
@@ -42,6 +43,8 @@ pub(crate) enum Invariant {
     Holds,
     /// A request for a whole order moves all its holds.
     WholeOrders,
+    /// Each call of the checkout has the effect that the manual describes.
+    Checkout,
     /// Operations that did not overlap have the same order in the log.
     RealTimeOrder,
     /// Work continues, and throughput recovers soon after the last fault.
@@ -64,6 +67,7 @@ impl Invariant {
             Self::Losses => "nothing lost but what was not written back",
             Self::Holds => "holds agree with the log",
             Self::WholeOrders => "orders move as a whole",
+            Self::Checkout => "checkouts do what the manual says",
             Self::RealTimeOrder => "real time agrees with versions",
             Self::Recovery => "work goes on",
             Self::Writers => "waiting writers are served",
@@ -83,6 +87,7 @@ impl Invariant {
             Self::Losses => losses::check(history),
             Self::Holds => holds::check(history),
             Self::WholeOrders => whole_orders::check(history),
+            Self::Checkout => checkout::check(history),
             Self::RealTimeOrder => order::check(history),
             Self::Recovery => recovery::check(history),
             Self::Writers => writers::check(history),

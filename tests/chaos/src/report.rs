@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn a_run_without_a_fault_is_broken() {
-        let scenario = crate::find("stock-nodes").unwrap();
+        let scenario = crate::find("stock-paused").unwrap();
         let settings = Settings::new(1, PathBuf::new(), PathBuf::new());
         let record = Record::new();
         record.counts(crate::clock::now(), 1);

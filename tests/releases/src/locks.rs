@@ -1,14 +1,12 @@
 //! Records the keys that a release of `redlock` leaves on a node and what its command answers, and
 //! replays both.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::Stdio;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use testkit::{Process, RedisServer};
+use testkit::{Child, RedisServer};
 
 use crate::differences::differences;
 use crate::{PATIENCE, Release, keys, programs};
@@ -117,8 +115,8 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
     let urls = [node.url()];
     let counter = format!("redlock:fence:{{{FREE}}}");
     node.command(&["SET", &counter, &AHEAD.to_string()]).await?;
-    let mut free = Holder::exclusive(redlock, &urls, FREE)?;
-    ensure!(free.token()? > AHEAD, "{counter} is not the counter");
+    let free = Holder::exclusive(redlock, &urls, FREE)?;
+    ensure!(free.token().await? > AHEAD, "{counter} is not the counter");
     free.release().await;
 
     node.command(&["SET", "data", "of another program"]).await?;
@@ -128,8 +126,8 @@ async fn take_locks(redlock: &Path, reader: &Path) -> anyhow::Result<keys::Comma
         Holder::shared(reader, &urls, READ)?,
         Holder::shared(reader, &urls, READ)?,
     ];
-    for holder in &mut holders {
-        holder.token()?;
+    for holder in &holders {
+        holder.token().await?;
     }
     holders.push(Holder::exclusive(redlock, &urls, READ)?);
     let has_mark = async || !node.keys("redlock:wanted:*").await.is_empty();
@@ -142,8 +140,8 @@ async fn ask(redlock: &Path, node: &RedisServer, arguments: &[String]) -> anyhow
     let mut command = command(redlock, &[node.url()]);
     command.args(arguments);
     if arguments[0] == "watch" {
-        let mut watcher = Process::spawn(command.stdout(Stdio::piped()))?;
-        let state: Value = serde_json::from_str(&first_line(&mut watcher)?)?;
+        let line = Child::spawn(&mut command)?.line().await;
+        let state: Value = serde_json::from_str(&line.context("watch has printed nothing")?)?;
         return Ok(json!({ "stdout": [state] }));
     }
     let output = programs::output(command).await?;
@@ -159,15 +157,6 @@ async fn ask(redlock: &Path, node: &RedisServer, arguments: &[String]) -> anyhow
     Ok(json!({"status": output.status.code(), "stdout": stdout, "stderr": stderr}))
 }
 
-/// Blocks until the process has printed a line.
-fn first_line(process: &mut Process) -> anyhow::Result<String> {
-    let output = process
-        .take_output()
-        .context("the output was read before")?;
-    let line = BufReader::new(output).lines().next();
-    Ok(line.context("the process has printed nothing")??)
-}
-
 /// The command `redlock` on nodes that vote at once.
 #[must_use]
 pub fn command(redlock: &Path, urls: &[String]) -> std::process::Command {
@@ -179,7 +168,7 @@ pub fn command(redlock: &Path, urls: &[String]) -> std::process::Command {
 
 /// A process that waits for a lock, and then holds it until it is released or dropped.
 #[derive(Debug)]
-pub struct Holder(Process);
+pub struct Holder(Child);
 
 impl Holder {
     /// Starts `redlock run`.
@@ -200,19 +189,18 @@ impl Holder {
     }
 
     fn start(mut command: std::process::Command) -> anyhow::Result<Self> {
-        command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        Ok(Self(Process::spawn(&mut command)?))
+        Ok(Self(Child::spawn(&mut command)?))
     }
 
-    /// Blocks until the process has the lock, and returns its token. Call it once.
-    pub fn token(&mut self) -> anyhow::Result<u64> {
-        let line = first_line(&mut self.0).context("the process did not get the lock")?;
-        Ok(line.parse()?)
+    /// Waits until the process has the lock, and returns its token. Call it once.
+    pub async fn token(&self) -> anyhow::Result<u64> {
+        let line = self.0.line().await;
+        Ok(line.context("the process did not get the lock")?.parse()?)
     }
 
     /// Lets the process release the lock, and waits for its end.
-    pub async fn release(mut self) {
-        drop(self.0.take_input());
+    pub async fn release(self) {
+        self.0.close_input().await;
         testkit::eventually(PATIENCE, || std::future::ready(self.0.has_ended())).await;
     }
 }

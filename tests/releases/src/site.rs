@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use sqlx::{Connection as _, SqliteConnection};
 use tempfile::TempDir;
-use testkit::{Port, Process, RedisServer, SqlServer};
+use testkit::{RedisServer, SqlServer, StockServer};
 
 pub use self::instance::Instance;
 use crate::{PATIENCE, Release, keys, programs};
@@ -156,7 +156,11 @@ impl Site {
     }
 
     fn command(&self, stock: &Path) -> Command {
-        let mut command = programs::command(stock);
+        self.configured(programs::command(stock))
+    }
+
+    /// Adds the folder and the servers of this site to a command.
+    fn configured(&self, mut command: Command) -> Command {
         command.current_dir(&self.folder);
         command.env("DATABASE_URL", self.database_url());
         if let Some(redis) = &self.redis {
@@ -217,15 +221,10 @@ impl Site {
 
     /// Starts `stock serve` with these flags, and waits until it is ready.
     pub async fn serve(&self, stock: &Path, flags: &[&str]) -> anyhow::Result<Instance> {
-        let port = Port::draw()?;
-        let log = self.folder.path().join(format!("{}.log", port.number()));
-        let mut command = self.command(stock);
-        command.args(["serve", "--bind", &port.addr().to_string()]);
+        let mut command = self.configured(StockServer::command(stock));
         command.args(flags).env("STOCK_API_TOKEN", TOKEN);
         let tokens = SCOPES.map(|scope| format!("{scope}:{}", token_of(scope)));
         command.env("STOCK_TOKENS", tokens.join(","));
-        let file = File::create(&log)?;
-        command.stdout(file.try_clone()?).stderr(file);
         // reqwest needs a TLS provider, even for plain HTTP.
         #[allow(
             deprecated,
@@ -233,10 +232,9 @@ impl Site {
         )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = reqwest::Client::builder().no_proxy().tls_certs_only([]);
-        let mut instance = Instance {
-            process: Process::spawn(&mut command)?,
+        let instance = Instance {
+            server: StockServer::start(&mut command).await?,
             client: client.timeout(PATIENCE).build()?,
-            port,
         };
         let started = Instant::now();
         while !instance
@@ -244,12 +242,8 @@ impl Site {
             .await
             .is_ok_and(|it| it["status"] == 200)
         {
-            let may_start = !instance.process.has_ended() && started.elapsed() < PATIENCE;
-            ensure!(
-                may_start,
-                "stock does not start: {}",
-                fs::read_to_string(&log)?
-            );
+            let may_start = !instance.server.has_ended() && started.elapsed() < PATIENCE;
+            ensure!(may_start, "stock is not ready: {}", instance.server.log());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         Ok(instance)

@@ -2,6 +2,9 @@
 //!
 //! It uses the public API of the library, and adds options, exit statuses, a child process and its signals.
 
+#[cfg(not(unix))]
+compile_error!("the command `redlock` works only on Unix; the library needs no feature `cli`");
+
 mod inspect;
 mod list;
 mod options;
@@ -32,7 +35,9 @@ fn main() -> ExitCode {
         && first == watchdog::ARGUMENT
         && let Some(input) = input.to_str().and_then(|number| number.parse().ok())
     {
-        // If this fails, `redlock` reports that its watchdog has died.
+        // This process was started as the watchdog, the helper of `redlock run` that kills the job
+        // if the lease runs out. Print no error here, because the parent `redlock` process reports
+        // it if the watchdog dies.
         let served = runtime().and_then(|runtime| runtime.block_on(watchdog::serve(input)));
         return ExitCode::from(served.map_or(SYSTEM, |()| OK));
     }
@@ -75,7 +80,8 @@ fn execute(command: &mut Command, output: Output) -> Result<u8, Failure> {
 }
 
 fn completions(shell: Shell) -> Result<u8, Failure> {
-    // The generator would panic at an error of standard output.
+    // Generate the script into a buffer, because clap would panic if a write to standard output
+    // failed.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "redlock", &mut script);
     output::print(&script).map(|()| OK)
@@ -93,14 +99,14 @@ fn misused(error: &clap::Error) -> ExitCode {
     }
     let plain = error.to_string();
     let message = without_secrets(&plain);
-    // What comes after `--` belongs to the command that would have been run.
+    // Look for `--json` only before `--`. Later arguments belong to the user's command.
     let mut ours = std::env::args_os().take_while(|word| word != "--");
     if ours.any(|word| word == "--json") {
         Output::new(true).failure(&Failure::usage(
             message.trim_start_matches("error: ").trim_end(),
         ));
     } else if message == plain {
-        // In colour.
+        // Let clap print the error in colour, because the message has no secret to hide.
         let _ = error.print();
     } else {
         let _ = write!(std::io::stderr(), "{message}");
@@ -108,8 +114,8 @@ fn misused(error: &clap::Error) -> ExitCode {
     ExitCode::from(USAGE)
 }
 
-/// Hides our arguments with an `@` in `message`, because they may be URLs with a password. Replaces
-/// a message with PEM text, because clap may repeat any part of a private key.
+/// Hides our arguments in `message` that may be URLs with a password. Replaces a message with PEM
+/// text, because clap may echo any part of a private key.
 fn without_secrets(message: &str) -> String {
     if settings::is_pem(message) {
         return "error: an argument is PEM text; --cacert, --cert and --key take the name of a file\n"
@@ -118,13 +124,14 @@ fn without_secrets(message: &str) -> String {
     let words = std::env::args_os()
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned());
-    words
-        .filter(|word| word.contains('@'))
-        .fold(message.to_owned(), |message, word| {
+    words.filter(|word| settings::may_have_password(word)).fold(
+        message.to_owned(),
+        |message, word| {
             let value = word
                 .strip_prefix("--")
                 .and_then(|option| option.split_once('='))
                 .map_or(&*word, |(_, value)| value);
             message.replace(value, "***")
-        })
+        },
+    )
 }

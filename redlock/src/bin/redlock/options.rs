@@ -80,7 +80,8 @@ impl Command {
 #[derive(Debug, Args)]
 #[command(
     after_long_help = "For a job that cron starts on several hosts, and that must run on one of them:
-  redlock run report --at-least 1h --if-held skip --wait 2m -- /usr/local/bin/report.sh"
+  redlock run report --at-least 1h --max-hold 6h --if-held skip --wait 2m -- /usr/local/bin/report.sh
+Without --max-hold, a job that hangs keeps the lock, and every later run is skipped."
 )]
 pub(crate) struct Run {
     /// The resource to lock. Several are locked all or none.
@@ -241,12 +242,17 @@ pub(crate) struct Preflight {
 /// The lock nodes, and how to reach them.
 #[derive(Debug, Args)]
 pub(crate) struct NodeOptions {
-    /// Lock nodes: redis://, rediss:// or unix:// URLs, separated by commas [default: REDLOCK_NODES]. Prefer the
-    /// variable: other users can see flags.
+    /// Lock nodes: redis://, redis+cluster://, redis+sentinel:// or unix:// URLs, separated by commas. Write rediss for
+    /// TLS [default: REDLOCK_NODES]. Prefer the variable: other users can see flags.
     #[arg(long, value_name = "URLS")]
     pub(crate) nodes: Vec<String>,
     /// Prefix that turns resource names into keys. Redlock clients in other languages use none or `redlock:`.
-    #[arg(long, default_value = "", value_name = "TEXT")]
+    #[arg(
+        long,
+        env = "REDLOCK_KEY_PREFIX",
+        default_value = "",
+        value_name = "TEXT"
+    )]
     pub(crate) key_prefix: String,
     /// How long a node may take to respond. Connecting may take up to two seconds longer.
     #[arg(long, default_value = "500ms", value_parser = time, value_name = "TIME")]
@@ -269,7 +275,8 @@ pub(crate) struct NodeOptions {
     #[arg(long, value_name = "FILE", requires = "key")]
     pub(crate) cert: Option<PathBuf>,
     /// PEM file with the private key of --cert.
-    // Without `allow_hyphen_values`, clap would print a key that is given in the place of its file.
+    // Accept a value that starts with a hyphen. Otherwise, if the user passes the PEM text instead
+    // of the file name, clap prints the private key in its error.
     #[arg(
         long,
         value_name = "FILE",

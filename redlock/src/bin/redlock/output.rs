@@ -223,7 +223,7 @@ impl Failure {
         )
     }
 
-    /// The system refused something.
+    /// The system has rejected a call.
     pub(crate) fn system(what: &str, error: &dyn Display) -> Self {
         Self::new(SYSTEM, "system", format!("{what}: {error}"))
     }
@@ -272,7 +272,8 @@ impl From<LockError> for Failure {
                 Self::unavailable(format!("{message}; {advice}")).with_nodes(nodes)
             }
             LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),
-            // The ttl of the manager is checked before.
+            // Blame `--at-least` for a ttl that is too long, because `--ttl` was already checked
+            // when the manager was built.
             LockError::InvalidTtl {
                 ttl,
                 problem: TtlProblem::AboveMax { max_ttl },

@@ -1,6 +1,6 @@
 //! `redlock preflight`: shows the state of every node, and whether it votes.
 
-use redlock::node::{NodeInfo, Role};
+use redlock::node::{NodeInfo, Role, join_failures};
 use redlock::{Cause, NodePreflight, Preflight};
 use serde_json::{Value, json};
 
@@ -16,7 +16,9 @@ pub(crate) async fn preflight(options: &options::Preflight, output: Output) -> R
     let redlock = Urls::read(&options.nodes)?.observer(&options.nodes)?;
     let mut preflight = redlock.preflight().await;
     let locks_some_names = preflight.has_quorum();
-    // A prefix says which names the user will lock. Without one, the user's own names may all work.
+    // With a key prefix, count a node as not voting if the Redis user may lock only some names with
+    // that prefix. Without a prefix we cannot tell which names will be locked, and they may all be
+    // allowed.
     if !options.nodes.key_prefix.is_empty() {
         for node in preflight.nodes.iter_mut().filter(|it| it.restricts_names) {
             node.ineligible = Some(Cause::Auth);
@@ -54,7 +56,7 @@ fn strictness(options: &options::Preflight, preflight: &Preflight) -> Result<u8,
     if !options.strict || preflight.warnings.is_empty() {
         return Ok(OK);
     }
-    let warnings = preflight.warnings.join("; ");
+    let warnings = join_failures(&preflight.warnings);
     Err(Failure::unavailable(format!(
         "a quorum of lock nodes votes, but --strict allows no warning: {warnings}"
     )))
@@ -94,7 +96,7 @@ fn node(node: &NodePreflight) -> Value {
         "node": node.node,
         "votes": node.ineligible.is_none(),
         "ineligible": node.ineligible.as_ref().map(output::cause),
-        // The former name of `ineligible`.
+        // Keep `barred`, the former name of `ineligible`, for scripts that still read it.
         "barred": node.ineligible.as_ref().map(output::cause),
         "error": node.info.as_ref().err().map(output::node_failure),
         "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info),

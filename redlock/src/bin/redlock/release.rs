@@ -6,6 +6,7 @@
 mod node;
 
 use futures_util::future::join_all;
+use redlock::node::join_failures;
 use redlock::{Inspection, NodeState, Redlock};
 use serde_json::{Value, json};
 
@@ -77,7 +78,10 @@ impl Release<'_> {
             let nodes = nodes.filter_map(|(node, is_left)| is_left.then_some(node));
             join_all(nodes.map(|(node, seen)| node.delete(&key, seen, timeout))).await;
             if self.nodes.iter().any(Node::has_failed) {
-                // With such a node, one restored key may be a quorum. It may be on its way.
+                // Some nodes have failed, so they may still have the lock key. Wait one node
+                // timeout before inspecting again, because the holder may be restoring a key that
+                // we have just deleted. That key and the keys on the failed nodes could form a
+                // quorum.
                 tokio::time::sleep(timeout).await;
             }
             self.last = redlock.inspect(resource).await;
@@ -96,11 +100,11 @@ impl Release<'_> {
     fn status(&self) -> Result<u8, Failure> {
         let resource = &self.options.resource;
         let failed = self.nodes.iter().filter(|node| node.has_failed());
-        let failed: Vec<_> = failed.map(ToString::to_string).collect();
+        let failed: Vec<_> = failed.collect();
         if !self.last.has_quorum_without(failed.len()) {
             return Err(Failure::unavailable(format!(
                 "no quorum of lock nodes released `{resource}`: {}",
-                failed.join("; ")
+                join_failures(failed)
             )));
         }
         require_quorum(&self.last)?;

@@ -41,7 +41,8 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
     stderr::start_thread().map_err(|error| Failure::system("a thread cannot start", &error))?;
     let result = lock_and_run(options, &mut signals, output).await;
     let exit = result.unwrap_or_else(|failure| Exit::Status(output.failure(&failure)));
-    // The lock is released, so a slow reader delays only the exit.
+    // Wait until standard error is written, but only briefly after a signal to end. The lock is
+    // already released, so a slow reader of our output delays only the exit.
     tokio::select! {
         () = stderr::flush() => {}
         () = signals.asked_to_end() => drop(timeout(LAST_LINES, stderr::flush()).await),
@@ -107,13 +108,16 @@ async fn lock_and_run(
     let redlock = manager(options, output)?;
     let target = Target::of(options)?;
     if options.if_held == IfHeld::Skip {
-        // Other hosts would skip the job in the moment for which this host holds the lock. A run that waits is not
-        // checked, because the present holder may still create the program.
+        // If a held lock makes hosts skip the job, check that the command can start before taking
+        // the lock. Otherwise this host would hold the lock for a moment without running the job,
+        // and other hosts would skip it. A run that waits for the lock needs no check now, because
+        // the present holder may still create the program.
         child::check(&options.command)?;
     }
     let acquired = tokio::select! {
         biased;
-        // A dropped attempt releases what it has acquired.
+        // Cancel the acquisition if a signal arrives. That is safe, because a dropped attempt
+        // releases what it has acquired.
         signal = signals.next_ending() => Ok(Start::Interrupted(signal)),
         acquired = acquire(&redlock, &target, options, output) => {
             acquired.map(|guard| guard.map_or(Start::Skipped, Start::Locked))

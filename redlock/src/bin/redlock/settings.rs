@@ -4,7 +4,7 @@ use std::env::{self, VarError};
 use std::path::Path;
 
 use redis::{ClientTlsConfig, TlsCertificates};
-use redlock::node::{TlsFiles, mask_urls, split_urls};
+use redlock::node::{TlsFiles, has_tls, mask_urls, split_urls};
 use redlock::{Builder, ConfigError, Node as _, RedisNode, Redlock, RestartGuard};
 
 use crate::options::{NodeOptions, flag_value, flags_for_ttl, restart_guard, time};
@@ -13,7 +13,8 @@ use crate::output::{Failure, Output};
 const NODES: &str = "REDLOCK_NODES";
 const MAX_TTL: &str = "REDLOCK_MAX_TTL";
 const GUARD: &str = "REDLOCK_RESTART_GUARD";
-const ALLOWED_NODES: &str = "expected redis://, rediss:// or unix:// URLs, separated by commas";
+const ALLOWED_NODES: &str = "expected redis://, rediss://, redis+cluster://, redis+sentinel:// or \
+    unix:// URLs, separated by commas";
 
 /// The nodes' URLs, with passwords, and where they were given.
 #[derive(Debug)]
@@ -82,7 +83,7 @@ impl Urls {
             _ => RedisNode::open(url),
         };
         let nodes: Result<_, _> = self.list.iter().map(open).collect();
-        nodes.map_err(|error| self.refused(&error))
+        nodes.map_err(|error| self.usage_error(&error))
     }
 
     /// Builds a manager that changes nothing for other clients.
@@ -116,16 +117,17 @@ impl Urls {
             None => builder,
         };
         let builder = match options.max_ttl {
-            // Only `run` has a ttl, and sets it later. For the others the default ttl must not exceed `max_ttl`.
+            // Set the ttl to `max_ttl`, because the default ttl might exceed it and be rejected.
+            // Only `run` takes locks, and it sets its own ttl afterwards.
             Some(max_ttl) => builder.max_ttl(max_ttl).ttl(max_ttl),
             None => builder,
         };
         change(builder)
             .build()
-            .map_err(|error| self.refused(&error))
+            .map_err(|error| self.usage_error(&error))
     }
 
-    fn refused(&self, error: &ConfigError) -> Failure {
+    fn usage_error(&self, error: &ConfigError) -> Failure {
         let source = match error {
             ConfigError::InvalidTtl { .. } => "--ttl",
             &ConfigError::MaxTtlBelowTtl { max_ttl, ttl } => {
@@ -149,18 +151,23 @@ impl Urls {
                 "client certificate" => "--cert",
                 _ => "--key",
             },
+            ConfigError::HiddenRestarts { node } => {
+                return Failure::usage(format!(
+                    "{}: restarts of the shards of `{node}` go unnoticed; give `--restart-guard off` \
+                     or set {GUARD}=off if this is acceptable",
+                    self.source
+                ));
+            }
+            // If the error's text already has an example URL, only name where the bad URL came
+            // from. Other errors get the list of allowed URL forms appended below.
+            ConfigError::InvalidUrl { reason, .. } if reason.contains("://") => self.source,
             ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
             ConfigError::InvalidOwner { .. } => "--owner",
-            ConfigError::InvalidKeyPrefix { .. } => "--key-prefix",
+            ConfigError::InvalidKeyPrefix { .. } => "--key-prefix or REDLOCK_KEY_PREFIX",
             _ => return Failure::usage(format!("{}: {error}; {ALLOWED_NODES}", self.source)),
         };
         Failure::usage(format!("{source}: {error}"))
     }
-}
-
-fn has_tls(url: &str) -> bool {
-    let scheme = url.split(':').next().unwrap_or_default();
-    scheme.eq_ignore_ascii_case("rediss") || scheme.eq_ignore_ascii_case("valkeys")
 }
 
 /// Reads the files of `--cacert`, `--cert` and `--key`. `None` if there are none.
@@ -181,6 +188,14 @@ fn certificates(options: &NodeOptions) -> Result<Option<TlsCertificates>, Failur
     }))
 }
 
+/// Whether `text` may be a URL with a password, before its host or in a parameter.
+pub(crate) fn may_have_password(text: &str) -> bool {
+    let has_parameter = text
+        .split_once("://")
+        .is_some_and(|(_, rest)| rest.contains('='));
+    text.contains('@') || has_parameter || text.contains("password=")
+}
+
 /// Whether `text` is the content of a PEM file, which may be a private key.
 pub(crate) fn is_pem(text: &str) -> bool {
     text.contains("-----BEGIN") || text.contains("-----END")
@@ -188,9 +203,11 @@ pub(crate) fn is_pem(text: &str) -> bool {
 
 fn read(option: &str, path: &Path) -> Result<Vec<u8>, Failure> {
     std::fs::read(path).map_err(|error| {
-        // A key or a URL may have been given in the place of a file.
+        // Hide the path if it may be a secret. The user may have passed a private key or a URL
+        // instead of a file name.
         let path = path.to_string_lossy();
-        let is_secret = option == "--key" || path.contains(['\n', '@']) || is_pem(&path);
+        let is_secret =
+            option == "--key" || path.contains('\n') || may_have_password(&path) || is_pem(&path);
         let path = if is_secret { "***" } else { &path };
         Failure::usage(format!("{option}: `{path}` cannot be read: {error}"))
     })
@@ -201,7 +218,7 @@ pub(crate) fn read_max_ttl(options: &mut NodeOptions) -> Result<(), Failure> {
     if options.max_ttl.is_none()
         && let Some(text) = variable(MAX_TTL)?
     {
-        let invalid = |why| Failure::usage(format!("{MAX_TTL}: `{text}` cannot be used: {why}"));
+        let invalid = |why: String| invalid_variable(MAX_TTL, &text, &why);
         options.max_ttl = Some(time(&text).map_err(invalid)?);
     }
     Ok(())
@@ -214,8 +231,12 @@ fn guard(options: &NodeOptions) -> Result<RestartGuard, Failure> {
     let Some(text) = variable(GUARD)? else {
         return Ok(RestartGuard::MaxTtl);
     };
-    restart_guard(&text)
-        .map_err(|allowed| Failure::usage(format!("{GUARD}: `{text}` cannot be used: {allowed}")))
+    restart_guard(&text).map_err(|allowed| invalid_variable(GUARD, &text, &allowed))
+}
+
+fn invalid_variable(name: &str, text: &str, why: &str) -> Failure {
+    let text = if may_have_password(text) { "***" } else { text };
+    Failure::usage(format!("{name}: `{text}` cannot be used: {why}"))
 }
 
 /// Reads a variable. `None` if it is unset or empty.

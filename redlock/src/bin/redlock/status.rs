@@ -8,7 +8,7 @@ pub(crate) const OK: u8 = 0;
 pub(crate) const USAGE: u8 = 64;
 /// `EX_UNAVAILABLE`: no quorum of nodes.
 pub(crate) const UNAVAILABLE: u8 = 69;
-/// `EX_OSERR`: the system refused something that has nothing to do with locks.
+/// `EX_OSERR`: the system has rejected a call that has nothing to do with locks.
 pub(crate) const SYSTEM: u8 = 71;
 /// `EX_TEMPFAIL`: another client holds the lock.
 pub(crate) const CONTENDED: u8 = 75;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use futures_util::future::join_all;
+use redlock::node::join_failures;
 use redlock::{Cause, Inspection, LockState, MAX_ANY_NAMES, Redlock};
 
 use crate::output::{self, Failure};
@@ -147,7 +148,9 @@ pub(crate) fn require_quorum(inspection: &Inspection) -> Result<(), Failure> {
         return Ok(());
     }
     let failures = inspection.failures();
-    let list: Vec<_> = failures.iter().map(ToString::to_string).collect();
-    let message = format!("no quorum of lock nodes answered: {}", list.join("; "));
+    let message = format!(
+        "no quorum of lock nodes responded: {}",
+        join_failures(&failures)
+    );
     Err(Failure::unavailable(message).with_nodes(&failures))
 }

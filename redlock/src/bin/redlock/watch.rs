@@ -17,9 +17,9 @@ pub(crate) async fn watch(options: &options::Watch) -> Result<u8, Failure> {
     loop {
         let state = watch.changed().await;
         if let LockState::Unknown { nodes, .. } = &state
-            && let Some(refusal) = nodes.iter().find(|it| it.cause == Cause::InvalidResource)
+            && let Some(rejection) = nodes.iter().find(|it| it.cause == Cause::InvalidResource)
         {
-            return Err(Failure::usage(&refusal.detail));
+            return Err(Failure::usage(&rejection.detail));
         }
         let line = if options.nodes.json {
             object(resource, &state).to_string()
@@ -28,7 +28,8 @@ pub(crate) async fn watch(options: &options::Watch) -> Result<u8, Failure> {
         };
         match writeln!(io::stdout(), "{line}") {
             Ok(()) => {}
-            // The reader has seen enough.
+            // Exit with success if the pipe is closed, because its reader, such as `head`, has seen
+            // enough.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(OK),
             Err(error) => return Err(Failure::system("the state cannot be printed", &error)),
         }

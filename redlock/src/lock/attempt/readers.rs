@@ -11,7 +11,7 @@ use crate::node::{KeyState, Reply, Request};
 use crate::protocol::limits::{Access, LockOptions};
 use crate::protocol::quorum::Outcome;
 use crate::protocol::resource::marks;
-use crate::queue::Refusal;
+use crate::queue::Rejection;
 use crate::round::{Round, Until};
 
 /// How much longer than a round a reader waits for the first one, which may have to connect.
@@ -38,7 +38,8 @@ impl Acquisition<'_> {
             return Ok(guard);
         }
         let guard = self.attempt_new_claim(plan).await?;
-        // Before `first` is dropped, so that the readers behind it find the claim.
+        // Record the lease in the queue before `first` is dropped. That drop wakes the other
+        // readers of this process, which must find the lease there to share it.
         shared.queue.hold(&guard);
         Ok(guard)
     }
@@ -49,8 +50,9 @@ impl Acquisition<'_> {
         let Some(holder) = self.shared.queue.holder(self.keys) else {
             return Ok(None);
         };
-        // A reader extends the claim before it knows of a mark. Refused readers that overlap must
-        // not keep the claim from the writer, so after the first one they wait for the marks.
+        // A waiting writer sets a key, its mark, that keeps new readers out. If an earlier reader
+        // has seen such a mark, check for it before joining. Joining extends the shared lock before
+        // the marks are known, so a stream of rejected readers could otherwise keep the writer out.
         if holder.is_wanted_by_writer() && !self.finds_no_mark(&self.inspect_marks()).await {
             return Ok(None);
         }
@@ -58,7 +60,8 @@ impl Acquisition<'_> {
             return Ok(None);
         };
         let guard = Guard::new(self.shared, lease);
-        // Sent first, so every node that confirms the claim has answered this too.
+        // Ask whether a writer waits, before `confirm` extends the shared lease. Each node responds
+        // in order, so every node that confirms has answered this question too.
         let marks = self.inspect_marks();
         let is_timeout = |node: &NodeFailure| node.cause == Cause::Timeout;
         match guard.confirm(plan.extra(self.options.ttl)).await {
@@ -87,7 +90,7 @@ impl Acquisition<'_> {
         self.shared.nodes.ask(|_| Some(inspect.clone()))
     }
 
-    /// Whether a quorum has answered the inspection of the marks, and no answer shows one.
+    /// Whether a quorum has responded to the inspection of the marks, and no response shows one.
     async fn finds_no_mark(&self, round: &Round) -> bool {
         let nodes = &self.shared.nodes;
         let limit = nodes.limits.round(self.options.ttl);
@@ -98,7 +101,7 @@ impl Acquisition<'_> {
             Reply::Keys(states) => states.iter().all(|state| *state == KeyState::Free),
             _ => false,
         };
-        let mut replies = verdict.answers.iter().flatten().flatten();
+        let mut replies = verdict.responses.iter().flatten().flatten();
         verdict.tally.outcome() == Outcome::Won && replies.all(is_unmarked)
     }
 
@@ -109,7 +112,7 @@ impl Acquisition<'_> {
                 nodes,
                 is_lasting: false,
             },
-            refusal: Refusal::default(),
+            rejection: Rejection::default(),
             is_hopeless: false,
             by_readers: false,
         }

@@ -16,13 +16,13 @@ use crate::shared::Shared;
 
 /// How long the key lives, if its release does not arrive.
 const TTL: Duration = Duration::from_secs(1);
-/// How many late answers in a row show that a node is too slow. One late answer may be a pause of
-/// the client.
+/// How many late responses in a row show that a node is too slow. One late response may be a pause
+/// of the client.
 const ATTEMPTS: usize = 3;
 /// How many names are tried on a server that may have only some slots of a cluster.
 const NAMES: usize = 16;
 
-/// What a node has answered to `INFO`.
+/// A node's response to `INFO`.
 pub(super) type Report = Result<Option<NodeInfo>, NodeFailure>;
 
 /// The result of the trial on one node.
@@ -66,7 +66,7 @@ impl Trial<'_> {
     }
 
     /// Fails each node that is one of several shards. The names are always the same, so that the
-    /// answer does not depend on the slot of a random one.
+    /// result does not depend on the slot of a random one.
     async fn find_shards(&mut self, reports: &[Report]) {
         let may_be_shard =
             |report: &Report| matches!(report, Ok(None | Some(NodeInfo { cluster: true, .. })));
@@ -91,7 +91,8 @@ impl Trial<'_> {
             let notify = notify.clone();
             Arc::new(move |released| {
                 if released.is_some() {
-                    // The trial may be over.
+                    // Ignore a closed channel, because a notice may arrive after the trial has
+                    // ended.
                     let _ = notify.send(node);
                 }
             })
@@ -107,7 +108,7 @@ impl Trial<'_> {
                 silent.retain(|node| *node != heard);
             }
         };
-        // The nodes that are left in `silent` are the result.
+        // Ignore the timeout. The nodes that have sent no notice by then remain in `silent`.
         let _ = timeout(nodes.timeout(), hearing).await;
         for node in silent {
             if matches!(self.outcomes[node], TrialResult::Locked) {
@@ -117,7 +118,8 @@ impl Trial<'_> {
     }
 
     async fn lock(&mut self, tried: &[bool]) {
-        // Unlike an acquire, a heal also reaches a node that does not vote yet.
+        // Set the trial key with `Heal`, the request that restores a lost key. `Acquire` would not
+        // be sent to a node that has just restarted and may not vote yet.
         let heal = Request::Heal {
             claim: Arc::clone(&self.claim),
             ttl: TTL,
@@ -125,10 +127,12 @@ impl Trial<'_> {
         };
         let mut written = self.ask(&heal, |node| tried[node]).await;
         for _ in 1..ATTEMPTS {
-            if written.answers.iter().any(Option::is_none) {
+            if written.responses.iter().any(Option::is_none) {
                 let again = self.ask(&heal, |node| tried[node]).await;
-                let answers = written.answers.into_iter().zip(again.answers);
-                written.answers = answers.map(|(earlier, later)| earlier.or(later)).collect();
+                let responses = written.responses.into_iter().zip(again.responses);
+                written.responses = responses
+                    .map(|(earlier, later)| earlier.or(later))
+                    .collect();
             }
         }
         for (node, (_, reply)) in written.replies(&self.shared.nodes).enumerate() {
@@ -148,19 +152,19 @@ impl Trial<'_> {
             keep: Duration::ZERO,
             ttl: TTL,
         };
-        let answers = self.ask(&release, |node| tried[node]).await.answers;
+        let responses = self.ask(&release, |node| tried[node]).await.responses;
         let has_released =
-            |node: &usize| matches!(answers[*node], Some(Ok(Reply::Released { .. })));
-        (0..answers.len()).filter(has_released).collect()
+            |node: &usize| matches!(responses[*node], Some(Ok(Reply::Released { .. })));
+        (0..responses.len()).filter(has_released).collect()
     }
 
     /// Finds out which key a user may not use. Servers before Redis 7.2 do not tell.
     async fn find_forbidden_keys(&mut self) {
-        let is_refused = |outcome: &TrialResult| matches!(outcome, TrialResult::Failed(failure) if failure.cause == Cause::Auth);
-        let refused: Vec<_> = self.outcomes.iter().map(is_refused).collect();
+        let is_rejected = |outcome: &TrialResult| matches!(outcome, TrialResult::Failed(failure) if failure.cause == Cause::Auth);
+        let rejected: Vec<_> = self.outcomes.iter().map(is_rejected).collect();
         let read = async |keys: &[String]| {
             let request = Request::Inspect { keys: keys.into() };
-            let verdict = self.ask(&request, |node| refused[node]).await;
+            let verdict = self.ask(&request, |node| rejected[node]).await;
             let replies = verdict.replies(&self.shared.nodes);
             replies.map(|(_, reply)| reply.err()).collect::<Vec<_>>()
         };
@@ -168,7 +172,7 @@ impl Trial<'_> {
         let locks = read(self.claim.keys()).await;
         for (node, failures) in counters.into_iter().zip(locks).enumerate() {
             match failures {
-                _ if !refused[node] => {}
+                _ if !rejected[node] => {}
                 (None, Some(_)) => self.outcomes[node] = TrialResult::NameForbidden,
                 (Some(counter), None) => self.outcomes[node] = TrialResult::Failed(counter),
                 _ => {}
@@ -176,7 +180,7 @@ impl Trial<'_> {
         }
     }
 
-    /// Sends `request` to the chosen nodes, and waits for all answers, at most the node timeout.
+    /// Sends `request` to the chosen nodes, and waits for all responses, at most the node timeout.
     async fn ask(&self, request: &Request, is_chosen: impl Fn(usize) -> bool) -> Verdict {
         let nodes = &self.shared.nodes;
         let round = nodes.ask(|node| is_chosen(node).then(|| request.clone()));

@@ -60,7 +60,8 @@ impl<S: Session + 'static> Attempts<S> {
             return Err(NodeError::unsent(Cause::Timeout, detail));
         };
         if outcome.is_ok() {
-            // Dropping the set ends its attempt.
+            // This attempt has connected, so an earlier attempt that still runs in `slow` is no
+            // longer needed. Dropping its `JoinSet` aborts it.
             self.slow = JoinSet::new();
         }
         outcome

@@ -1,43 +1,42 @@
 //! Counts and bounds the requests that wait for one node.
 
 use std::sync::Arc;
-
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::node::Request;
 
-/// Most requests that wait for an answer of one node. A hung node must not exhaust the memory.
+/// Most requests that wait for a response of one node. A hung node must not exhaust the memory.
 const REQUESTS: usize = 16 * 1024;
 /// Most renewals in addition. Leases must not be lost because many callers ask for new ones.
 const RENEWALS: usize = 8 * 1024;
-/// Most refused releases that are sent again. Beyond this limit, keys expire with their ttl.
+/// Most rejected releases that are sent again. Beyond this limit, keys expire with their ttl.
 const POSTPONED: usize = 16 * 1024;
 
-/// The requests of one node that have no answer yet.
+/// The requests of one node that have no response yet.
 pub(super) struct Backlog {
     requests: Slots,
     renewals: Slots,
     /// Releases have no limit of their own, because each follows an acquire.
     pub(super) releases: Slots,
-    /// The releases that the node has refused. They also count as `releases`.
+    /// The releases that the node has rejected. They also count as `releases`.
     pub(super) postponed: Slots,
 }
 
 /// A bounded number of requests of one kind.
 pub(super) struct Slots {
-    free: Arc<Semaphore>,
+    taken: Arc<AtomicUsize>,
     pub(super) most: usize,
 }
 
-/// Counts a request until it is dropped.
-pub(super) type Slot = OwnedSemaphorePermit;
+/// Counts a request until it is dropped. An atomic counter is cheaper than a semaphore, which locks a mutex.
+pub(super) struct Slot(Arc<AtomicUsize>);
 
 impl Backlog {
     pub(super) fn new() -> Self {
         Self {
             requests: Slots::new(REQUESTS),
             renewals: Slots::new(RENEWALS),
-            releases: Slots::new(Semaphore::MAX_PERMITS),
+            releases: Slots::new(usize::MAX),
             postponed: Slots::new(POSTPONED),
         }
     }
@@ -59,16 +58,26 @@ impl Backlog {
 
 impl Slots {
     fn new(most: usize) -> Self {
-        let free = Arc::new(Semaphore::new(most));
-        Self { free, most }
+        let taken = Arc::default();
+        Self { taken, most }
     }
 
     /// Takes a slot. `None` if all are taken.
     pub(super) fn take(&self) -> Option<Slot> {
-        Arc::clone(&self.free).try_acquire_owned().ok()
+        let one_more = |taken| (taken < self.most).then(|| taken + 1);
+        self.taken
+            .fetch_update(Ordering::AcqRel, Ordering::Acquire, one_more)
+            .ok()?;
+        Some(Slot(Arc::clone(&self.taken)))
     }
 
     pub(super) fn taken(&self) -> usize {
-        self.most - self.free.available_permits()
+        self.taken.load(Ordering::Acquire)
+    }
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::AcqRel);
     }
 }

@@ -1,4 +1,4 @@
-//! The calls of one connection that have no answer yet.
+//! The calls of one connection that have no response yet.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,41 +21,41 @@ pub(super) struct OpenCall {
     number: u64,
 }
 
-/// The answer to a call, with the number of the call.
+/// The response to a call, with the number of the call.
 type Numbered<A> = (u64, Result<A, CallError>);
 
-/// The open calls. A server answers in the order of the calls, and a cluster in any order.
+/// The open calls. A server responds in the order of the calls, and a cluster in any order.
 pub(super) struct Calls<A> {
     /// By number, so the oldest call is first.
     open: BTreeMap<u64, OpenCall>,
     last_number: u64,
-    answers: Answers<A>,
+    responses: Responses<A>,
 }
 
-enum Answers<A> {
+enum Responses<A> {
     InOrder(FuturesOrdered<Call<A>>),
     AnyOrder {
-        answers: FuturesUnordered<BoxFuture<'static, Numbered<A>>>,
+        responses: FuturesUnordered<BoxFuture<'static, Numbered<A>>>,
         limit: Duration,
     },
 }
 
 impl<A: 'static> Calls<A> {
     pub(super) fn in_order() -> Self {
-        Self::new(Answers::InOrder(FuturesOrdered::new()))
+        Self::new(Responses::InOrder(FuturesOrdered::new()))
     }
 
     /// Returns calls that do not wait for each other. Each one fails by itself after `limit`.
     pub(super) fn in_any_order(limit: Duration) -> Self {
-        let answers = FuturesUnordered::new();
-        Self::new(Answers::AnyOrder { answers, limit })
+        let responses = FuturesUnordered::new();
+        Self::new(Responses::AnyOrder { responses, limit })
     }
 
-    fn new(answers: Answers<A>) -> Self {
+    fn new(responses: Responses<A>) -> Self {
         Self {
             open: BTreeMap::new(),
             last_number: 0,
-            answers,
+            responses,
         }
     }
 
@@ -81,25 +81,26 @@ impl<A: 'static> Calls<A> {
             number,
         };
         self.open.insert(number, open);
-        match &mut self.answers {
-            Answers::InOrder(answers) => answers.push_back(call),
-            Answers::AnyOrder { answers, limit } => {
-                let answering = within(*limit, call);
-                answers.push(Box::pin(async move { (number, answering.await) }));
+        match &mut self.responses {
+            Responses::InOrder(responses) => responses.push_back(call),
+            Responses::AnyOrder { responses, limit } => {
+                let responding = within(*limit, call);
+                responses.push(Box::pin(async move { (number, responding.await) }));
             }
         }
     }
 
-    /// Waits for the next answer, and returns it with its call. `None` if no call is open. Cancel-safe.
+    /// Waits for the next response, and returns it with its call. `None` if no call is open.
+    /// Cancel-safe.
     pub(super) async fn next(&mut self) -> Option<(OpenCall, Result<A, CallError>)> {
-        match &mut self.answers {
-            Answers::InOrder(answers) => {
-                let answer = answers.next().await?;
-                Some((self.open.first_entry()?.remove(), answer))
+        match &mut self.responses {
+            Responses::InOrder(responses) => {
+                let response = responses.next().await?;
+                Some((self.open.first_entry()?.remove(), response))
             }
-            Answers::AnyOrder { answers, .. } => {
-                let (number, answer) = answers.next().await?;
-                Some((self.open.remove(&number)?, answer))
+            Responses::AnyOrder { responses, .. } => {
+                let (number, response) = responses.next().await?;
+                Some((self.open.remove(&number)?, response))
             }
         }
     }
@@ -117,7 +118,7 @@ impl<A: 'static> Calls<A> {
 
 async fn within<A>(limit: Duration, call: Call<A>) -> Result<A, CallError> {
     timeout(limit, call).await.unwrap_or_else(|_| {
-        let detail = format!("no answer from the shard for {limit:?}");
+        let detail = format!("no response from the shard for {limit:?}");
         Err(CallError::Silent(NodeError::new(Cause::Timeout, detail)))
     })
 }

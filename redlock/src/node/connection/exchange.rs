@@ -1,4 +1,4 @@
-//! One open connection: sends requests at once, and handles answers as they arrive.
+//! One open connection: sends requests at once, and handles responses as they arrive.
 
 mod cluster;
 
@@ -18,7 +18,7 @@ use crate::error::{Cause, NodeError};
 use crate::metrics;
 use crate::node::{Reply, Request, Role};
 
-/// How often `INFO` is sent. After this time without an answer, or the node timeout if that is
+/// How often `INFO` is sent. After this time without a response, or the node timeout if that is
 /// longer, a connection with open calls is given up. A connection to a cluster is kept, because its
 /// other shards may work.
 const SILENCE: Duration = Duration::from_secs(5);
@@ -30,14 +30,14 @@ pub(super) struct Exchange<'a, S: Session> {
     session: S,
     state: &'a State,
     inbox: &'a mut Inbox,
-    open: Calls<S::Answer>,
+    open: Calls<S::RawResponse>,
     /// On a cluster: the requests that wait for an open call with the same key.
     lanes: Lanes,
-    /// On a cluster: the lane whose next answer ends the stall.
+    /// On a cluster: the lane whose next response ends the stall.
     watched: Option<Lane>,
-    /// When the last answer came, or the first call after a silence was sent.
-    last_answer: Instant,
-    /// The shortest time that the node has needed for an answer. It is not late before that.
+    /// When the last response came, or the first call after a silence was sent.
+    last_response: Instant,
+    /// The shortest time that the node has needed for a response. It is not late before that.
     round_trip: Option<Duration>,
     /// When to ask for `INFO`. It tells whether the server was restarted or changed its role.
     next_info: Instant,
@@ -60,7 +60,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             open,
             lanes: Lanes::default(),
             watched: None,
-            last_answer: now,
+            last_response: now,
             round_trip: None,
             next_info: now + until_info(state),
             replay: Replay::default(),
@@ -87,24 +87,27 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let has_room = !self.replay.is_due() && self.open.len() < limits.calls;
             tokio::select! {
                 biased;
-                Some((call, answer)) = self.open.next() => self.answered(call, answer)?,
+                Some((call, response)) = self.open.next() => self.handle_response(call, response)?,
                 notice = self.session.notice() => self.notified(&notice?),
                 () = &mut check => check.as_mut().reset(self.check()?),
                 releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.first.extend(releases),
                 () = self.state.resubscribe.notified() => self.subscribe(),
-                pending = self.inbox.next(), if has_room && !self.inbox.is_done() => self.send(pending, limits.keys),
+                pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
+                    let first = self.gather(pending).await;
+                    self.send(first, limits.keys);
+                }
             }
         }
     }
 
-    /// Gives up a connection that is silent although the node answers on another one. Returns the
+    /// Gives up a connection that is silent although the node responds on another one. Returns the
     /// error of a connection that was closed, so that open requests are sent again.
     pub(super) fn give_up(&mut self) -> NodeError {
         self.session.discard_undelivered();
-        NodeError::new(Cause::Refused, "the connection has stopped answering")
+        NodeError::new(Cause::Refused, "the connection has stopped responding")
     }
 
-    /// Closes the connection. Returns the requests that will get no answer, oldest first.
+    /// Closes the connection. Returns the requests that will get no response, oldest first.
     pub(super) fn into_requests(mut self) -> Vec<Pending> {
         let mut requests = self.postponed.into_requests();
         requests.extend(self.replay.finish());
@@ -124,14 +127,16 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             self.session.discard_undelivered();
             return Err(NodeError::new(
                 Cause::Timeout,
-                format!("no answer for {silence:?}"),
+                format!("no response for {silence:?}"),
             ));
         }
         if now >= self.next_info {
             let known = self.state.known.lock();
             let max_ttl = known.eligibility.max_ttl();
             if known.eligibility.missing_permission.is_some() {
-                // It may have been granted meanwhile. Loading the script checks it again.
+                // The Redis user lacked a permission at the last check, and an operator may have
+                // granted it since. An empty replay reloads the lock script, which checks the
+                // permissions again.
                 self.replay.add([]);
             }
             drop(known);
@@ -144,9 +149,22 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             .min(self.silent_since().unwrap_or(now) + silence))
     }
 
-    /// Returns since when a server owes an answer. Calls to a cluster have their own time limits.
+    /// Returns since when a server owes a response. Calls to a cluster have their own time limits.
     fn silent_since(&self) -> Option<Instant> {
-        (!self.open.is_empty() && !self.state.is_cluster).then_some(self.last_answer)
+        (!self.open.is_empty() && !self.state.is_cluster).then_some(self.last_response)
+    }
+
+    /// Gives other requests a moment to arrive, so that they share the call of `first`. Returns `first` again.
+    ///
+    /// The moment is one turn of the runtime, never a wait for a response. An idle connection sends at once.
+    async fn gather(&mut self, first: Option<Pending>) -> Option<Pending> {
+        if self.open.is_empty() || self.state.is_cluster || self.state.known.lock().has_slots {
+            return first;
+        }
+        // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up this connection.
+        self.inbox.first.push_front(first?);
+        tokio::task::yield_now().await;
+        self.inbox.ready()
     }
 
     /// Sends `next` and all other ready requests as one call, of about `most_keys` lock keys.
@@ -154,7 +172,9 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if self.state.is_cluster {
             return self.send_in_lanes(next, most_keys);
         }
-        let mut requests = Vec::new();
+        let has_slots = self.state.known.lock().has_slots;
+        let most_keys = if has_slots { 1 } else { most_keys };
+        let mut requests = Vec::with_capacity(most_keys.min(1 + self.inbox.len()));
         let mut keys = 0;
         while let Some(pending) = next {
             if pending.is_alone && !requests.is_empty() {
@@ -164,7 +184,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let is_alone = pending.is_alone;
             keys += pending.request.lock_keys().len();
             match pending.request {
-                // A call of its own, because it is no operation of the script.
+                // Send `INFO` in a call of its own, because it is a Redis command and not an
+                // operation of the lock script.
                 Request::Info { .. } => self.call(vec![pending]),
                 _ => requests.extend(self.admit(pending)),
             }
@@ -174,28 +195,29 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
                 None
             };
         }
-        // A release must find the subscriptions as they were before it, because it counts them.
+        // Send changed subscriptions before the requests. The reply to a release says how many
+        // clients subscribe to the lock, and that number must reflect our earlier changes.
         self.subscribe();
         if !requests.is_empty() {
             self.call(requests);
         }
     }
 
-    /// Returns `pending` if it may be sent. Refuses it if the node is not eligible. Drops an
+    /// Returns `pending` if it may be sent. Rejects it if the node is not eligible. Drops an
     /// expired release, and a request that its caller has withdrawn.
     fn admit(&mut self, pending: Pending) -> Option<Pending> {
         let mut pending = pending.unless_withdrawn().filter(|it| !it.is_expired())?;
         self.postponed.cancel_for(&pending.request);
-        let refusal = self
+        let rejection = self
             .state
             .known
             .lock()
             .eligibility
-            .refusal(&self.state.name, &pending.request);
-        let Some(refusal) = refusal else {
+            .rejection(&self.state.name, &pending.request);
+        let Some(rejection) = rejection else {
             return Some(pending);
         };
-        pending.answer(Err(refusal));
+        pending.respond(Err(rejection));
         None
     }
 
@@ -204,20 +226,21 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.open(requests, call);
     }
 
-    fn open(&mut self, requests: Vec<Pending>, call: Call<S::Answer>) {
+    fn open(&mut self, requests: Vec<Pending>, call: Call<S::RawResponse>) {
         if self.open.is_empty() && !self.state.is_cluster {
-            self.await_answer(Instant::now());
+            self.expect_response(Instant::now());
         }
         self.open.add(requests, None, call);
     }
 
-    /// Notes that the node owes an answer from `now` on.
-    fn await_answer(&mut self, now: Instant) {
-        self.last_answer = now;
+    /// Notes that the node owes a response from `now` on.
+    fn expect_response(&mut self, now: Instant) {
+        self.last_response = now;
         self.state.stall.begin(now + self.usual_round_trip());
     }
 
-    /// Returns the shortest response time. Before the first answer, it is the time of the introduction.
+    /// Returns the shortest response time. Before the first response, it is the time of the
+    /// introduction.
     fn usual_round_trip(&self) -> Duration {
         self.round_trip
             .unwrap_or_else(|| self.state.response_time())
@@ -229,8 +252,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         metrics::time("redlock_command_seconds", Some(&self.state.name), time);
     }
 
-    /// Notes that a server has answered `call`.
-    fn note_answer(&mut self, call: &OpenCall) {
+    /// Notes that a server has responded to `call`.
+    fn note_response(&mut self, call: &OpenCall) {
         let now = Instant::now();
         if !call.requests.is_empty() {
             self.note_response_time(now - call.sent_at);
@@ -238,7 +261,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         if self.open.is_empty() {
             self.state.stall.end();
         } else {
-            self.await_answer(now);
+            self.expect_response(now);
         }
     }
 
@@ -258,7 +281,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         self.replay.count_reload()?;
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
         let limit = self.state.at_least_node_timeout(CONNECT);
-        self.await_answer(Instant::now());
+        self.expect_response(Instant::now());
         timeout(limit, self.state.introduce(&mut self.session))
             .await
             .map_err(silent)??;
@@ -270,41 +293,42 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         Ok(())
     }
 
-    fn answered(
+    fn handle_response(
         &mut self,
         mut call: OpenCall,
-        answer: Result<S::Answer, CallError>,
+        response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         if let Some(lane) = call.lane.take() {
-            return self.answered_in_lane(lane, call, answer);
+            return self.handle_lane_response(lane, call, response);
         }
-        // A cluster's session answers `INFO` and subscriptions by itself.
+        // Record the response time, except on a cluster. There, only `INFO` and subscriptions get
+        // this far, and the session completes them without asking a server.
         if !self.state.is_cluster {
-            self.note_answer(&call);
+            self.note_response(&call);
         }
-        self.hand_out(call, answer)
+        self.hand_out(call, response)
     }
 
-    /// Gives each request of `call` its part of `answer`, or keeps the request to send it again.
+    /// Gives each request of `call` its part of `response`, or keeps the request to send it again.
     fn hand_out(
         &mut self,
-        mut call: OpenCall,
-        answer: Result<S::Answer, CallError>,
+        call: OpenCall,
+        response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         let count = call.requests.len();
-        let replies = match answer {
-            Ok(answer) => S::replies(&call.requests, answer),
-            Err(CallError::Refused(error)) if *error.cause() == Cause::Auth && count > 1 => {
-                // One forbidden key stops the whole call before it runs. The replay keeps the order.
-                for pending in &mut call.requests {
-                    pending.is_alone = true;
-                }
-                self.replay.add(call.requests);
+        let replies = match response {
+            Ok(response) => S::replies(&call.requests, response),
+            Err(CallError::Rejected(error))
+                if count > 1 && (*error.cause() == Cause::Auth || error.is_about_slots()) =>
+            {
+                self.retry_singly(call.requests, &error);
                 return Ok(());
             }
-            Err(CallError::Refused(error) | CallError::Silent(error)) => vec![Err(error); count],
+            Err(CallError::Rejected(error) | CallError::Silent(error)) => vec![Err(error); count],
             Err(CallError::UnknownScript) => {
-                // Open calls may still run, if another client loads the script. So the next call waits for them.
+                // The server has lost the lock script, so queue the requests for a retry after the
+                // script is loaded again. That load waits for the calls in flight, because they may
+                // still succeed if another client loads the script first.
                 self.state.known.lock().handshake_at = Some(Instant::now());
                 self.replay.add(call.requests);
                 return Ok(());
@@ -319,16 +343,31 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             self.replay.replied();
             let handled = match reply {
                 Ok(reply) => self.settle(pending, reply),
-                Err(error) => self.refused(pending, error),
+                Err(error) => self.rejected(pending, error),
             };
             outcome = handled.and(outcome);
         }
         outcome
     }
 
+    /// Sends each of `requests` again, in a call of its own. The server has rejected their shared call before it ran,
+    /// because one key is forbidden or in another slot. The replay keeps the order.
+    fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
+        let mut known = self.state.known.lock();
+        // Learn from the error that the server has hash slots, because a sharded database behind
+        // one address does not say so in its `INFO`.
+        known.has_slots |= error.is_about_slots();
+        known.handshake_at = Some(Instant::now());
+        drop(known);
+        for pending in &mut requests {
+            pending.is_alone = true;
+        }
+        self.replay.add(requests);
+    }
+
     /// Handles the failure of one request. Only a replica ends the connection, because a new one may
     /// lead to the new primary.
-    fn refused(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
+    fn rejected(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
         let release = pending.fail(&error).filter(|_| !error.is_lasting());
         if *error.cause() == Cause::Replica {
             self.inbox.keep(release);
@@ -340,30 +379,58 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         Ok(())
     }
 
-    /// Handles the reply to one request. An error means that the node is a replica.
+    /// Passes the reply to one request on to its caller. An error means that the node is a replica.
+    ///
+    /// A due replay makes this subtle. The server has not run an earlier call, for example because
+    /// it had lost the script, so the requests of that call will be sent again. But later calls
+    /// were already in flight, and may have run. Such a request has overtaken the earlier ones, and
+    /// must be sent again behind them if their order matters.
     fn settle(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
         let is_release = matches!(pending.request, Request::Release { .. });
         let is_acquire = matches!(pending.request, Request::Acquire { .. });
-        if self.replay.is_due() && is_acquire && pending.is_repeated() {
-            // The release that precedes this acquire is sent again, and would delete the key. So the acquire follows it.
+        let is_held = matches!(reply, Reply::Held { .. });
+        if self.replay.is_due() && is_acquire && (pending.is_retry() || is_held) {
+            // Discard this reply, and send the acquire again later. The server has rejected earlier
+            // requests, which now wait in `replay` to be sent again. One of them may be a release,
+            // which this acquire has overtaken.
+            //
+            // If the acquire is a retry, that release undoes its first try (see `Pending::again`).
+            // Both have the same value, so the release would delete the key that was just granted,
+            // while the caller counts on it.
+            //
+            // If the acquire has found the key held, that release may be the one that frees it. The
+            // caller would then hear that a lock is taken although this process has released it.
             self.replay.add([pending]);
             return Ok(());
         }
-        // The release may have been refused after this request was sent.
+
+        // A waiting writer sets a key, its mark, that keeps new readers out. It refreshes the mark
+        // by a release and a new set. If this request is such a set, cancel the pending retries of
+        // that release, which would delete the new mark. `admit` cancels them too, but the server's
+        // rejection of the release may arrive after the set was sent.
         self.postponed.cancel_for(&pending.request);
+
         let mut outcome = Ok(());
         match &mut reply {
-            // The release that was sent first may have deleted the key.
-            reply @ Reply::NotHeld if is_release && pending.is_repeated() => {
+            // Count a retried release as a success if its key is gone. The first try may have
+            // deleted the key, and lost only its response. `NotHeld` would then tell the caller,
+            // wrongly, that the lease was lost before the release. The number of listeners was in
+            // the lost response, so report none.
+            reply @ Reply::NotHeld if is_release && pending.is_retry() => {
                 *reply = Reply::Released { listeners: 0 }
             }
+            // Subtract this connection from the subscribers that the server has counted, if its
+            // waiters want exactly these keys. The caller needs the number of other processes.
             Reply::Released { listeners } if *listeners > 0 => {
                 let keys = pending.request.lock_keys();
                 *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
             }
             Reply::Info(info) => {
                 self.state.informed(info.as_deref());
-                // After a failover, a new connection may lead to the new primary. Callers are not disturbed for that.
+                // End the connection if the server is a replica, because after a failover a new
+                // connection may lead to the new primary. Do so only if the worker itself has asked
+                // for `INFO` and no other call is open, because closing the connection would fail
+                // the requests of callers.
                 let is_idle = self.open.is_empty() && !pending.has_caller();
                 if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
                     outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
@@ -371,16 +438,20 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             }
             _ => {}
         }
-        pending.answer(Ok(reply));
+        pending.respond(Ok(reply));
+
         if self.replay.is_due() && is_release {
-            // The acquire may be among the requests that are sent again, so the release must follow it again.
+            // Earlier requests wait in `replay` to be sent again, and the acquire of this lock may
+            // be among them. It would then run after this release, and set a key that blocks the
+            // lock until it expires. So send the release again behind them, although the caller has
+            // its reply. A second release is harmless, because it deletes only its own value.
             self.replay.add([pending]);
         }
         outcome
     }
 
     fn notified(&self, notice: &Notice) {
-        // Not in the loop's head: that would keep the lock while subscribers run.
+        // Copy the subscribers out first, so that the mutex is unlocked while their callbacks run.
         let subscribers = self.state.subscriptions.lock().subscribers(&notice.key);
         subscribers
             .iter()

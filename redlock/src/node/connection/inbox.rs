@@ -29,6 +29,11 @@ impl Inbox {
         self.first.is_empty() && self.requests.is_closed() && self.requests.is_empty()
     }
 
+    /// Returns how many requests are ready.
+    pub(super) fn len(&self) -> usize {
+        self.first.len() + self.requests.len()
+    }
+
     /// Waits for the next request. `None` when every handle is dropped. Cancel-safe.
     pub(super) async fn next(&mut self) -> Option<Pending> {
         match self.first.pop_front() {
@@ -51,8 +56,8 @@ impl Inbox {
         }
     }
 
-    /// Refuses requests with `outage` until `until` is over. Keeps releases.
-    pub(super) async fn refuse_during<O>(
+    /// Rejects requests with `outage` until `until` is over. Keeps releases.
+    pub(super) async fn reject_during<O>(
         &mut self,
         outage: &NodeError,
         until: impl Future<Output = O>,

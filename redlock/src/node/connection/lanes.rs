@@ -1,7 +1,7 @@
 //! Keeps the requests for one key in order on a cluster, whose client may reorder open calls.
 //!
 //! A lane holds the requests whose keys have the same hash tag, and has one open call at most. So a
-//! release is sent after the answer to its acquire, while other names do not wait for either. All
+//! release is sent after the response to its acquire, while other names do not wait for either. All
 //! keys of a lane are in one slot, so the requests that have waited can share the next call.
 
 use std::collections::{HashMap, VecDeque};
@@ -51,7 +51,7 @@ impl Lanes {
     }
 
     /// Puts `requests` back at the front of `lane`. Each of them gets a call of its own.
-    pub(super) fn repeat_singly(&mut self, lane: &Lane, requests: Vec<Pending>) {
+    pub(super) fn retry_singly(&mut self, lane: &Lane, requests: Vec<Pending>) {
         let waiting = self.busy.entry(Arc::clone(lane)).or_default();
         for mut pending in requests.into_iter().rev() {
             pending.is_alone = true;

@@ -7,22 +7,22 @@ use tokio::time::Instant;
 
 use super::backlog::{Backlog, Slot};
 use crate::error::{Cause, NodeError};
-use crate::node::{Answered, Request, Responder};
+use crate::node::{Request, Responder, Response};
 use crate::protocol::resource::shorten;
 
-/// A request to a node, without an answer yet.
+/// A request to a node, without a response yet.
 pub(crate) struct Pending {
     pub(crate) request: Request,
     /// `None` if no caller waits: for requests of the worker, and for releases that are sent again after an error.
     responder: Option<Responder>,
-    /// When the keys of a release have expired.
+    /// For a release that has failed: when its keys have expired at the latest.
     expires: Option<Instant>,
     purpose: Purpose,
-    /// Whether the request needs a call of its own, because a call that it shared was forbidden.
+    /// Whether the request needs a call of its own, because a call that it shared was rejected.
     pub(super) is_alone: bool,
     /// Counts the request in the backlog. The worker sends its own requests also without a slot.
     _slot: Option<Slot>,
-    /// Counts a release that the node has refused.
+    /// Counts a release that the node has rejected.
     postponed: Option<Slot>,
 }
 
@@ -30,9 +30,9 @@ pub(crate) struct Pending {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     First,
-    /// It was sent before, without a usable answer.
-    Repeat,
-    /// It is a release that goes before a repeated acquire, and must never come after it.
+    /// The request was sent before, without a usable response.
+    Retry,
+    /// The request is a release that goes before a retried acquire, and must never come after it.
     Undo,
 }
 
@@ -49,14 +49,10 @@ impl Pending {
     }
 
     fn with(request: Request, responder: Option<Responder>, slot: Option<Slot>) -> Self {
-        let expires = match &request {
-            Request::Release { ttl, .. } => Some(Instant::now() + *ttl),
-            _ => None,
-        };
         Self {
             request,
             responder,
-            expires,
+            expires: None,
             purpose: Purpose::First,
             is_alone: false,
             _slot: slot,
@@ -64,44 +60,49 @@ impl Pending {
         }
     }
 
-    /// Whether the request was sent before, without a usable answer.
-    pub(crate) fn is_repeated(&self) -> bool {
-        self.purpose == Purpose::Repeat
+    /// Whether the request was sent before, without a usable response.
+    pub(crate) fn is_retry(&self) -> bool {
+        self.purpose == Purpose::Retry
     }
 
-    /// Answers the caller, if one still waits.
-    pub(super) fn answer(&mut self, answer: Answered) {
+    /// Responds to the caller, if one still waits.
+    pub(super) fn respond(&mut self, response: Response) {
         if let Some(responder) = self.responder.take() {
-            responder.send(answer);
+            responder.send(response);
         }
     }
 
-    /// Returns the request, unless its caller has withdrawn it. In that case the answer tells the
+    /// Returns the request, unless its caller has withdrawn it. In that case the response tells the
     /// caller whether the node may have got the request over an earlier connection.
     pub(super) fn unless_withdrawn(mut self) -> Option<Self> {
         if self.responder.as_ref().is_none_or(Responder::is_needed) {
             return Some(self);
         }
         let error = NodeError::new(Cause::Timeout, "the request was withdrawn");
-        let error = if self.is_repeated() {
+        let error = if self.is_retry() {
             error
         } else {
             error.into_unsent()
         };
-        self.answer(Err(error));
+        self.respond(Err(error));
         None
     }
 
-    /// Answers the caller with `error`. Returns a release, which is to be sent again until its keys have expired.
+    /// Responds to the caller with `error`. Returns a release, which is to be sent again until its
+    /// keys have expired.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
-        self.answer(Err(self.naming_keys(error)));
+        self.respond(Err(self.naming_keys(error)));
         if self.purpose == Purpose::First {
-            self.purpose = Purpose::Repeat;
+            self.purpose = Purpose::Retry;
         }
-        self.expires.is_some().then_some(self)
+        let Request::Release { ttl, .. } = self.request else {
+            return None;
+        };
+        self.expires.get_or_insert_with(|| Instant::now() + ttl);
+        Some(self)
     }
 
-    /// Counts a release as refused. Returns it if it may be sent again behind later requests.
+    /// Counts a release as rejected. Returns it if it may be sent again behind later requests.
     pub(super) fn postpone(mut self, backlog: &Backlog) -> Option<Self> {
         if self.purpose == Purpose::Undo {
             return None;
@@ -134,14 +135,14 @@ impl Pending {
     }
 
     /// Whether the request may be sent again, because its connection was closed. Only once: it may be the cause.
-    pub(super) fn can_repeat(&self) -> bool {
-        self.has_caller() && !self.is_repeated()
+    pub(super) fn can_retry(&self) -> bool {
+        self.has_caller() && !self.is_retry()
     }
 
-    /// Returns what to send over the next connection. An acquire may have been carried out already, so its release goes
-    /// before it.
+    /// Returns what to send over the next connection. An acquire may have been applied already, so
+    /// its release goes before it.
     pub(super) fn again(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
-        self.purpose = Purpose::Repeat;
+        self.purpose = Purpose::Retry;
         let release = match &self.request {
             Request::Acquire { claim, ttl, .. } => {
                 let claim = Arc::clone(claim);

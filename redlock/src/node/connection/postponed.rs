@@ -1,5 +1,5 @@
-//! Releases that the node has refused. They are sent again after a pause, until their keys have
-//! expired. The connection stays open meanwhile, because the node may carry out other requests.
+//! Releases that the node has rejected. They are sent again after a pause, until their keys have
+//! expired. The connection stays open meanwhile, because the node may apply other requests.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::protocol::fencing::FencingToken;
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The refused releases of one connection, oldest first.
+/// The rejected releases of one connection, oldest first.
 pub(super) struct Postponed {
     releases: Vec<Pending>,
     pause: Pin<Box<Sleep>>,

@@ -12,16 +12,19 @@ use tokio::time::Instant;
 pub(crate) enum Step {
     /// The caller's function finds the server.
     Factory,
+    /// The hosts of a URL name the shards or the primary, and the node connects to these.
+    #[cfg(any(feature = "cluster", feature = "sentinel"))]
+    Discovery,
     Lookup,
     Socket,
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     Handshake,
     /// The redis crate opens the socket, does the TLS handshake and logs in.
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     Delegated,
     Login,
     /// The server loads the script and reports its state.
-    FirstAnswer,
+    FirstResponse,
 }
 
 /// Records the steps of one attempt. Clones share the record.
@@ -78,16 +81,18 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Factory => "the function that finds the server is slow",
+            #[cfg(any(feature = "cluster", feature = "sentinel"))]
+            Self::Discovery => "the hosts of the URL, or the servers that they name, are slow",
             Self::Lookup => "the look-up of the host name is slow",
             Self::Socket => "the host does not accept the connection",
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             Self::Handshake => "the TLS handshake is slow; if the port has no TLS, write redis://",
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             Self::Delegated => {
                 "the TLS connection or the login is slow; if the port has no TLS, write redis://"
             }
-            Self::Login => "the server does not answer the login",
-            Self::FirstAnswer => "the server does not answer the first commands",
+            Self::Login => "the server does not respond to the login",
+            Self::FirstResponse => "the server does not respond to the first commands",
         })
     }
 }

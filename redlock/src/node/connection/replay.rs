@@ -1,5 +1,5 @@
-//! Requests that found no script on the server, or shared a call with a forbidden key. They are
-//! sent again once the open calls are answered and the script is loaded.
+//! Requests that found no script on the server, or whose shared call was rejected for one of its
+//! keys. They are sent again once the open calls have their responses and the script is loaded.
 
 use super::Pending;
 use crate::error::{Cause, NodeError};

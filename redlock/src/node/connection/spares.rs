@@ -1,7 +1,7 @@
 //! Spare connections, which are opened during a [stall](super::stall).
 //!
-//! A spare connection replaces a silent one only if it comes up while the silence lasts. A node that
-//! is slow or hung answers on the old connection first, and so keeps it.
+//! A spare connection replaces a silent one only if it comes up while the silence lasts. A node
+//! that is slow or hung responds on the old connection first, and so keeps it.
 //!
 //! At most two attempts run at a time, because each takes one of the server's `maxclients`. The older
 //! attempt continues, in case connecting is slow. The newer one is replaced, in case it began during
@@ -88,7 +88,9 @@ impl<S: Session + 'static> Spares<S> {
         if is_early && !self.is_haste_useful() {
             return;
         }
-        // The attempts of an earlier stall cannot replace the connection.
+        // Limit the concurrent attempts to connect, because each takes a client slot on the server.
+        // Keep only the oldest attempt of the node's present stall, in case connecting is slow.
+        // Abort all attempts of an earlier stall, because their connections would not be used.
         let kept = if last.is_some() { MOST_ATTEMPTS - 1 } else { 0 };
         for replaced in self.running.drain(kept.min(self.running.len())..) {
             replaced.task.abort();
@@ -101,7 +103,7 @@ impl<S: Session + 'static> Spares<S> {
     /// outage sooner. But if an attempt has logged in, the network works and the server is busy. And
     /// an attempt on a cluster connects to every shard.
     fn is_haste_useful(&self) -> bool {
-        let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstAnswer;
+        let has_logged_in = |attempt: &Attempt| attempt.progress.current() == Step::FirstResponse;
         !self.state.is_cluster && !self.running.iter().any(has_logged_in)
     }
 

@@ -17,7 +17,7 @@ use crate::protocol::renewal::retry_pause;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
-/// Whether a node is without a connection, or owes an answer.
+/// Whether a node is without a connection, or owes a response.
 #[derive(Default)]
 pub(super) struct Stall {
     state: Mutex<Option<State>>,
@@ -49,7 +49,7 @@ pub(super) fn next_spare(since: Instant, last: Instant) -> Instant {
 }
 
 impl Stall {
-    /// Notes that the node is late from `since` on, unless it answers or connects.
+    /// Notes that the node is late from `since` on, unless it responds or connects.
     pub(super) fn begin(&self, since: Instant) {
         *self.state.lock() = Some(State {
             since,
@@ -59,7 +59,7 @@ impl Stall {
         self.begun.notify_one();
     }
 
-    /// Notes which key a cluster has not answered for.
+    /// Notes which key a cluster has not responded for.
     pub(super) fn concerns(&self, key: Option<String>) {
         if let Some(state) = self.state.lock().as_mut() {
             state.key = key;
@@ -78,7 +78,9 @@ impl Stall {
 
     /// Notes a renewal of a lease of `ttl`. During a stall, each retry asks for a spare connection.
     pub(super) fn note_renewal(&self, ttl: Duration) {
-        // Half of the pause, so that a retry which comes a little early counts.
+        // A failed renewal is retried every `retry_pause`, and each retry should get a new spare
+        // connection. Require only half of that pause since the last spare, so that a retry which
+        // comes a little early still gets one.
         self.ask_if_due(|state| state.asked_at + retry_pause(ttl) / 2);
     }
 
@@ -88,7 +90,8 @@ impl Stall {
         loop {
             let due_at = self.state.lock().as_ref().map(due);
             match due_at {
-                // Another stall may begin meanwhile, whose first spare is due sooner.
+                // Sleep for at most `FIRST_PAUSE`, because a new stall may begin meanwhile, whose
+                // first spare connection is due sooner.
                 Some(at) => sleep_until(at.min(Instant::now() + FIRST_PAUSE)).await,
                 None => self.begun.notified().await,
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::transport::CallLimits;
 use super::*;
 use crate::clock::Clock;
-use crate::node::{Answered, Reply};
+use crate::node::{Reply, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Limits;
 use crate::protocol::resource::Claim;
@@ -17,15 +17,23 @@ use crate::rng::Rng;
 /// A server with one key.
 struct Server {
     is_locked: bool,
-    /// Most calls without an answer.
+    /// Most calls without a response.
     calls: usize,
     /// The errors of the next calls, the last one first.
     errors: Vec<CallError>,
 }
 
 impl Server {
-    fn reply(&mut self, pending: &Pending) -> Answered {
-        self.is_locked = !matches!(pending.request, Request::Release { .. });
+    fn reply(&mut self, pending: &Pending) -> Response {
+        if self.is_locked && matches!(pending.request, Request::Acquire { .. }) {
+            return Ok(Reply::Held {
+                value: Vec::new(),
+                remaining: None,
+            });
+        }
+        if pending.request.claim().is_some() {
+            self.is_locked = !matches!(pending.request, Request::Release { .. });
+        }
         Ok(match pending.request {
             Request::Acquire { .. } => Reply::Granted {
                 token: FencingToken::ZERO,
@@ -37,15 +45,15 @@ impl Server {
 }
 
 impl Session for Arc<Mutex<Server>> {
-    type Answer = Vec<Answered>;
+    type RawResponse = Vec<Response>;
 
     async fn introduce(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
         Ok(None)
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer> {
+    fn call(&mut self, requests: &[Pending]) -> Call<Self::RawResponse> {
         let mut server = self.lock();
-        let answer = match server.errors.pop() {
+        let response = match server.errors.pop() {
             Some(error) => Err(error),
             None => Ok(requests
                 .iter()
@@ -54,15 +62,15 @@ impl Session for Arc<Mutex<Server>> {
         };
         Box::pin(async {
             tokio::time::sleep(Duration::from_millis(1)).await;
-            answer
+            response
         })
     }
 
-    fn replies(_: &[Pending], answer: Self::Answer) -> Vec<Answered> {
-        answer
+    fn replies(_: &[Pending], response: Self::RawResponse) -> Vec<Response> {
+        response
     }
 
-    fn subscribe(&mut self, _: &[String], _: bool) -> Call<Self::Answer> {
+    fn subscribe(&mut self, _: &[String], _: bool) -> Call<Self::RawResponse> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
@@ -81,7 +89,7 @@ impl Session for Arc<Mutex<Server>> {
 /// The connection is closed, so the acquire is sent again, after a release. The release finds no script. The acquire
 /// has not been sent yet, or it finds a script that another client has loaded.
 #[tokio::test(start_paused = true)]
-async fn a_release_that_is_sent_again_does_not_delete_the_repeated_acquire() {
+async fn a_release_that_is_sent_again_does_not_delete_the_retried_acquire() {
     for calls in [1, 2] {
         assert!(keeps_its_grant(calls).await, "with {calls} calls at a time");
     }
@@ -97,8 +105,8 @@ async fn keeps_its_grant(calls: usize) -> bool {
         Arc::new(Claim::new(["order:42".to_owned()].into(), "value")),
         Duration::from_secs(10),
     );
-    let (deliver, answer) = tokio::sync::oneshot::channel();
-    let responder = Responder::new(|answer| drop(deliver.send(answer)));
+    let (deliver, response) = tokio::sync::oneshot::channel();
+    let responder = Responder::new(|response| drop(deliver.send(response)));
     connection.send(
         Request::Acquire {
             claim,
@@ -109,8 +117,9 @@ async fn keeps_its_grant(calls: usize) -> bool {
         responder,
     );
 
-    assert!(matches!(answer.await.unwrap(), Ok(Reply::Granted { .. })));
-    // Time is paused, so the worker has done everything by then.
+    assert!(matches!(response.await.unwrap(), Ok(Reply::Granted { .. })));
+    // Let the worker finish. Tokio's clock is paused, so the sleep ends only when the worker is
+    // idle.
     tokio::time::sleep(Duration::from_secs(1)).await;
     server.lock().is_locked
 }
@@ -123,26 +132,26 @@ struct Slow {
 }
 
 impl Session for Slow {
-    type Answer = Vec<Answered>;
+    type RawResponse = Vec<Response>;
 
     async fn introduce(&mut self, _: Option<Duration>) -> Result<Option<NodeInfo>, NodeError> {
         tokio::time::sleep(self.delay).await;
         Ok(None)
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer> {
-        let (delay, answer) = (self.delay, self.server.call(requests));
+    fn call(&mut self, requests: &[Pending]) -> Call<Self::RawResponse> {
+        let (delay, response) = (self.delay, self.server.call(requests));
         Box::pin(async move {
             tokio::time::sleep(delay).await;
-            answer.await
+            response.await
         })
     }
 
-    fn replies(_: &[Pending], answer: Self::Answer) -> Vec<Answered> {
-        answer
+    fn replies(_: &[Pending], response: Self::RawResponse) -> Vec<Response> {
+        response
     }
 
-    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::Answer> {
+    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::RawResponse> {
         self.server.subscribe(keys, is_wanted)
     }
 
@@ -156,7 +165,7 @@ impl Session for Slow {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_answer_within_the_node_timeout_keeps_the_connection() {
+async fn a_slow_response_within_the_node_timeout_keeps_the_connection() {
     assert_eq!(connections_for_an_acquire(7, Vec::new()).await, 1);
 }
 
@@ -166,7 +175,7 @@ async fn a_slow_load_of_the_script_within_the_node_timeout_keeps_the_connection(
     assert_eq!(connections_for_an_acquire(3, errors).await, 1);
 }
 
-/// Counts the connections until a slow server has answered, with a node timeout of 20 s.
+/// Counts the connections until a slow server has responded, with a node timeout of 20 s.
 async fn connections_for_an_acquire(delay_seconds: u64, errors: Vec<CallError>) -> usize {
     let server = Server {
         is_locked: false,
@@ -201,24 +210,31 @@ async fn connections_for_an_acquire(delay_seconds: u64, errors: Vec<CallError>) 
     };
     let connection = Connection::new("node".into(), transport);
     connection.join(&Peers::new(limits, RestartGuard::Off));
-    let (deliver, answer) = tokio::sync::oneshot::channel();
+    let (deliver, response) = tokio::sync::oneshot::channel();
     let request = Request::Acquire {
         claim: Arc::new(Claim::new(["order:42".to_owned()].into(), "value")),
         ttl,
         proposal: FencingToken::ZERO,
         span: 1,
     };
-    connection.send(request, Responder::new(|answer| drop(deliver.send(answer))));
-    let answer = tokio::time::timeout(ttl, answer).await.unwrap().unwrap();
-    assert!(matches!(answer, Ok(Reply::Granted { .. })), "{answer:?}");
+    connection.send(
+        request,
+        Responder::new(|response| drop(deliver.send(response))),
+    );
+    let response = tokio::time::timeout(ttl, response).await.unwrap().unwrap();
+    assert!(
+        matches!(response, Ok(Reply::Granted { .. })),
+        "{response:?}"
+    );
     *connections.lock()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_release_does_not_delete_a_mark_that_was_set_after_it() {
-    // The mark is sent before the refusal arrives, or just before the release is due again.
+async fn a_rejected_release_does_not_delete_a_mark_that_was_set_after_it() {
+    // The mark is the key that a waiting writer sets. Set it at two moments: before the server's
+    // rejection of the earlier release arrives, and just before that release is retried.
     for pause in [0, 100].map(Duration::from_millis) {
-        let busy = CallError::Refused(NodeError::new(Cause::NotReady, "BUSY"));
+        let busy = CallError::Rejected(NodeError::new(Cause::NotReady, "BUSY"));
         let (server, connection) = connect(2, vec![busy]);
         let claim = Arc::new(Claim::new(["mark".to_owned()].into(), "value"));
         let ttl = Duration::from_secs(2);
@@ -234,6 +250,37 @@ async fn a_refused_release_does_not_delete_a_mark_that_was_set_after_it() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         assert!(server.lock().is_locked, "after {pause:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_acquire_does_not_fail_at_the_key_of_an_earlier_release_that_is_sent_again() {
+    let (server, connection) = connect(2, vec![CallError::UnknownScript]);
+    server.lock().is_locked = true;
+    let claim = |value| Arc::new(Claim::new(["order:42".to_owned()].into(), value));
+    let ttl = Duration::from_secs(10);
+    let release = Request::Release {
+        claim: claim("old"),
+        notify: true,
+        keep: Duration::ZERO,
+        ttl,
+    };
+    let acquire = Request::Acquire {
+        claim: claim("new"),
+        ttl,
+        proposal: FencingToken::ZERO,
+        span: 1,
+    };
+    let (deliver, response) = tokio::sync::oneshot::channel();
+    connection.send(release, Responder::new(drop));
+    connection.send(
+        acquire,
+        Responder::new(|response| drop(deliver.send(response))),
+    );
+    let response = response.await.unwrap();
+    assert!(
+        matches!(response, Ok(Reply::Granted { .. })),
+        "{response:?}"
+    );
 }
 
 fn connect(

@@ -10,7 +10,7 @@ use super::progress::Step;
 use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
-use crate::node::{Answered, NodeInfo};
+use crate::node::{NodeInfo, Response};
 use crate::rng::Rng;
 
 /// Connects and logs in, and records its steps.
@@ -33,7 +33,7 @@ pub(super) struct Connected<S> {
     pub(super) session: S,
     /// `None` if the user may not run `INFO`.
     pub(super) info: Option<NodeInfo>,
-    /// How long the server took to answer the first commands.
+    /// How long the server took to respond to the first commands.
     pub(super) response_time: Duration,
 }
 
@@ -45,7 +45,7 @@ impl<S: Session> Transport<S> {
         max_ttl: Option<Duration>,
     ) -> Result<Connected<S>, NodeError> {
         let mut session = (self.connect)(progress.clone()).await?;
-        progress.begin(Step::FirstAnswer);
+        progress.begin(Step::FirstResponse);
         let asked_at = Instant::now();
         let info = session.introduce(max_ttl).await?;
         Ok(Connected {
@@ -56,10 +56,10 @@ impl<S: Session> Transport<S> {
     }
 }
 
-/// One connection. A server runs and answers the calls in their order. A cluster does not.
+/// One connection. A server runs the calls and responds in their order. A cluster does not.
 pub(crate) trait Session: Send {
-    /// The answer to a call, before it is read.
-    type Answer: Send;
+    /// The response to a call, before it is decoded.
+    type RawResponse: Send;
 
     /// Loads the script, tells the client's `max_ttl` and reads `INFO`. `None` if the user may not run it.
     fn introduce(
@@ -79,13 +79,13 @@ pub(crate) trait Session: Send {
     }
 
     /// Sends `requests` as one call when the returned future is first polled.
-    fn call(&mut self, requests: &[Pending]) -> Call<Self::Answer>;
+    fn call(&mut self, requests: &[Pending]) -> Call<Self::RawResponse>;
 
-    /// Reads the answer to `requests`: one reply each, in their order.
-    fn replies(requests: &[Pending], answer: Self::Answer) -> Vec<Answered>;
+    /// Reads the response to `requests`: one reply each, in their order.
+    fn replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;
 
     /// Subscribes to releases of `keys`, or unsubscribes.
-    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::Answer>;
+    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Self::RawResponse>;
 
     /// Waits for the next notice. The error is why the connection has ended. Cancel-safe.
     fn notice(&mut self) -> impl Future<Output = Result<Notice, NodeError>> + Send;
@@ -103,9 +103,9 @@ pub(crate) type Call<A> = BoxFuture<'static, Result<A, CallError>>;
 pub(crate) enum CallError {
     /// The server has forgotten the script. Nothing was done.
     UnknownScript,
-    /// The server refused the call.
-    Refused(NodeError),
-    /// A shard of a cluster has not answered in time, and may still run the call.
+    /// The server rejected the call.
+    Rejected(NodeError),
+    /// A shard of a cluster has not responded in time, and may still run the call.
     Silent(NodeError),
     /// The connection is broken.
     Broken(NodeError),
@@ -121,7 +121,7 @@ pub(crate) struct Notice {
 /// Limits of the calls on one connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CallLimits {
-    /// Most calls without an answer.
+    /// Most calls without a response.
     pub(crate) calls: usize,
     /// Most lock keys in one call. A single request may have more.
     pub(crate) keys: usize,

@@ -45,7 +45,8 @@ impl<S: Session + 'static> Worker<S> {
 
     /// Runs until every handle is dropped and no release is left.
     pub(super) async fn run(mut self) {
-        // Requests wait for the first connection, and for the one after a break. After a failed attempt they fail.
+        // `outage` is set once an attempt to connect has failed, and requests then fail at once. It
+        // starts empty, so that the first requests wait for the connection instead.
         let mut outage = None;
         let mut pause = FIRST_PAUSE;
         self.state.stall.begin(Instant::now());
@@ -63,7 +64,7 @@ impl<S: Session + 'static> Worker<S> {
                     } else {
                         2 * pause
                     };
-                    // Reconnects at once, unless connections keep breaking soon after they come up.
+                    // Reconnect at once, unless connections keep breaking soon after they open.
                     if pause < LONGEST_PAUSE {
                         self.state
                             .log(move |node| tracing::debug!(%node, %error, "connection lost"));
@@ -79,7 +80,7 @@ impl<S: Session + 'static> Worker<S> {
         }
     }
 
-    /// Refuses requests with `outage` for about `pause`, or until a spare connection is ready.
+    /// Rejects requests with `outage` for about `pause`, or until a spare connection is ready.
     async fn sit_out(&mut self, outage: &NodeError, pause: Duration) {
         self.state.disconnected(outage);
         for pending in std::mem::take(&mut self.inbox.first) {
@@ -87,7 +88,7 @@ impl<S: Session + 'static> Worker<S> {
         }
         let jitter = self.transport.rng.between(pause / 2, pause);
         let pausing = timeout(jitter, self.spares.ready());
-        let _ = self.inbox.refuse_during(outage, pausing).await;
+        let _ = self.inbox.reject_during(outage, pausing).await;
         self.inbox.first.retain(|release| !release.is_expired());
     }
 
@@ -100,7 +101,7 @@ impl<S: Session + 'static> Worker<S> {
             info,
             response_time,
         } = match outage {
-            Some(outage) => self.inbox.refuse_during(outage, connecting).await?,
+            Some(outage) => self.inbox.reject_during(outage, connecting).await?,
             None => {
                 self.state.known.lock().connection = ConnectionState::Connecting;
                 connecting.await?
@@ -128,12 +129,14 @@ impl<S: Session + 'static> Worker<S> {
         if *error.cause() == Cause::Replica {
             self.state.known.lock().eligibility.demoted();
         }
-        // Servers and load balancers close idle connections, perhaps at the moment of a request.
+        // Retry the callers' requests if the connection was closed. Servers and load balancers
+        // close idle connections, perhaps just as a request is sent.
         let was_closed = *error.cause() == Cause::Refused;
-        // Sent requests come before unsent ones, so that releases stay behind their acquires.
+        // Queue the sent requests before the unsent ones, so that each release stays behind its
+        // acquire.
         let unsent = std::mem::take(&mut self.inbox.first);
         for pending in open.into_iter().chain(unsent) {
-            if was_closed && pending.can_repeat() {
+            if was_closed && pending.can_retry() {
                 self.inbox.first.extend(pending.again(&self.state.backlog));
             } else {
                 self.inbox.keep(pending.fail(error));

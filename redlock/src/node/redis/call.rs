@@ -12,16 +12,31 @@ use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::MAX_TTL_KEY;
 
-/// Returns the command that carries out `requests`, in order.
+/// About how many arguments and bytes a request has, so that a command seldom has to grow.
+const ARGUMENTS: usize = 5;
+const BYTES: usize = 192;
+
+/// The letters of the plan: the terms of the request follow, they are the last ones that were given, or they
+/// are [`Terms::RELEASE`].
+const NEW_TERMS: u8 = b't';
+const SAME_TERMS: u8 = b's';
+const RELEASE: u8 = b'r';
+
+/// Returns the command that runs `requests`, in order.
 pub(super) fn call(requests: &[Pending]) -> Cmd {
+    let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
     let keys = || requests().flat_map(keys);
-    let mut command = evalsha(keys().map(<[String]>::len).sum());
-    for keys in keys() {
-        command.arg(keys);
+    let mut command = evalsha(count, keys().map(<[String]>::len).sum());
+    for key in keys().flatten() {
+        command.write_arg(key.as_bytes());
     }
-    for request in requests() {
-        command.write_arg_fmt(Terms::of(request));
+    let plan = plan(requests().map(Terms::of));
+    command.write_arg(&plan);
+    for (request, letter) in requests().zip(plan) {
+        if letter == NEW_TERMS {
+            command.write_arg_fmt(Terms::of(request));
+        }
         command.arg(request.claim().map(|claim| claim.value()));
         command.arg(token(request).map(FencingToken::get));
     }
@@ -31,8 +46,9 @@ pub(super) fn call(requests: &[Pending]) -> Cmd {
 /// Returns the command that tells the server the longest lease of this client. With zero, the
 /// command only reads what other clients have told.
 pub(super) fn tell(max_ttl: Duration) -> Cmd {
-    let mut command = evalsha(1);
+    let mut command = evalsha(1, 1);
     command.arg(MAX_TTL_KEY);
+    command.write_arg(&[NEW_TERMS]);
     command.write_arg_fmt(Terms {
         ttl: told_for(max_ttl),
         ..Terms::new("max_ttl")
@@ -41,17 +57,37 @@ pub(super) fn tell(max_ttl: Duration) -> Cmd {
     command
 }
 
-fn evalsha(keys: usize) -> Cmd {
-    let mut command = redis::cmd("EVALSHA");
-    command.arg(SCRIPT.get_hash()).arg(keys);
+fn evalsha(requests: usize, keys: usize) -> Cmd {
+    let mut command = Cmd::with_capacity((requests + 1) * ARGUMENTS, (requests + 1) * BYTES);
+    command.arg("EVALSHA").arg(SCRIPT.get_hash()).arg(keys);
     command
+}
+
+/// Returns the plan: one letter for each request, which tells the script where to find its terms.
+fn plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
+    let mut last_given = None;
+    let letter = |terms| {
+        if terms == Terms::RELEASE {
+            RELEASE
+        } else if last_given.as_ref() == Some(&terms) {
+            SAME_TERMS
+        } else {
+            last_given = Some(terms);
+            NEW_TERMS
+        }
+    };
+    terms.map(letter).collect()
 }
 
 /// Returns the lock keys of a request, and the counters and marks that its operation needs.
 fn keys(request: &Request) -> [&[String]; 3] {
     match (request, request.claim()) {
         (Request::Release { .. }, Some(claim)) if !claim.is_shared() => [claim.keys(), &[], &[]],
-        (_, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
+        (Request::Acquire { .. }, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
+        // Only an acquire needs the marks, the keys that waiting writers set. Leave them out here,
+        // because they seldom exist, and a cluster that is moving a slot rejects a call with a
+        // missing key.
+        (_, Some(claim)) => [claim.keys(), claim.counters(), &[]],
         (_, None) => [request.lock_keys(), &[], &[]],
     }
 }
@@ -68,6 +104,7 @@ fn token(request: &Request) -> Option<FencingToken> {
 }
 
 /// The part of a request that most requests of a call have in common.
+#[derive(PartialEq, Eq)]
 struct Terms {
     operation: &'static str,
     /// The number of lock keys.
@@ -81,7 +118,13 @@ struct Terms {
 }
 
 impl Terms {
-    fn new(operation: &'static str) -> Self {
+    /// The usual release. NOTE: `lock.lua` has the same terms as `RELEASE_TERMS`.
+    const RELEASE: Self = Self {
+        notify: true,
+        ..Self::new("release")
+    };
+
+    const fn new(operation: &'static str) -> Self {
         Self {
             operation,
             count: 1,
@@ -95,7 +138,9 @@ impl Terms {
     fn of(request: &Request) -> Self {
         let mut terms = Self::new(operation(request));
         terms.count = request.lock_keys().len();
-        if let Some(claim) = request.claim() {
+        // Set `remember`, the lifetime of the fencing counters, only if the request uses counters.
+        // The usual release uses none, and must equal `Terms::RELEASE`, where `remember` is zero.
+        if let (Some(claim), [_, [_, ..], _]) = (request.claim(), keys(request)) {
             terms.remember = claim.remember();
         }
         match request {
@@ -131,7 +176,7 @@ impl fmt::Display for Terms {
     }
 }
 
-/// Returns the name of the operation that carries out `request`.
+/// Returns the name of the operation that applies `request`.
 fn operation(request: &Request) -> &'static str {
     let is_reader = request.claim().is_some_and(|claim| claim.is_shared());
     match request {
@@ -145,7 +190,7 @@ fn operation(request: &Request) -> &'static str {
         Request::Heal { .. } => "heal",
         Request::Release { keep, .. } if keep.is_zero() => "release",
         Request::Release { .. } => "shorten",
-        // `INFO` is a command of its own, and never part of a call.
+        // `Info` only completes the match: it is sent as a command of its own, and never in a call.
         Request::Inspect { .. } | Request::Info { .. } => "inspect",
     }
 }

@@ -18,14 +18,14 @@ use tokio::task::JoinSet;
 
 use super::socket::{Reset, Socket};
 use super::threads::Threads;
-#[cfg(feature = "tls")]
+#[cfg(feature = "tls-no-provider")]
 use super::tls::{self, Tls};
 use crate::node::connection::{Progress, Step};
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
     threads: Threads,
-    #[cfg(feature = "tls")]
+    #[cfg(feature = "tls-no-provider")]
     pub(super) tls: Tls,
 }
 
@@ -42,16 +42,16 @@ impl Dialer {
     pub(super) fn new() -> Self {
         Self {
             threads: Threads::new(),
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             tls: Tls::default(),
         }
     }
 
     /// Whether the server's certificate is not checked.
     pub(super) fn is_unverified(&self) -> bool {
-        #[cfg(feature = "tls")]
+        #[cfg(feature = "tls-no-provider")]
         return self.tls.is_unverified();
-        #[cfg(not(feature = "tls"))]
+        #[cfg(not(feature = "tls-no-provider"))]
         false
     }
 
@@ -70,11 +70,11 @@ impl Dialer {
                 let reset = stream.reset.clone();
                 log_in(stream, reset, &info, config, progress).await
             }
-            #[cfg(feature = "tls")]
+            #[cfg(feature = "tls-no-provider")]
             ConnectionAddr::TcpTls { host, port, .. } => {
                 self.tls.reload(&self.threads).await;
                 let Some(connector) = self.tls.connector(info.addr())? else {
-                    tls::install_provider();
+                    tls::provider::install()?;
                     progress.begin(Step::Delegated);
                     return self.delegate(info, config).await;
                 };
@@ -93,6 +93,22 @@ impl Dialer {
             }
             _ => self.delegate(info, config).await,
         }
+    }
+
+    /// Prepares TLS for a client of the redis crate that connects to `address` by itself. Returns the
+    /// certificates to give that client.
+    #[cfg(all(feature = "cluster", feature = "tls-no-provider"))]
+    pub(super) async fn prepare_tls(
+        &self,
+        address: &ConnectionAddr,
+    ) -> RedisResult<Option<redis::TlsCertificates>> {
+        if !matches!(address, ConnectionAddr::TcpTls { .. }) {
+            return Ok(None);
+        }
+        tls::provider::install()?;
+        self.tls.warn_if_unverified(address);
+        self.tls.reload(&self.threads).await;
+        Ok(self.tls.certificates())
     }
 
     /// Connects to all addresses of `host` at once, because some may be silent. The first one wins.
@@ -140,7 +156,8 @@ impl Dialer {
         });
         Ok(Link {
             connection: connecting.await??,
-            // Such a connection owns its task.
+            // `driver` holds the I/O task of a connection that we open ourselves. Leave it empty
+            // here, because the redis crate has opened this connection and owns its task.
             driver: JoinSet::new(),
             reset: Reset::default(),
         })
@@ -187,7 +204,7 @@ async fn log_in(
 
 /// Adds `TCP_NODELAY`, and keep-alive probes unless `settings` has its own. The probes keep idle
 /// connections open in firewalls, and detect a broken connection before a lock needs it.
-fn tuned(settings: &TcpSettings) -> TcpSettings {
+pub(super) fn tuned(settings: &TcpSettings) -> TcpSettings {
     let probes = TcpKeepalive::new()
         .with_time(Duration::from_secs(10))
         .with_interval(Duration::from_secs(3));

@@ -13,7 +13,7 @@ use crate::node::connection::{Progress, Step};
 /// What the other end of a connection understands.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
-    /// RESP3, which carries notices beside the answers.
+    /// RESP3, which carries notices beside the responses.
     Resp3,
     /// RESP2. A command that is not supported gets an error.
     Resp2,
@@ -46,14 +46,17 @@ impl Login<'_> {
             }
             return Err(first);
         }
-        // RESP2 does not help if the answer was no RESP at all.
+        // Do not fall back to RESP2 if the response was not RESP at all, or if the server is not
+        // ready. Another protocol version would not help.
         if first.kind() == ErrorKind::Parse || errors::cause(&first) == Cause::NotReady {
             return Err(first);
         }
         match self.speak_resp2().await {
             Ok(link) => Ok((link, Dialect::Resp2)),
-            // The first error has the server's words. The second one only says that the login has
-            // failed. If the first one is about `HELLO` itself, it may repeat the password.
+            // Both logins have failed. If both errors are about the credentials, return the RESP3
+            // error, because only that one has the server's own message. Otherwise return the RESP2
+            // error: the RESP3 error may be about the `HELLO` command itself, and may echo the
+            // password.
             Err(second)
                 if second.kind() == ErrorKind::AuthenticationFailed
                     && errors::cause(&first) == Cause::Auth =>
@@ -64,8 +67,8 @@ impl Login<'_> {
         }
     }
 
-    /// Whether one connection answers `PING`, and is then closed at `INFO`. A failed `HELLO` is not
-    /// enough to give up `INFO`, on which the restart guard depends.
+    /// Whether one connection responds to `PING`, and is then closed at `INFO`. A failed `HELLO` is
+    /// not enough to give up `INFO`, on which the restart guard depends.
     async fn closes_at_info(&self) -> bool {
         let Ok(mut link) = self.speak_resp2().await else {
             return false;
@@ -86,8 +89,9 @@ impl Login<'_> {
         protocol: ProtocolVersion,
         config: AsyncConnectionConfig,
     ) -> RedisResult<Link> {
-        // Some services refuse `CLIENT SETINFO`. Without it the login is one command, whose error is
-        // never lost.
+        // Skip `CLIENT SETINFO`, which some services reject. The redis crate would also send it
+        // right behind the login, and read all responses before checking any. If a server rejected
+        // the login and hung up, we would see "connection closed" instead of its reason.
         let settings = self.info.redis_settings().clone();
         let settings = settings.set_protocol(protocol).set_skip_set_lib_name();
         let info = self.info.clone().set_redis_settings(settings);

@@ -15,7 +15,7 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
         _ if error.is_io_error() || is_cut_off(error) || error.is_unrecoverable_error() => {
             CallError::Broken(failure)
         }
-        _ => CallError::Refused(failure),
+        _ => CallError::Rejected(failure),
     }
 }
 
@@ -23,12 +23,12 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
 pub(super) fn cluster_error(error: &RedisError) -> CallError {
     match call_error(error, true) {
         CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
-        CallError::UnknownScript => CallError::Refused(node_error(error, None, true)),
+        CallError::UnknownScript => CallError::Rejected(node_error(error, None, true)),
         other => other,
     }
 }
 
-/// Whether the connection was closed in the middle of an answer. The next connection may work.
+/// Whether the connection was closed in the middle of a response. The next connection may work.
 fn is_cut_off(error: &RedisError) -> bool {
     error.kind() == ErrorKind::Parse && error.to_string().contains("end of input")
 }
@@ -36,21 +36,23 @@ fn is_cut_off(error: &RedisError) -> bool {
 /// Converts `error`, and removes `secret` from its text.
 pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool) -> NodeError {
     if is_cut_off(error) {
-        return NodeError::new(Cause::Refused, "an answer was cut off");
+        return NodeError::new(Cause::Refused, "a response was cut off");
     }
     let mut text = without_secret(&error.to_string(), secret);
     let advice = match error.code() {
-        Some("CROSSSLOT") => {
+        _ if is_cross_slot(error) => {
             "; on a cluster, names of one lock need a common hash tag: `{7}:a` and `{7}:b`"
         }
-        Some("MOVED") if !routes => {
-            "; the server has only a part of a cluster: see `RedisNode::from_cluster_factory`"
-        }
+        Some("MOVED") if !routes => "; the server has only a part of a cluster",
         _ => "",
     };
     text.push_str(advice);
-    let failure = with_words(cause(error), text);
-    // Nothing was carried out, and a retry changes nothing.
+    let mut failure = with_words(cause(error), text);
+    if is_cross_slot(error) || is_slot_moving(error) {
+        failure = failure.about_slots();
+    }
+    // Mark the error as lasting if the server has applied nothing and a retry would fail in the
+    // same way.
     let is_lasting = !advice.is_empty() || error.kind() == ErrorKind::Parse || says(error, &NEVER);
     if is_lasting {
         failure.into_lasting()
@@ -59,7 +61,18 @@ pub(super) fn node_error(error: &RedisError, secret: Option<&str>, routes: bool)
     }
 }
 
-/// Refusals without a code of their own that end by themselves: too many clients, and a proxy without its server.
+/// Whether the keys of a call are in several slots. Some services say so after the code `ERR`.
+fn is_cross_slot(error: &RedisError) -> bool {
+    says(error, &["crossslot", "same slot"])
+}
+
+/// Whether the slot of a call is being moved, and its shard lacks some of the call's keys.
+pub(super) fn is_slot_moving(error: &RedisError) -> bool {
+    matches!(error.code(), Some("ASK" | "TRYAGAIN"))
+}
+
+/// Rejections without a code of their own that end by themselves: too many clients, and a proxy
+/// without its server.
 const NOT_NOW: [&str; 3] = [
     "max number of clients",
     "no upstream host",
@@ -74,7 +87,7 @@ const NO_SERVER: [&str; 4] = [
     "broken pipe",
 ];
 
-/// Refusals that stay: the server or a proxy lacks a command, or the database that the URL names.
+/// Rejections that stay: the server or a proxy lacks a command, or the database that the URL names.
 const NEVER: [&str; 4] = [
     "unknown command",
     "unsupported command",
@@ -82,7 +95,7 @@ const NEVER: [&str; 4] = [
     "select is not allowed",
 ];
 
-/// Whether a refusal contains one of `texts`. The client library takes the first word for a code.
+/// Whether a rejection contains one of `texts`. The client library takes the first word for a code.
 fn says(error: &RedisError, texts: &[&str]) -> bool {
     let words = format!(
         "{} {}",
@@ -105,12 +118,13 @@ pub(super) fn cause(error: &RedisError) -> Cause {
     }
 }
 
-/// Words with which servers refuse a command of the script that the user may not run.
+/// Words with which servers reject a command of the script that the user may not run.
 const NOT_PERMITTED: [&str; 2] = ["The user executing the script", "ACL failure in script"];
 
 /// Classifies the error of one operation in a call.
 pub(super) fn operation_error(text: &str) -> NodeError {
-    // Redis 6.2 writes `@user_script: 10: -OOM …`, with the line break of the protocol.
+    // Strip the prefix and the line break that Redis 6.2 adds, as in `@user_script: 10: -OOM …`, so
+    // that all versions give the same text.
     let text = text
         .strip_prefix("@user_script: ")
         .and_then(|rest| rest.split_once(": "))
@@ -133,24 +147,26 @@ pub(super) fn operation_error(text: &str) -> NodeError {
 /// Returns the kind of failure for the error code of a server.
 fn cause_of_code(code: &str) -> Option<Cause> {
     match code {
-        // DENIED: protected mode, which answers local clients only.
+        // Count `DENIED` as a failed login. A server in protected mode sends it to every client
+        // that is not local.
         "DENIED" | "NOAUTH" | "NOPERM" | "WRONGPASS" => Some(Cause::Auth),
         "READONLY" => Some(Cause::Replica),
         "WRONGTYPE" => Some(Cause::WrongType),
-        "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS" | "OOM"
-        | "TRYAGAIN" => Some(Cause::NotReady),
+        "ASK" | "BUSY" | "CLUSTERDOWN" | "LOADING" | "MASTERDOWN" | "MISCONF" | "NOREPLICAS"
+        | "OOM" | "TRYAGAIN" => Some(Cause::NotReady),
         _ => None,
     }
 }
 
-/// Why a server refuses a command, whatever its arguments are.
+/// Why a server rejects a command, whatever its arguments are.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Missing {
     Permission,
     Command,
 }
 
-/// Returns what is missing, if `error` refuses a command as such. A refusal of a key has other words.
+/// Returns what is missing, if `error` says that the command itself is rejected. A rejection of a
+/// key has other words.
 pub(super) fn missing(error: &NodeError) -> Option<Missing> {
     if error.detail().contains("no permissions to run") {
         return Some(Missing::Permission);
@@ -178,10 +194,13 @@ const IDENTIFY: &str = "the server wants a client certificate that it trusts: gi
     --key (`RedisNode::open_with_tls`)";
 const WITHOUT_TLS: &str = "if the port has no TLS, write redis://";
 const WITH_TLS: &str = "if the port expects TLS, write rediss://";
+pub(super) const NO_PROVIDER: &str = "rustls has no crypto provider";
+pub(super) const INSTALL_PROVIDER: &str = "call `install_default()` of your provider first, or \
+    enable the feature `tls` of the crate `redlock`";
 
 /// Words in errors of TLS that only a change of settings ends, each with its advice. The redis crate
 /// passes on some of these errors as text only.
-const LASTING: [(&str, &str); 8] = [
+const LASTING: [(&str, &str); 9] = [
     ("CaUsedAsEndEntity", MAKE_CERTIFICATE),
     ("UnsupportedCertVersion", MAKE_CERTIFICATE),
     ("not valid for name", MAKE_CERTIFICATE),
@@ -190,6 +209,7 @@ const LASTING: [(&str, &str); 8] = [
     ("alert: BadCertificate", IDENTIFY),
     ("alert: UnknownCA", IDENTIFY),
     ("received corrupt message", WITHOUT_TLS),
+    (NO_PROVIDER, INSTALL_PROVIDER),
 ];
 
 /// Adds advice to `failure`, which stands for `error` in `step` of connecting to `address`.
@@ -200,11 +220,13 @@ pub(super) fn explain_connecting(
     address: &ConnectionAddr,
 ) -> NodeError {
     let text = failure.detail();
-    // The redis crate drops the code of a refused `SELECT`.
+    // Recognise a missing permission by its text, because the redis crate drops the error code when
+    // the server rejects `SELECT`.
     if text.contains("no permissions") {
         return NodeError::unsent(Cause::Auth, text);
     }
-    // The server has begun to answer, so the scheme is right.
+    // Give no advice about TLS if a response was cut off. The server has begun to respond, so the
+    // URL's scheme is right.
     if is_cut_off(error) {
         return failure;
     }
@@ -214,10 +236,54 @@ pub(super) fn explain_connecting(
     let was_cut = error.is_io_error() || error.kind() == ErrorKind::Parse;
     match (address, step) {
         (ConnectionAddr::Tcp(..), Step::Login) if was_cut => failure.with_advice(WITH_TLS),
-        #[cfg(feature = "tls")]
+        #[cfg(feature = "tls-no-provider")]
         (_, Step::Handshake) if was_cut => failure.with_advice(WITHOUT_TLS),
         (ConnectionAddr::TcpTls { .. }, Step::Login) if error.is_io_error() => {
             failure.with_advice("the server may want a client certificate")
+        }
+        _ => failure,
+    }
+}
+
+/// Words with which the client of a cluster reports a rejected login.
+#[cfg(feature = "cluster")]
+const REJECTED_LOGIN: [&str; 4] = ["WRONGPASS", "AUTH <password>", "'AUTH'", "`AUTH`"];
+
+/// Words with which the client of a cluster fails until settings change, each with its advice.
+#[cfg(feature = "cluster")]
+const LASTING_IN_CLUSTER: [(&str, &str); 3] = [
+    ("cluster support disabled", NO_CLUSTER),
+    ("unknown command", NO_CLUSTER),
+    (
+        "without tls-rustls-insecure",
+        "on a cluster, `#insecure` needs that feature of the crate `redis`",
+    ),
+];
+#[cfg(feature = "cluster")]
+const NO_CLUSTER: &str = "the server is no part of a cluster; for a plain server write redis://";
+
+/// Converts the error with which the client of a cluster has failed to connect to `seed` and the other
+/// hosts. That client passes on most errors as text only.
+#[cfg(feature = "cluster")]
+pub(super) fn connecting_to_cluster(error: &RedisError, seed: &redis::ConnectionInfo) -> NodeError {
+    let failure = node_error(error, seed.redis_settings().password(), true).into_unsent();
+    // Search the text of `error`, not of `failure`, in which the password is masked. A short
+    // password such as `pass` may occur in the phrases that we look for, and masking would break
+    // the match.
+    let text = error.to_string();
+    if REJECTED_LOGIN.iter().any(|words| text.contains(words)) {
+        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
+    }
+    let mut lasting = LASTING.iter().chain(&LASTING_IN_CLUSTER);
+    if let Some((_, advice)) = lasting.find(|(words, _)| text.contains(words)) {
+        return failure.with_advice(advice).into_lasting();
+    }
+    let was_cut = ["reset by peer", "broken pipe"]
+        .iter()
+        .any(|it| text.contains(it));
+    match seed.addr() {
+        ConnectionAddr::Tcp(..) if was_cut => {
+            failure.with_advice("if the port expects TLS, write rediss+cluster://")
         }
         _ => failure,
     }
@@ -227,11 +293,12 @@ pub(super) fn explain_connecting(
 mod tests {
     use super::*;
 
-    /// How an answer of a server is understood: its cause, and whether only a change of settings can help.
-    fn understood(answer: &str) -> (Cause, bool) {
-        let answer = redis::parse_redis_value(format!("-{answer}\r\n").as_bytes());
+    /// How a response of a server is understood: its cause, and whether only a change of settings
+    /// can help.
+    fn understood(response: &str) -> (Cause, bool) {
+        let response = redis::parse_redis_value(format!("-{response}\r\n").as_bytes());
         let failure = node_error(
-            &answer.and_then(redis::Value::extract_error).unwrap_err(),
+            &response.and_then(redis::Value::extract_error).unwrap_err(),
             None,
             false,
         );
@@ -265,8 +332,8 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_mean_not_now_are_waited_for() {
-        for answer in [
+    fn responses_that_mean_not_now_are_waited_for() {
+        for response in [
             "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
             "CLUSTERDOWN Hash slot not served",
             "CLUSTERDOWN The cluster is down",
@@ -279,14 +346,14 @@ mod tests {
             "NOREPLICAS Not enough good replicas to write.",
             "OOM command not allowed when used memory > 'maxmemory'.",
             "TRYAGAIN Multiple keys request during rehashing of slot",
-            // Envoy.
+            // Envoy sends these two.
             "no upstream host",
             "upstream failure",
-            // twemproxy.
+            // twemproxy sends these two.
             "ERR Connection refused",
             "ERR Connection timed out",
         ] {
-            assert_eq!(understood(answer), (Cause::NotReady, false), "{answer}");
+            assert_eq!(understood(response), (Cause::NotReady, false), "{response}");
         }
         let demoted = "READONLY You can't write against a read only replica.";
         assert_eq!(
@@ -297,8 +364,8 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_mean_never_end_the_wait() {
-        for (answer, cause) in [
+    fn responses_that_mean_never_end_the_wait() {
+        for (response, cause) in [
             (
                 "DENIED Redis is running in protected mode because protected mode is enabled",
                 Cause::Auth,
@@ -325,7 +392,7 @@ mod tests {
             ("MOVED 3999 10.0.0.2:6379", Cause::Protocol),
             ("unsupported command 'SCRIPT'", Cause::Protocol),
         ] {
-            assert_eq!(understood(answer), (cause, true), "{answer}");
+            assert_eq!(understood(response), (cause, true), "{response}");
         }
     }
 }

@@ -1,81 +1,143 @@
--- Carries out requests one after another, and returns a list with one reply for each. A request
--- that fails does not stop the next ones. Its reply is a list of one text, which no other reply is.
+-- Runs requests one after another. A request that fails does not stop the next ones. Its reply is
+-- a list of one text, which no other reply is.
+--
+-- The usual reply of every operation is 1, and is left out. The script returns the number of
+-- requests, and then the number and the reply of each request with another reply. So `{ 3, 2, 0 }`
+-- says that the second of three requests has the reply 0.
 --
 -- In ARGV a request is its terms, then the value and the token if its operation has them. The terms
--- are one word, because every word costs the node time, and most requests of a call have the same:
+-- are one word:
 --
 --   acquire 1 10000 1 86400000 0
 --
 -- These are `operation`, `count` (of lock keys), `ttl`, `span` (how many tokens to reserve),
 -- `remember` (how long counters live) and `notify` (1: publish a release). Times are milliseconds.
 --
+-- Every word costs the node time, so most requests leave their terms out. ARGV[1] is the plan, with
+-- one letter for each request: `t` if its terms follow, `s` for the same terms as the last ones
+-- that were given, and `r` for the usual release.
+--
 -- In KEYS a request is its lock keys, then their fencing counters, then the marks of waiting
 -- writers. Its lock keys are KEYS[first] to KEYS[last]. The counter of KEYS[i] is KEYS[i + count],
 -- and its mark is KEYS[i + 2 * count]. `operation`, at the end, says what each request has.
 --
--- A node at `maxmemory` refuses SET, unless the script has already written. It never refuses DEL or
+-- A node at `maxmemory` rejects SET, unless the script has already written. It never rejects DEL or
 -- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.
+
+local try = redis.pcall
+
+-- What the script returns. The first element counts the requests that have run.
+local replies = { 0 }
+
+-- Lists the reply of the request with this number.
+local function report(number, reply)
+  replies[#replies + 1] = number
+  replies[#replies + 1] = reply
+end
+
+-- The start of the channel on which the release of a key is published.
+local CHANNEL = 'redlock:released:'
 
 -- Returns true if `proposal` is sure to be above a counter that held `stored`, so that it is the
 -- next token. Numbers with equally many digits compare like text, which is faster than arithmetic.
 local function is_next_token(proposal, stored)
-  return not stored or #stored == #proposal and stored < proposal
+  return #stored == #proposal and stored < proposal
 end
 
--- Publishes the release of a key. Returns the number of subscribers. A user without permission for
--- the channel may still release.
-local function publish(key, value)
-  local listeners = redis.pcall('PUBLISH', 'redlock:released:' .. key, value)
-  return type(listeners) == 'number' and listeners or 0
+-- Free locks --------------------------------------------------------------------------------------
+
+-- The letters `t` and `r` of the plan, and the terms that `r` stands for.
+local NEW_TERMS, RELEASE, RELEASE_TERMS = 116, 114, 'release 1 0 0 0 1'
+
+-- The terms that were given last. The two times are nil unless they belong to a usual acquire.
+local last_terms, usual_ttl, usual_remember
+
+-- Runs the usual requests: an acquire of one key with one token, and its release. Begins with the
+-- request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
+-- Stops at any other request or outcome, with its keys as they were. Returns the place of that
+-- request's keys, the place of its value, and its terms. The terms are nil if no request is left.
+local function run_usual(first, word)
+  -- The node finds a function's own variables fastest.
+  local keys, words, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
+  local plan = words[1] or ''
+  local letter = byte(plan, number + 1)
+  while letter do
+    local key = keys[first]
+    if letter == RELEASE then
+      local value = words[word]
+      if run('GET', key) ~= value or run('DEL', key) ~= 1 then
+        break
+      end
+      local listeners = run('PUBLISH', CHANNEL .. key, value)
+      if listeners ~= 0 and type(listeners) == 'number' then
+        report(number + 1, listeners + 1)
+      end
+      first, word = first + 1, word + 1
+    else
+      if letter == NEW_TERMS then
+        last_terms, word = words[word], word + 1
+        usual_ttl, usual_remember = last_terms:match('^acquire 1 (%d+) 1 (%d+)')
+      end
+      local set = usual_ttl and run('SET', key, words[word], 'NX', 'PX', usual_ttl)
+      if set and set.ok then
+        local counter, proposal = keys[first + 1], words[word + 1]
+        local stored = run('SET', counter, proposal, 'PX', usual_remember, 'GET')
+        if stored and not is_next_token(proposal, stored) then
+          if type(stored) == 'string' then
+            run('SET', counter, stored, 'PX', usual_remember)
+          end
+          run('DEL', key)
+          break
+        end
+      else
+        local holder = set == false and run('GET', key)
+        local left = type(holder) == 'string' and run('PTTL', key)
+        if type(left) ~= 'number' then
+          break
+        end
+        report(number + 1, { holder, left })
+      end
+      first, word = first + 2, word + 2
+    end
+    number = number + 1
+    letter = byte(plan, number + 1)
+  end
+  replies[1] = number
+  return first, word, letter and (letter == RELEASE and RELEASE_TERMS or last_terms)
 end
 
--- A call with one request for one key -------------------------------------------------------------
-
--- Creating the functions below costs a node more than a free lock does. So the usual acquire and
--- release end here, with the replies of `acquire` and `release`. Every other case leaves the keys
--- as they were, and takes the general path.
-if #ARGV == 3 then
-  local ttl, remember = ARGV[1]:match('^acquire 1 (%d+) 1 (%d+)')
-  local set = ttl and redis.pcall('SET', KEYS[1], ARGV[2], 'NX', 'PX', ttl)
-  if set and set.ok then
-    local stored = redis.pcall('SET', KEYS[2], ARGV[3], 'PX', remember, 'GET')
-    if is_next_token(ARGV[3], stored) then
-      return { -2 }
-    elseif type(stored) == 'string' then
-      redis.pcall('SET', KEYS[2], stored, 'PX', remember)
-    end
-    redis.pcall('DEL', KEYS[1])
-  elseif set == false then
-    local value = redis.pcall('GET', KEYS[1])
-    if type(value) == 'string' then
-      return { { value, redis.call('PTTL', KEYS[1]) } }
-    end
-  end
-elseif #ARGV == 2 and ARGV[1]:find('^release 1 .*1$') then
-  if redis.pcall('GET', KEYS[1]) == ARGV[2] and redis.pcall('DEL', KEYS[1]) == 1 then
-    return { publish(KEYS[1], ARGV[2]) + 1 }
-  end
+-- Most calls end here. Creating the functions below costs a node more than a free lock does.
+local next_key, next_word, next_terms = run_usual(1, 2)
+if not next_terms then
+  return replies
 end
 
 -- Helpers -----------------------------------------------------------------------------------------
 
--- Runs a command. If the node refuses it, fails with a text that names the command and the key.
+-- Runs a command. If the node rejects it, fails with a text that names the command and the key.
 local function call(command, key, ...)
-  local answer = redis.pcall(command, key, ...)
-  if type(answer) == 'table' and answer.err then
-    error(answer.err .. ' (' .. command .. ' ' .. key .. ')', 0)
+  local response = try(command, key, ...)
+  if type(response) == 'table' and response.err then
+    error(response.err .. ' (' .. command .. ' ' .. key .. ')', 0)
   end
-  return answer
+  return response
 end
 
 -- Returns the value of a lock key, or false if it is free. Returns true if the key has another
 -- type: it then belongs to another client.
 local function holder(key)
-  local value = redis.pcall('GET', key)
+  local value = try('GET', key)
   if type(value) ~= 'table' then
     return value
   end
   return value.err:find('WRONGTYPE', 1, true) ~= nil or call('GET', key)
+end
+
+-- Publishes the release of a key. Returns the number of subscribers. A user without permission for
+-- the channel may still release.
+local function publish(key, value)
+  local listeners = try('PUBLISH', CHANNEL .. key, value)
+  return type(listeners) == 'number' and listeners or 0
 end
 
 -- Returns the number in a counter plus `span`. Fails if that is no token: Lua counts in doubles,
@@ -113,7 +175,7 @@ local function reserve(first, last, terms, top)
 end
 
 -- Sets every key to the value, or none of them, and reserves `span` tokens that no other client
--- gets. Returns -2 if the largest of them is `proposal`, else the largest as a string. If a key is
+-- gets. Returns 1 if the largest of them is `proposal`, else the largest as a string. If a key is
 -- held, returns its value and its remaining time (-1: it never expires).
 local function acquire(first, last, terms, value, proposal)
   for i = first, last do
@@ -131,7 +193,7 @@ local function acquire(first, last, terms, value, proposal)
     end
     error(top, 0)
   end
-  return top == proposal and -2 or top
+  return top == proposal and 1 or top
 end
 
 -- Deletes every key that holds the value, and publishes the value if `notify` is set.
@@ -242,12 +304,12 @@ local function rare_operations()
   end
 
   -- Stores a client's longest lease time for `ttl`, unless the key has a longer one or the time is
-  -- 0. Returns the time that was there before, or 0. A node that takes no writes still answers.
+  -- 0. Returns the time that was there before, or 0. A node that takes no writes still responds.
   local function tell_max_ttl(first, _, terms, max_ttl)
-    local stored = tonumber(redis.pcall('GET', KEYS[first])) or 0
+    local stored = tonumber(try('GET', KEYS[first])) or 0
     if max_ttl ~= '0' and stored <= tonumber(max_ttl) then
-      redis.pcall('PEXPIRE', KEYS[first], terms.ttl)
-      redis.pcall('SET', KEYS[first], max_ttl, 'PX', terms.ttl)
+      try('PEXPIRE', KEYS[first], terms.ttl)
+      try('SET', KEYS[first], max_ttl, 'PX', terms.ttl)
     end
     return stored
   end
@@ -265,7 +327,7 @@ end
 
 -- Returns the operations of readers. Their replies are those of the same operations of a writer.
 --
--- The lock key of a shared lock is a plain string, so `SET NX` by any other client is refused. The
+-- The lock key of a shared lock is a plain string, so `SET NX` by any other client is rejected. The
 -- key lives as long as its longest reader. It lists the value of each reader, and how long before
 -- the key this reader ends:
 --
@@ -359,7 +421,7 @@ local function reader_operations()
       end
     end
     local top = enter(first, last, terms, locks, value, proposal)
-    return top == proposal and -2 or top
+    return top == proposal and 1 or top
   end
 
   -- Keeps a reader for at least `ttl`, if `admits` is true of every lock key.
@@ -413,42 +475,48 @@ end
 -- The requests ------------------------------------------------------------------------------------
 
 -- Returns the function of an operation, its keys for each lock key (1: the lock key, 2: also the
--- counter, 3: also the mark), and its words (1: the terms, 2: also the value, 3: also the token).
+-- counter, 3: also the mark), and its words after the terms (1: the value, 2: also the token).
 local function operation(name)
   if name == 'acquire' then
-    return acquire, 2, 3
+    return acquire, 2, 2
   elseif name == 'release' then
-    return release, 1, 2
+    return release, 1, 1
   elseif name == 'extend' then
-    return extend, 2, 3
+    return extend, 2, 2
   elseif name == 'raise' or name == 'heal' then
-    return rare_operations()[name], 2, 3
+    return rare_operations()[name], 2, 2
   elseif name == 'shorten' or name == 'max_ttl' then
-    return rare_operations()[name], 1, 2
-  elseif name == 'inspect' then
     return rare_operations()[name], 1, 1
+  elseif name == 'inspect' then
+    return rare_operations()[name], 1, 0
   elseif name == 'leave' then
+    return reader_operations()[name], 2, 1
+  elseif name == 'join' then
     return reader_operations()[name], 3, 2
   end
-  return reader_operations()[name], 3, 3
+  return reader_operations()[name], 2, 2
 end
 
-local replies, parsed, first, word = {}, {}, 1, 1
-while ARGV[word] do
-  local terms = parsed[ARGV[word]]
+local parsed = {}
+while next_terms do
+  local terms = parsed[next_terms]
   if not terms then
     local name, count, ttl, span, remember, notify =
-      ARGV[word]:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
+      next_terms:match('(%S+) (%d+) (%d+) (%d+) (%d+) (%d)')
     local run, keys, words = operation(name)
     terms = {
       run = run, keys = keys, words = words,
       count = tonumber(count), ttl = ttl, span = span, remember = remember, notify = notify == '1',
     }
-    parsed[ARGV[word]] = terms
+    parsed[next_terms] = terms
   end
-  local last = first + terms.count - 1
-  local is_done, reply = pcall(terms.run, first, last, terms, ARGV[word + 1], ARGV[word + 2])
-  replies[#replies + 1] = is_done and reply or { tostring(reply) }
-  first, word = first + terms.keys * terms.count, word + terms.words
+  local last, value, token = next_key + terms.count - 1, ARGV[next_word], ARGV[next_word + 1]
+  local is_done, reply = pcall(terms.run, next_key, last, terms, value, token)
+  replies[1] = replies[1] + 1
+  if reply ~= 1 then
+    report(replies[1], is_done and reply or { tostring(reply) })
+  end
+  next_key, next_word, next_terms =
+    run_usual(next_key + terms.keys * terms.count, next_word + terms.words)
 end
 return replies

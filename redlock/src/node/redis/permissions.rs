@@ -1,6 +1,6 @@
 //! Finds the commands of the script that the user may not run.
 //!
-//! Inside a script, older servers do not name the command that they refuse. And a missing `PEXPIRE`
+//! Inside a script, older servers do not name the command that they reject. And a missing `PEXPIRE`
 //! or `DEL` would only show when the lock is held already. So each command is tried by itself.
 
 use futures_util::future::join_all;
@@ -32,14 +32,14 @@ pub(super) fn check(
         send(command)
     });
     async move {
-        let answers = join_all(calls).await;
+        let responses = join_all(calls).await;
         let lacking = |what: Missing| -> Vec<_> {
-            let lacks = |answer: &Result<Value, CallError>| match answer {
-                Err(CallError::Refused(error)) => errors::missing(error) == Some(what),
+            let lacks = |response: &Result<Value, CallError>| match response {
+                Err(CallError::Rejected(error)) => errors::missing(error) == Some(what),
                 _ => false,
             };
-            let refused = COMMANDS.iter().zip(&answers).filter(|(_, it)| lacks(it));
-            refused.map(|((name, _), _)| *name).collect()
+            let rejected = COMMANDS.iter().zip(&responses).filter(|(_, it)| lacks(it));
+            rejected.map(|((name, _), _)| *name).collect()
         };
         let forbidden = lacking(Missing::Permission).join(" +");
         if !forbidden.is_empty() {

@@ -1,4 +1,4 @@
-//! Decodes a server's answers.
+//! Decodes a server's responses.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,31 +7,50 @@ use redis::Value;
 use super::errors::operation_error;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Pending;
-use crate::node::{Answered, KeyState, NodeInfo, Reply, Request, Role};
+use crate::node::{KeyState, NodeInfo, Reply, Request, Response, Role};
 use crate::protocol::fencing::FencingToken;
 
-/// The answer to an acquire that got the proposed token.
-const AS_PROPOSED: i64 = -2;
+/// The reply that the script leaves out: the request has succeeded as it was asked.
+const USUAL: &Value = &Value::Int(1);
 
-/// Decodes the answer to one call: a reply to each of `requests`.
-pub(super) fn replies(requests: &[Pending], answer: &Value) -> Vec<Answered> {
-    let reply = |(pending, value): (&Pending, &Value)| reply(&pending.request, value);
-    match (requests, answer) {
-        ([only], answer) if matches!(only.request, Request::Info { .. }) => {
-            vec![reply((only, answer))]
-        }
-        (requests, Value::Array(values)) if values.len() == requests.len() => {
-            requests.iter().zip(values).map(reply).collect()
-        }
-        (requests, other) => requests.iter().map(|_| Err(unexpected(other))).collect(),
+/// Decodes the response to one call: a reply to each of `requests`.
+pub(super) fn replies(requests: &[Pending], response: &Value) -> Vec<Response> {
+    if let [only] = requests
+        && matches!(only.request, Request::Info { .. })
+    {
+        return vec![reply(&only.request, response)];
     }
+    let Some(values) = script_replies(response, requests.len()) else {
+        return vec![Err(unexpected(response)); requests.len()];
+    };
+    let reply = |(pending, value): (&Pending, &Value)| reply(&pending.request, value);
+    requests.iter().zip(values).map(reply).collect()
+}
+
+/// Returns the reply to each of `count` requests. `None` unless `response` has the form that the
+/// head of `lock.lua` describes, because a request that is not listed counts as a success.
+fn script_replies(response: &Value, count: usize) -> Option<Vec<&Value>> {
+    let number = |value: &Value| match value {
+        Value::Int(number) => usize::try_from(*number).ok(),
+        _ => None,
+    };
+    let (total, unusual) = response.as_sequence()?.split_first()?;
+    let (pairs, []) = unusual.as_chunks() else {
+        return None;
+    };
+    let mut replies = vec![USUAL; count];
+    for [request, reply] in pairs {
+        *replies.get_mut(number(request)?.checked_sub(1)?)? = reply;
+    }
+    (number(total)? == count).then_some(replies)
 }
 
 fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
     match (request, value) {
-        // No other reply of the script is a list of one.
-        (_, Value::Array(values)) if values.len() == 1 => Err(refused(&values[0])),
-        (Request::Acquire { proposal, .. }, Value::Int(AS_PROPOSED)) => {
+        // Decode a list of one element as an error, because no other reply of the script has that
+        // form.
+        (_, Value::Array(values)) if values.len() == 1 => Err(rejected(&values[0])),
+        (Request::Acquire { proposal, .. }, Value::Int(1)) => {
             Ok(Reply::Granted { token: *proposal })
         }
         (Request::Acquire { .. }, Value::BulkString(token)) => granted(token, value),
@@ -62,7 +81,7 @@ fn reply(request: &Request, value: &Value) -> Result<Reply, NodeError> {
 }
 
 /// Decodes the error of one operation in a call.
-fn refused(text: &Value) -> NodeError {
+fn rejected(text: &Value) -> NodeError {
     match text {
         Value::BulkString(text) => operation_error(&String::from_utf8_lossy(text)),
         other => unexpected(other),
@@ -94,7 +113,7 @@ fn key_states(values: &[Value]) -> Result<Reply, NodeError> {
     ))
 }
 
-/// Decodes PTTL's answer, which is negative if the key never expires.
+/// Decodes PTTL's response, which is negative if the key never expires.
 fn remaining(millis: i64) -> Option<Duration> {
     u64::try_from(millis).ok().map(Duration::from_millis)
 }
@@ -103,7 +122,7 @@ fn unexpected(value: &Value) -> NodeError {
     let shown: String = format!("{value:?}").chars().take(100).collect();
     NodeError::new(
         Cause::Protocol,
-        format!("not an answer of a lock node: {shown}"),
+        format!("not a response of a lock node: {shown}"),
     )
 }
 
@@ -126,11 +145,6 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
             .map(|(_, value)| value.trim());
         value.filter(|value| !value.is_empty())
     };
-    if field("redis_mode").or_else(|| field("server_mode")) == Some("sentinel") {
-        let detail = "the server is a Sentinel, which holds no locks; give the address of a \
-            master, or use `RedisNode::from_client_factory`";
-        return Err(NodeError::new(Cause::Protocol, detail).into_lasting());
-    }
     let is_replica = field("role").is_some_and(|role| ["slave", "replica"].contains(&role));
     Ok(Some(NodeInfo {
         run_id: field("run_id").map(str::to_owned),
@@ -159,7 +173,7 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
 
 /// Decodes the longest `max_ttl` of other clients. `None` if the user may not use its key.
 fn told(value: &Value) -> Option<Duration> {
-    match (value, value.as_sequence()) {
+    match (value, script_replies(value, 1).as_deref()) {
         (Value::Nil, _) => None,
         (_, Some([Value::Int(millis)])) => remaining(*millis),
         _ => Some(Duration::ZERO),
@@ -183,7 +197,7 @@ mod tests {
         let text = Value::BulkString(text.as_bytes().to_vec());
         info(&Value::Array(vec![
             text,
-            Value::Array(vec![Value::Int(60_000)]),
+            Value::Array([1, 1, 60_000].map(Value::Int).to_vec()),
         ]))
         .unwrap()
         .unwrap()
@@ -233,7 +247,21 @@ mod tests {
     }
 
     #[test]
-    fn an_info_that_is_not_permitted_is_none_and_another_answer_is_an_error() {
+    fn only_a_complete_response_of_the_script_lets_requests_succeed() {
+        let list =
+            |numbers: &[i64]| Value::Array(numbers.iter().copied().map(Value::Int).collect());
+        assert_eq!(
+            script_replies(&list(&[3, 2, 0]), 3),
+            Some(vec![USUAL, &Value::Int(0), USUAL])
+        );
+        for wrong in [&[][..], &[2], &[4], &[3, 2], &[3, 0, 0], &[3, 4, 0]] {
+            assert_eq!(script_replies(&list(wrong), 3), None, "{wrong:?}");
+        }
+        assert_eq!(script_replies(&Value::Int(3), 3), None);
+    }
+
+    #[test]
+    fn an_info_that_is_not_permitted_is_none_and_another_response_is_an_error() {
         assert_eq!(info(&Value::Nil).unwrap(), None);
         assert!(info(&Value::Int(1)).is_err());
     }

@@ -65,7 +65,8 @@ async fn scan(
         });
         let asking = try_join_all(asking.collect::<Vec<_>>());
         for (key, left) in keys.into_iter().zip(within(step_limit, asking).await?) {
-            // Negative for a key that is gone, or that never expires and so is no lease.
+            // Skip a key whose `PTTL` is negative. That key is gone, or it never expires and so is
+            // no lease.
             if parse::<i64>(left)? >= 0 {
                 held.push(key);
             }
@@ -93,12 +94,13 @@ async fn within<T>(
     step_limit: Duration,
     step: impl Future<Output = Result<T, NodeError>>,
 ) -> Result<T, NodeError> {
-    let silent = |_| NodeError::new(Cause::Timeout, format!("no answer within {step_limit:?}"));
+    let silent = |_| NodeError::new(Cause::Timeout, format!("no response within {step_limit:?}"));
     tokio::time::timeout(step_limit, step)
         .await
         .map_err(silent)?
 }
 
-fn parse<T: FromRedisValue>(answer: Value) -> Result<T, NodeError> {
-    T::from_redis_value(answer).map_err(|error| NodeError::new(Cause::Protocol, error.to_string()))
+fn parse<T: FromRedisValue>(response: Value) -> Result<T, NodeError> {
+    T::from_redis_value(response)
+        .map_err(|error| NodeError::new(Cause::Protocol, error.to_string()))
 }

@@ -1,5 +1,5 @@
-//! The script that carries out every operation. One call can carry any sequence of operations, because a call costs a
-//! node more than most operations.
+//! The script that applies every operation. One call can carry any sequence of operations, because
+//! a call costs a node more than most operations.
 
 use std::sync::LazyLock;
 
@@ -18,7 +18,7 @@ static SOURCE: LazyLock<String> = LazyLock::new(|| {
 /// The script, with the hash it is called by.
 pub(super) static SCRIPT: LazyLock<Script> = LazyLock::new(|| Script::new(&SOURCE));
 
-/// The script that carries out every operation, for comparisons in benchmarks.
+/// The script that applies every operation, for comparisons in benchmarks.
 pub fn script() -> &'static str {
     &SOURCE
 }

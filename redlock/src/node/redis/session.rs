@@ -1,11 +1,14 @@
 //! One connection of the redis crate.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
 use futures_util::future::{OptionFuture, join, join3, join4};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
-use redis::{AsyncConnectionConfig, Cmd, ConnectionInfo, PushInfo, PushKind, Value};
+use redis::{
+    AsyncConnectionConfig, Cmd, ConnectionAddr, ConnectionInfo, PushInfo, PushKind, Value,
+};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
@@ -13,15 +16,15 @@ use tokio::task::coop::unconstrained;
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, cluster, errors, permissions, reply, script};
+use super::{call, cluster, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
-use crate::node::{Answered, NodeInfo, Request};
+use crate::node::{NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
 const CHANNEL: &str = "redlock:released:";
 
-/// Most calls without an answer. Beyond this limit, requests wait and then share a call.
+/// Most calls without a response. Beyond this limit, requests wait and then share a call.
 const CALLS: usize = 128;
 /// Most lock keys in one call. A node runs one script at a time, and this many keys take it less than a millisecond.
 const KEYS: usize = 256;
@@ -34,6 +37,8 @@ pub(super) struct RedisSession {
     events: UnboundedReceiver<PushInfo>,
     limits: CallLimits,
     is_routed: bool,
+    /// The address of the server. `None` for a whole cluster.
+    address: Option<ConnectionAddr>,
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
@@ -44,7 +49,7 @@ pub(super) struct RedisSession {
 
 impl RedisSession {
     /// Connects to the server of `info`. Uses RESP2, which has no notices, if a server or proxy
-    /// refuses RESP3.
+    /// rejects RESP3.
     pub(super) async fn open(
         dialer: &Dialer,
         info: &ConnectionInfo,
@@ -66,14 +71,15 @@ impl RedisSession {
             },
             dialect,
         ) = connected.map_err(|error| {
-            // A server may repeat the login in its error.
+            // Mask the password, because a server may echo the login in its error.
             let secret = info.redis_settings().password();
             let failure = errors::node_error(&error, secret, false).into_unsent();
             errors::explain_connecting(failure, &error, progress.current(), info.addr())
         })?;
         Ok(Self {
-            send: sender_over(connection.clone()),
+            send: sender_over(connection.clone(), info.addr()),
             is_routed: false,
+            address: Some(info.addr().clone()),
             subscriber: (dialect == Dialect::Resp3).then_some(connection),
             dialect,
             publishes: false,
@@ -90,7 +96,8 @@ impl RedisSession {
 
     /// Uses a connection that routes each command to the server of its key.
     pub(super) fn routed<C: ConnectionLike + Clone + Send + Sync + 'static>(connection: C) -> Self {
-        // Only the backlog limits the open calls. A hung shard would use up any smaller number.
+        // Set no limit on calls in flight, because the calls to one hung shard would use it up and
+        // block the other shards. The limit on pending requests per node still bounds their number.
         let limits = CallLimits {
             calls: usize::MAX,
             keys: KEYS,
@@ -99,6 +106,7 @@ impl RedisSession {
         Self {
             send: Box::new(move |command| Box::pin(cluster::send(connection.clone(), command))),
             is_routed: true,
+            address: None,
             subscriber: None,
             dialect: Dialect::Resp2,
             publishes: false,
@@ -110,14 +118,14 @@ impl RedisSession {
         }
     }
 
-    /// Sends one command, and returns its answer.
+    /// Sends one command, and returns its response.
     pub(super) fn query(
         &self,
         command: Cmd,
     ) -> impl Future<Output = Result<Value, NodeError>> + Send + use<> {
         (self.send)(command).map_err(|error| match error {
             CallError::UnknownScript => NodeError::new(Cause::Protocol, "the script is unknown"),
-            CallError::Refused(error) | CallError::Silent(error) | CallError::Broken(error) => {
+            CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
                 error
             }
         })
@@ -134,32 +142,50 @@ fn config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)
         .set_response_timeout(None);
-    // The buffer has room for every open call, so a call is sent at once.
+    // Give the buffer room for every open call, so that no call waits to be sent.
     config.set_pipeline_buffer_size(2 * CALLS)
 }
 
 /// Sends commands over clones of `connection`.
-fn sender_over(connection: MultiplexedConnection) -> Box<dyn Fn(Cmd) -> Call<Value> + Send> {
+fn sender_over(
+    connection: MultiplexedConnection,
+    address: &ConnectionAddr,
+) -> Box<dyn Fn(Cmd) -> Call<Value> + Send> {
+    let address = Arc::new(address.clone());
     Box::new(move |command| {
+        let address = Arc::clone(&address);
         let mut connection = connection.clone();
-        // Tokio's cooperative budget must not suspend this call: a later one would overtake it.
+        // Exempt this call from tokio's cooperative budget. If tokio suspended the call before it
+        // is sent, a later call would overtake it.
         Box::pin(unconstrained(async move {
-            let answer = connection
+            let response = connection
                 .req_packed_command(&command)
                 .await
                 .and_then(Value::extract_error);
-            answer.map_err(|error| errors::call_error(&error, false))
+            match response {
+                Ok(value) => Ok(value),
+                // Box this rare case, so that it does not enlarge the future of every call.
+                Err(error) => {
+                    Err(Box::pin(wrong_server::call_error(error, connection, &address)).await)
+                }
+            }
         }))
     })
 }
 
 impl Session for RedisSession {
-    type Answer = Value;
+    type RawResponse = Value;
 
     async fn introduce(
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
+        if self.is_routed {
+            // On a cluster, only check the permissions. `SCRIPT LOAD` would need every shard to be
+            // healthy, so each shard gets the script with its first call instead.
+            self.missing_permission = permissions::check(&self.send).await;
+            return Ok(None);
+        }
         let (loaded, info) = match self.dialect {
             Dialect::KeysOnly => self.greet(script::load_by_eval(), max_ttl).await,
             Dialect::Resp3 | Dialect::Resp2 => match self.greet(script::load(), max_ttl).await {
@@ -171,24 +197,25 @@ impl Session for RedisSession {
                         (evaluated, later_info)
                     }
                 }
-                answers => answers,
+                responses => responses,
             },
         };
         let failed = |error| match error {
             CallError::UnknownScript => {
-                NodeError::new(Cause::Protocol, "the lock script is refused")
+                NodeError::new(Cause::Protocol, "the lock script is rejected")
             }
-            CallError::Refused(error) | CallError::Silent(error) | CallError::Broken(error) => {
+            CallError::Rejected(error) | CallError::Silent(error) | CallError::Broken(error) => {
                 error
             }
         };
-        // `INFO` first, because it tells why a Sentinel has no scripts.
-        let info = reply::info(&info.map_err(failed)?)?;
-        loaded.map_err(failed)?;
-        if info.as_ref().is_some_and(|info| info.cluster) {
-            // Keys of different requests may be in different slots.
-            self.limits.keys = 1;
+        // Check `INFO` before the result of loading the script. On a Sentinel the load fails, and
+        // only `INFO` tells why.
+        let info = info.map_err(failed)?;
+        if let Some(address) = &self.address {
+            wrong_server::reject_sentinel(&info, address)?;
         }
+        let info = reply::info(&info)?;
+        loaded.map_err(failed)?;
         Ok(info)
     }
 
@@ -207,8 +234,8 @@ impl Session for RedisSession {
         }
     }
 
-    fn replies(requests: &[Pending], answer: Value) -> Vec<Answered> {
-        reply::replies(requests, &answer)
+    fn replies(requests: &[Pending], response: Value) -> Vec<Response> {
+        reply::replies(requests, &response)
     }
 
     fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Value> {
@@ -254,7 +281,7 @@ impl Session for RedisSession {
                 _ => {}
             }
         }
-        // No notices come over this connection.
+        // Wait forever, because the channel is closed: this connection delivers no notices.
         std::future::pending().await
     }
 
@@ -267,18 +294,18 @@ impl Session for RedisSession {
     }
 }
 
-/// The answer to one command.
-type Answer = Result<Value, CallError>;
+/// The response to one command.
+type CallResult = Result<Value, CallError>;
 
 /// Whether the server lacks the command, or the user may not run it.
-fn is_never_allowed(answer: &Answer) -> bool {
-    matches!(answer, Err(CallError::Refused(error)) if error.is_lasting())
+fn is_never_allowed(response: &CallResult) -> bool {
+    matches!(response, Err(CallError::Rejected(error)) if error.is_lasting())
 }
 
 impl RedisSession {
     /// Loads the script with `load`, sends `INFO`, and finds out what the user may do, all in one
-    /// round trip. Returns the answers to the first two.
-    async fn greet(&mut self, load: Cmd, max_ttl: Option<Duration>) -> (Answer, Answer) {
+    /// round trip. Returns the responses to the first two.
+    async fn greet(&mut self, load: Cmd, max_ttl: Option<Duration>) -> (CallResult, CallResult) {
         let loading = (self.send)(load);
         let asking = self.ask_info(max_ttl);
         let checking = permissions::check(&self.send);
@@ -308,8 +335,8 @@ impl RedisSession {
         })
     }
 
-    /// Sends `INFO`, and tells the server the longest lease of this client. The answer is nil if the user may not run
-    /// `INFO`, or if any server of a cluster could answer.
+    /// Sends `INFO`, and tells the server the longest lease of this client. The response is nil if
+    /// the user may not run `INFO`, or if any server of a cluster could respond.
     fn ask_info(&self, max_ttl: Option<Duration>) -> Call<Value> {
         if self.is_routed() {
             return Box::pin(std::future::ready(Ok(Value::Nil)));
@@ -322,11 +349,11 @@ impl RedisSession {
         Box::pin(async move {
             let (info, told) = join(asking, telling).await;
             let told = match told {
-                Some(Err(CallError::Refused(error))) if error.is_lasting() => Value::Nil,
+                Some(Err(CallError::Rejected(error))) if error.is_lasting() => Value::Nil,
                 told => told.and_then(Result::ok).unwrap_or(Value::Int(0)),
             };
             match info {
-                Err(CallError::Refused(error)) if error.is_lasting() => Ok(Value::Nil),
+                Err(CallError::Rejected(error)) if error.is_lasting() => Ok(Value::Nil),
                 Ok(Value::Nil) => Ok(Value::Nil),
                 info => Ok(Value::Array(vec![info?, told])),
             }

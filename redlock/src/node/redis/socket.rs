@@ -31,7 +31,7 @@ impl Reset {
 impl Drop for Socket {
     fn drop(&mut self) {
         if self.reset.0.load(Ordering::Relaxed) {
-            // If this fails, the socket is closed in the ordinary way.
+            // Ignore an error, because the socket is then still closed, only without a reset.
             let _ = self.stream.set_zero_linger();
         }
     }

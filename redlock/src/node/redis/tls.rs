@@ -1,5 +1,7 @@
 //! The TLS settings of a node: which certificates it trusts, and which one it shows.
 
+pub(super) mod provider;
+
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
@@ -14,6 +16,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_rustls::TlsConnector;
 
+use super::errors::{INSTALL_PROVIDER, NO_PROVIDER};
 use super::threads::Threads;
 use super::tls_files::TlsFiles;
 use super::url;
@@ -92,6 +95,21 @@ impl Tls {
         self.is_unverified.load(Ordering::Relaxed)
     }
 
+    /// Notes an address with `#insecure`, and logs the first one.
+    pub(super) fn warn_if_unverified(&self, address: &ConnectionAddr) {
+        let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
+        if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
+            let node = url::name(address);
+            background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
+        }
+    }
+
+    /// Returns the certificates, for a client of the redis crate. `None` if the node has none.
+    #[cfg(feature = "cluster")]
+    pub(super) fn certificates(&self) -> Option<TlsCertificates> {
+        self.credentials.lock().pem.as_deref().cloned()
+    }
+
     /// Returns what does the handshake with `address`. `None` if the redis crate must connect: the
     /// address has settings of that crate, or the system has no authorities, which that crate may
     /// have built in.
@@ -104,11 +122,8 @@ impl Tls {
         else {
             return Ok(None);
         };
-        let provider = provider();
-        if *insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
-            let node = url::name(address);
-            background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
-        }
+        let provider = provider::get()?;
+        self.warn_if_unverified(address);
         if tls_params.is_some() {
             return Ok(None);
         }
@@ -140,26 +155,6 @@ pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.to_owned()).map_err(io::Error::other)
 }
 
-/// Installs ring as the crypto provider of the process, unless there is one. Only connections that the redis crate opens
-/// need this. That crate makes rustls install a provider anyway, and rustls then panics if several are compiled in.
-pub(super) fn install_provider() {
-    // The error means that the process has a provider already.
-    let _ = ring().install_default();
-}
-
-/// Returns the crypto provider of the process, or else ring. It installs none, so the application still can.
-fn provider() -> Arc<CryptoProvider> {
-    CryptoProvider::get_default().map_or_else(|| Arc::new(ring()), Arc::clone)
-}
-
-#[allow(
-    deprecated,
-    reason = "ring lacks post-quantum key exchange, but builds quickly"
-)]
-fn ring() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
-}
-
 fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
     let what = "CA certificate";
     let mut roots = RootCertStore::empty();
@@ -173,14 +168,16 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, ConfigError> {
 
 fn identity(client: &ClientTlsConfig) -> Result<CertifiedKey, ConfigError> {
     let chain = certificates(&client.client_cert, "client certificate")?;
-    // Not the parser's error, because it may quote the key.
+    // Replace the parser's error with our own text, because it may quote the private key.
     let key = PrivateKeyDer::from_pem_slice(&client.client_key).map_err(|_| {
         invalid(
             "client key",
             "expected a PEM private key without a password",
         )
     })?;
-    CertifiedKey::from_der(chain, key, &provider()).map_err(|error| match error {
+    let provider = provider::get()
+        .map_err(|_| invalid("client key", &format!("{NO_PROVIDER}; {INSTALL_PROVIDER}")))?;
+    CertifiedKey::from_der(chain, key, &provider).map_err(|error| match error {
         rustls::Error::InconsistentKeys(_) => {
             invalid("client key", "it does not belong to the client certificate")
         }
@@ -225,8 +222,9 @@ impl ServerCertVerifier for AnyCertificate {
         Ok(ServerCertVerified::assertion())
     }
 
-    // A signature by an unchecked certificate proves nothing. Checking it would only refuse
-    // certificates that rustls cannot parse, such as those of X.509 version 1.
+    // Accept every signature, because a signature by an unchecked certificate proves nothing. A
+    // check would only reject certificates that rustls cannot parse, such as those of X.509 version
+    // 1.
     fn verify_tls12_signature(
         &self,
         _message: &[u8],

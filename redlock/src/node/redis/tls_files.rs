@@ -35,7 +35,7 @@ impl TlsFiles {
 }
 
 fn read_or(path: Option<&Path>, last: &[u8]) -> Vec<u8> {
-    // A pipe can be read only once, and opening it again may block.
+    // Read only regular files again. A pipe can be read only once, and opening it again may block.
     let file = path.filter(|path| path.is_file());
     let content = file.and_then(|path| std::fs::read(path).ok());
     content.unwrap_or_else(|| last.to_vec())

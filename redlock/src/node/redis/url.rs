@@ -1,50 +1,71 @@
 //! URLs of nodes, and names that show no secrets.
 
+#[cfg(feature = "cluster")]
+pub(super) mod cluster;
+#[cfg(any(feature = "cluster", feature = "sentinel"))]
+mod parts;
+#[cfg(feature = "sentinel")]
+pub(super) mod sentinel;
+mod text;
+
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo};
 use url::{Position, Url};
 
+use self::text::{are_addresses, masked, scheme};
+pub use self::text::{has_tls, mask_urls, split_urls};
 use crate::error::ConfigError;
 use crate::protocol::resource::shorten;
 
 const EXPECTED: &str = "expected redis://[user:password@]host[:port][/db]";
 const ENCODING: &str =
     "in user and password write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` as %25";
+const ONLY_INSECURE: &str = "only `#insecure` may follow the address";
+const SEVERAL_HOSTS: &str = "each URL of a list begins with redis:// or rediss://; only \
+    redis+cluster:// and redis+sentinel:// take several hosts";
 
-/// Splits a list of URLs at its commas. A comma in a password remains, because no URL begins behind it.
-pub fn split_urls(list: &str) -> Vec<&str> {
-    let mut urls = Vec::new();
-    let mut start = 0;
-    for (comma, _) in list.match_indices(',') {
-        let next = list[comma + 1..].trim_start();
-        if next.is_empty() || next.starts_with(',') || scheme(next).is_some() {
-            urls.push(list[start..comma].trim());
-            start = comma + 1;
+/// What a URL leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Server,
+    Cluster,
+    Sentinel,
+}
+
+impl Kind {
+    /// Reads the scheme of `url`. An unknown one counts as a server, and [`parse`] rejects it.
+    pub(super) fn of(url: &str) -> Self {
+        let scheme = scheme(url).unwrap_or_default().to_ascii_lowercase();
+        match scheme.split_once('+') {
+            Some(("redis" | "rediss", "cluster")) => Self::Cluster,
+            Some(("redis" | "rediss", "sentinel")) => Self::Sentinel,
+            _ => Self::Server,
         }
     }
-    urls.push(list[start..].trim());
-    urls
 }
 
-/// Returns a list of URLs as messages may show it: without user, password and parameters.
-#[must_use]
-pub fn mask_urls(list: &str) -> String {
-    split_urls(list)
-        .into_iter()
-        .map(masked)
-        .collect::<Vec<_>>()
-        .join(",")
-}
-
-/// Parses `url`. Errors show no part of its password.
+/// Parses the URL of one server. Errors show no part of its password.
 pub(super) fn parse(url: &str) -> Result<ConnectionInfo, ConfigError> {
-    let refuse = |reason: String| ConfigError::InvalidUrl {
-        url: masked(url),
-        reason,
-    };
-    check(url, cfg!(feature = "tls")).map_err(refuse)?;
-    // Only the kind of error, because the parser may quote the URL.
+    read(url).map_err(|reason| invalid(url, reason))
+}
+
+/// Returns the error for a `url` that needs `feature`.
+#[cfg(not(all(feature = "cluster", feature = "sentinel")))]
+pub(super) fn without_feature(url: &str, feature: &str) -> ConfigError {
+    let reason = format!("its scheme needs the feature `{feature}` of the crate `redlock`");
+    invalid(url, reason)
+}
+
+fn invalid(url: &str, reason: String) -> ConfigError {
+    let url = masked(url);
+    ConfigError::InvalidUrl { url, reason }
+}
+
+fn read(url: &str) -> Result<ConnectionInfo, String> {
+    check(url, cfg!(feature = "tls-no-provider"))?;
+    // Report only the kind of error, because the parser's message may quote the URL with its
+    // password.
     url.into_connection_info()
-        .map_err(|error| refuse(error.category().to_owned()))
+        .map_err(|error| error.category().to_owned())
 }
 
 /// Finds mistakes that the client library does not explain, or takes for a host name.
@@ -52,6 +73,7 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
     if url.is_empty() {
         return Err(format!("it is empty; {EXPECTED}"));
     }
+    check_bare_hosts(url)?;
     let encoding = if url.contains('@') {
         format!("; {ENCODING}")
     } else {
@@ -64,11 +86,12 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
             return Err("TLS needs the feature `tls` of the crate `redlock`".to_owned());
         }
         "redis" | "valkey" | "rediss" | "valkeys" => {}
-        // Without `//` this may be a user with a password.
+        // Do not quote the scheme if the URL lacks `://`, because the text may be `user:password`.
         _ if scheme(url).is_none() => return Err(EXPECTED.to_owned()),
         other => {
             return Err(format!(
-                "unknown scheme `{}`; expected redis, rediss (TLS) or unix",
+                "unknown scheme `{}`; expected redis, redis+cluster, redis+sentinel, the same with \
+                 rediss for TLS, or unix",
                 shorten(other)
             ));
         }
@@ -79,23 +102,29 @@ fn check(url: &str, has_tls: bool) -> Result<(), String> {
         ));
     }
     if parsed.scheme().ends_with("ss") && parsed.fragment().is_some_and(|it| it != "insecure") {
-        return Err("only `#insecure` may follow the address".to_owned());
+        return Err(ONLY_INSECURE.to_owned());
     }
     match parsed.host_str() {
-        Some(host) if host.contains(',') => {
-            Err("each URL of a list begins with redis:// or rediss://".to_owned())
-        }
+        Some(host) if host.contains(',') => Err(SEVERAL_HOSTS.to_owned()),
         _ => Ok(()),
     }
 }
 
-/// Returns what stands before `://`, if it can be a scheme.
-fn scheme(url: &str) -> Option<&str> {
-    let (scheme, _) = url.split_once("://")?;
-    scheme
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || b"+.-".contains(&byte))
-        .then_some(scheme)
+/// Finds hosts that lack their scheme, as in `a:6379,b:6379` and `redis://a:6379,b:6379`.
+fn check_bare_hosts(url: &str) -> Result<(), String> {
+    if are_addresses(url) {
+        let urls = url.split(',').map(|it| format!("redis://{}", it.trim()));
+        let urls = urls.collect::<Vec<_>>().join(",");
+        return Err(format!("it has no scheme; expected {urls}"));
+    }
+    if let Some(("redis" | "rediss", rest)) = url.split_once("://") {
+        let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
+        let hosts = authority.rsplit('@').next().unwrap_or(authority);
+        if hosts.contains(',') && are_addresses(hosts) {
+            return Err(SEVERAL_HOSTS.to_owned());
+        }
+    }
+    Ok(())
 }
 
 /// Returns the node's name: its address without user, password and database.
@@ -110,10 +139,25 @@ pub(super) fn name(address: &ConnectionAddr) -> String {
     }
 }
 
-/// Replaces `secret` in `text`.
+/// Returns the URL of this `kind`, such as `cluster`, that has the server at `address` as its host.
+pub(super) fn name_as(kind: &str, address: &ConnectionAddr) -> String {
+    match address {
+        ConnectionAddr::Unix(_) => format!("redis+{kind}://HOST:PORT"),
+        _ => name(address).replacen("://", &format!("+{kind}://"), 1),
+    }
+}
+
+/// Replaces `secret` in the error `text`. Also removes the arguments of an unknown command, where a
+/// server echoes only the start of a long password.
 pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
     match secret.filter(|secret| !secret.is_empty()) {
-        Some(secret) => text.replace(secret, "***"),
+        Some(secret) => {
+            let text = text
+                .split(", with args beginning with")
+                .next()
+                .unwrap_or(text);
+            text.replace(secret, "***")
+        }
         None => text.to_owned(),
     }
 }
@@ -126,41 +170,11 @@ fn bracketed(host: &str) -> String {
     }
 }
 
-/// Shows scheme, host and port of `url`, which may be invalid. Hides everything that may be part of a secret: what
-/// stands before the last `@`, parameters, and a port that is no number. It may be a password without a host.
-fn masked(url: &str) -> String {
-    let scheme = scheme(url).map_or(0, |scheme| scheme.len() + 3);
-    let (scheme, rest) = url.split_at(scheme);
-    let (login, place) = rest
-        .rsplit_once('@')
-        .map_or((None, rest), |(login, place)| (Some(login), place));
-    if login.is_some_and(|login| login.contains('?') && login.contains('=')) {
-        // The `@` may belong to a parameter.
-        return format!("{scheme}***");
-    }
-    let parameters = place.find(['?', '#']).unwrap_or(place.len());
-    let (place, parameters) = (
-        &place[..parameters],
-        if parameters < place.len() { "?***" } else { "" },
-    );
-    let is_port = |port: &str| port.len() <= 5 && port.bytes().all(|byte| byte.is_ascii_digit());
-    match place.split_once(':') {
-        _ if login.is_some() => shorten(&format!("{scheme}***@{place}{parameters}")),
-        Some((host, port))
-            if host.is_empty()
-                || !(host == "[" || is_port(port.split('/').next().unwrap_or(port))) =>
-        {
-            shorten(&format!("{scheme}{host}:***"))
-        }
-        _ => shorten(&format!("{scheme}{place}{parameters}")),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn refusal(url: &str) -> String {
+    fn rejection(url: &str) -> String {
         parse(url).unwrap_err().to_string()
     }
 
@@ -187,12 +201,12 @@ mod tests {
             "http://host/?pass=s3cret",
             "me:s3cret://x@host",
         ] {
-            let message = refusal(url);
+            let message = rejection(url);
             assert!(message.contains("host"), "{message}");
             assert!(!message.contains("s3cr"), "{message}");
         }
-        assert!(refusal("10.0.0.1:6379").contains("expected redis://"));
-        assert!(refusal("ftp://10.0.0.1").contains("unknown scheme `ftp`"));
+        assert!(rejection("10.0.0.1:6379").contains("expected redis://"));
+        assert!(rejection("ftp://10.0.0.1").contains("unknown scheme `ftp`"));
     }
 
     /// Every character that can stand in a password, at every place, with and without user and host.
@@ -234,13 +248,13 @@ mod tests {
     }
 
     #[test]
-    fn a_password_that_is_not_encoded_is_refused_with_the_characters_to_encode() {
+    fn a_password_that_is_not_encoded_is_rejected_with_the_characters_to_encode() {
         for url in [
             "redis://me:s3cret?x@host",
             "redis://me:12/34@host",
             "redis://me:12#34@host:6379",
         ] {
-            let message = refusal(url);
+            let message = rejection(url);
             assert!(
                 message.contains("***@host") && message.contains("`?` as %3F"),
                 "{message}"
@@ -262,29 +276,18 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_split_at_commas_between_urls() {
-        assert_eq!(
-            split_urls("redis://a, rediss://b:1"),
-            ["redis://a", "rediss://b:1"]
-        );
-        assert_eq!(
-            split_urls("redis://:p,w@a,unix:///b"),
-            ["redis://:p,w@a", "unix:///b"]
-        );
-        assert_eq!(
-            split_urls("redis://a,,redis://b,"),
-            ["redis://a", "", "redis://b", ""]
-        );
-        assert!(refusal("redis://a,b:6379").contains("each URL of a list"));
-        assert!(refusal("").contains("it is empty; expected redis://"));
-    }
-
-    #[test]
-    fn a_list_is_shown_with_its_hosts_and_ports_only() {
-        assert_eq!(mask_urls("redis://h:1,,"), "redis://h:1,,");
-        assert_eq!(
-            mask_urls("redis://:a,b@h:1,rediss://me:c@i/2"),
-            "redis://***@h:1,rediss://***@i/2"
-        );
+    fn hosts_without_a_scheme_are_shown_with_one() {
+        for (url, expected) in [
+            ("127.0.0.1:6379", "expected redis://127.0.0.1:6379"),
+            ("localhost:6379", "expected redis://localhost:6379"),
+            ("a:1, b:2", "`a:1, b:2` is not a valid URL"),
+            ("a:1, b:2", "expected redis://a:1,redis://b:2"),
+            ("redis://a,b:6379", "each URL of a list"),
+            ("redis://a:1,b:2", "redis+cluster://"),
+            ("redis://me:pw@a:1,b:2", "each URL of a list"),
+            ("", "it is empty; expected redis://"),
+        ] {
+            assert!(rejection(url).contains(expected), "{}", rejection(url));
+        }
     }
 }

@@ -40,13 +40,13 @@ impl SimNetwork {
         Self::default()
     }
 
-    /// Sets the latency of every request and every answer. Default: zero.
+    /// Sets the latency of every request and every response. Default: zero.
     pub fn latency(mut self, latency: RangeInclusive<Duration>) -> Self {
         self.latency = latency;
         self
     }
 
-    /// Sets the probability that a request is lost, and that an answer is lost. Default: zero.
+    /// Sets the probability that a request is lost, and that a response is lost. Default: zero.
     pub fn loss(mut self, probability: f64) -> Self {
         (self.request_loss, self.reply_loss) = (probability, probability);
         self
@@ -58,7 +58,8 @@ impl SimNetwork {
         self
     }
 
-    /// Sets the probability that an answer is lost. One is a partition in that direction. Default: zero.
+    /// Sets the probability that a response is lost. One is a partition in that direction. Default:
+    /// zero.
     pub fn reply_loss(mut self, probability: f64) -> Self {
         self.reply_loss = probability;
         self

@@ -29,7 +29,7 @@ pub struct SimCounts {
     pub expiries: u64,
     /// Times the node was stopped.
     pub crashes: u64,
-    /// Requests that never reached the node, and answers that never came back.
+    /// Requests that never reached the node, and responses that never came back.
     pub losses: u64,
     /// Releases that were sent again.
     pub repeated_releases: u64,
@@ -74,7 +74,8 @@ struct Subscription {
     released: Released,
 }
 
-/// Delivers the notices that the last answers caused. Not under the server's lock, because subscribers may use it.
+/// Delivers the notices that the last responses caused. Not under the server's lock, because
+/// subscribers may use it.
 pub(super) fn deliver_notices(server: &Mutex<Server>) {
     let notices = std::mem::take(&mut server.lock().notices);
     notices
@@ -220,15 +221,16 @@ impl Server {
         }
     }
 
-    /// Carries out `request`. Waiters of `own` for the same keys do not count as subscribers to a release.
-    pub(super) fn answer(
+    /// Applies `request`. Waiters of `own` for the same keys do not count as subscribers to a
+    /// release.
+    pub(super) fn apply(
         &mut self,
         own: Option<usize>,
         request: &Request,
     ) -> Result<Reply, NodeError> {
         let now = self.expire();
-        if let Some(answer) = self.answer_reader(request, now, own) {
-            return answer;
+        if let Some(response) = self.apply_for_reader(request, now, own) {
+            return response;
         }
         Ok(match request {
             Request::Acquire {
@@ -270,7 +272,8 @@ impl Server {
             });
         }
         let mut token = proposal;
-        // One after another, as the script does it: where one is used up, those before it stay raised.
+        // Raise the counters one after another, as the Lua script does. If one counter is used up,
+        // the counters before it stay raised.
         for (place, key) in claim.counters().iter().enumerate() {
             let Some(needed) = granted(self.counters.get(key).copied(), token, span) else {
                 return Err(NodeError::new(
@@ -323,7 +326,8 @@ impl Server {
         if claim.keys().iter().any(foreign) {
             return Reply::NotHeld;
         }
-        // Marks of waiting writers and trials are no leases, and have no token.
+        // Count a heal only if it restores the lost key of a lease. Waiting writers and the
+        // preflight check set their keys with the same request, but with token zero.
         if !self.holds(claim) && token > FencingToken::ZERO {
             self.counts.heals += 1;
         }
@@ -415,7 +419,9 @@ impl Server {
     fn raise_counters(&mut self, claim: &Claim, token: FencingToken) {
         for key in claim.counters() {
             let stored = self.counters.get(key).copied();
-            // As in the scripts: a counter that nothing raises is not made, so that an extension can restore it.
+            // Write the fencing counter only if the token is larger, as the Lua script does. In
+            // particular, token zero must not create a counter. An extension restores only a
+            // missing counter, so it would leave that zero in place of the lease's token.
             if stored.map_or(0, FencingToken::get) < token.get() {
                 self.counters.insert(key.clone(), raised(stored, token));
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::server::Server;
 use crate::error::{Cause, NodeError};
 use crate::failpoint::planted;
-use crate::node::{KeyState, Reply, Request};
+use crate::node::{KeyState, Reply, Request, Response};
 use crate::protocol::fencing::{FencingToken, granted, raised};
 use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
@@ -14,7 +14,7 @@ use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
 /// The request of a reader.
 struct Reading<'a> {
     claim: &'a Claim,
-    verb: Verb,
+    operation: Operation,
     /// The proposed token of a reader that joins, or the one of its lease.
     token: FencingToken,
     /// How long the reader stays from now. Only leaving makes this time shorter.
@@ -23,7 +23,7 @@ struct Reading<'a> {
 
 /// The operations of the script for readers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Verb {
+enum Operation {
     Join,
     Renew,
     Rejoin,
@@ -34,19 +34,19 @@ impl<'a> Reading<'a> {
     /// Returns what `request` means for a shared lock, if a reader makes it.
     fn of(request: &'a Request) -> Option<Self> {
         let claim = request.claim().filter(|claim| claim.is_shared())?;
-        let (verb, token, time) = match *request {
-            Request::Acquire { ttl, proposal, .. } => (Verb::Join, proposal, ttl),
-            Request::Raise { token, .. } => (Verb::Renew, token, Duration::ZERO),
-            Request::Extend { ttl, token, .. } => (Verb::Renew, token, ttl),
-            Request::Heal { ttl, token, .. } => (Verb::Rejoin, token, ttl),
+        let (operation, token, time) = match *request {
+            Request::Acquire { ttl, proposal, .. } => (Operation::Join, proposal, ttl),
+            Request::Raise { token, .. } => (Operation::Renew, token, Duration::ZERO),
+            Request::Extend { ttl, token, .. } => (Operation::Renew, token, ttl),
+            Request::Heal { ttl, token, .. } => (Operation::Rejoin, token, ttl),
             Request::Release { keep, notify, .. } => {
-                (Verb::Leave { notify }, FencingToken::ZERO, keep)
+                (Operation::Leave { notify }, FencingToken::ZERO, keep)
             }
             Request::Inspect { .. } | Request::Info { .. } => return None,
         };
         Some(Self {
             claim,
-            verb,
+            operation,
             token,
             time,
         })
@@ -80,22 +80,24 @@ impl Server {
         }
     }
 
-    /// Carries out `request` at the node's time `now`, if a reader makes it. The waiter `own` does
-    /// not count as a subscriber.
-    pub(super) fn answer_reader(
+    /// Applies `request` at the node's time `now`, if a reader makes it. The waiter `own` does not
+    /// count as a subscriber.
+    pub(super) fn apply_for_reader(
         &mut self,
         request: &Request,
         now: Duration,
         own: Option<usize>,
-    ) -> Option<Answer> {
+    ) -> Option<Response> {
         Some(self.share(&Reading::of(request)?, now, own))
     }
 
-    fn share(&mut self, reading: &Reading<'_>, now: Duration, own: Option<usize>) -> Answer {
-        let Reading { claim, verb, .. } = *reading;
+    fn share(&mut self, reading: &Reading<'_>, now: Duration, own: Option<usize>) -> Response {
+        let Reading {
+            claim, operation, ..
+        } = *reading;
         let mut locks = Vec::new();
         for (key, mark) in claim.keys().iter().zip(claim.marks()) {
-            let mark = self.keys.get(mark).filter(|_| verb == Verb::Join);
+            let mark = self.keys.get(mark).filter(|_| operation == Operation::Join);
             let held = mark.or_else(|| self.keys.get(key));
             match held.map_or(Some(Vec::new()), |(value, expires)| {
                 readers(value, *expires - now)
@@ -105,14 +107,14 @@ impl Server {
                         .iter()
                         .position(|(reader, _)| reader == claim.value());
                     let own = place.map_or(Duration::ZERO, |place| others.remove(place).1);
-                    if verb == Verb::Join && others.len() >= MOST_READERS {
+                    if operation == Operation::Join && others.len() >= MOST_READERS {
                         let value = FULL.into();
                         let remaining = held.map(|(_, expires)| *expires - now);
                         return Ok(Reply::Held { value, remaining });
                     }
                     locks.push(Lock { key, others, own });
                 }
-                None if verb == Verb::Join => {
+                None if operation == Operation::Join => {
                     let held = held
                         .map(|(value, expires)| (value.clone().into_bytes(), Some(*expires - now)));
                     let (value, remaining) = held.unwrap_or_default();
@@ -121,11 +123,12 @@ impl Server {
                 None => {}
             }
         }
-        let is_present =
-            |lock: &Lock<'_>| !lock.own.is_zero() || matches!(verb, Verb::Join | Verb::Rejoin);
+        let is_present = |lock: &Lock<'_>| {
+            !lock.own.is_zero() || matches!(operation, Operation::Join | Operation::Rejoin)
+        };
         locks.retain(is_present);
         let has_all = locks.len() == claim.keys().len();
-        if matches!(verb, Verb::Leave { .. }) {
+        if matches!(operation, Operation::Leave { .. }) {
             let listeners = locks
                 .into_iter()
                 .map(|lock| self.leave(reading, lock, now, own))
@@ -141,11 +144,11 @@ impl Server {
     }
 
     /// Adds the reader to every lock, or keeps it there.
-    fn stay(&mut self, reading: &Reading<'_>, locks: Vec<Lock<'_>>, now: Duration) -> Answer {
+    fn stay(&mut self, reading: &Reading<'_>, locks: Vec<Lock<'_>>, now: Duration) -> Response {
         let mut token = reading.token;
         for counter in reading.claim.counters() {
             let stored = self.counters.get(counter).copied();
-            let next = if reading.verb == Verb::Join {
+            let next = if reading.operation == Operation::Join {
                 granted(stored, token, 1)
             } else {
                 Some(raised(stored, token))
@@ -160,13 +163,14 @@ impl Server {
                 .iter()
                 .map(|counter| (counter.clone(), token)),
         );
-        let is_healed = reading.verb == Verb::Rejoin && locks.iter().any(|lock| lock.own.is_zero());
+        let is_healed =
+            reading.operation == Operation::Rejoin && locks.iter().any(|lock| lock.own.is_zero());
         self.counts.heals += u64::from(is_healed);
         for Lock { key, others, own } in locks {
             let time = Duration::from_millis(millis(reading.time));
             self.write(key, others, (reading.claim.value(), own.max(time)), now);
         }
-        if reading.verb != Verb::Join {
+        if reading.operation != Operation::Join {
             return Ok(Reply::Done);
         }
         self.counts.grants += 1;
@@ -193,10 +197,14 @@ impl Server {
             (reading.claim.value(), lock.own.min(time)),
             now,
         );
-        if reading.verb != (Verb::Leave { notify: true }) || self.keys.contains_key(lock.key) {
+        if reading.operation != (Operation::Leave { notify: true })
+            || self.keys.contains_key(lock.key)
+        {
             return 0;
         }
-        // The notice is the same for all readers.
+        // The last reader has left, so announce the release. Publish `SHARED` instead of that
+        // reader's value, because a waiter needs equal notices from a quorum, and the last reader
+        // can differ from node to node.
         self.publish(own, lock.key, reading.claim, SHARED)
     }
 
@@ -217,7 +225,8 @@ impl Server {
         };
         let mut value = SHARED.to_owned();
         for (reader, rest) in others {
-            // Not in milliseconds as on a server, because nothing here is rounded.
+            // Store nanoseconds, where a real server stores milliseconds, because the simulated
+            // clock is not rounded.
             let written = write!(value, "\n{reader}\n{}", (longest - rest).as_nanos());
             written.expect("a string takes any text");
         }
@@ -236,5 +245,3 @@ fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
     readers.retain(|(_, rest)| !rest.is_zero());
     Some(readers)
 }
-
-type Answer = Result<Reply, NodeError>;

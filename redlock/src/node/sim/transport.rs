@@ -1,7 +1,7 @@
-//! A simulated network between one handle and its node. It delays and loses requests and answers.
+//! A simulated network between one handle and its node. It delays and loses requests and responses.
 //!
-//! It behaves like a TCP connection. Requests and answers keep their order. After a loss nothing else arrives, until
-//! the client notices that the connection is dead.
+//! It behaves like a TCP connection. Requests and responses keep their order. After a loss nothing
+//! else arrives, until the client notices that the connection is dead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -19,7 +19,7 @@ use super::server::{OnStop, Server, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallLimits, Notice, Pending, Session, Transport};
-use crate::node::{Answered, NodeInfo, Reply, Request};
+use crate::node::{NodeInfo, Reply, Request, Response};
 use crate::rng::Rng;
 
 /// The network between one handle and its node.
@@ -53,10 +53,10 @@ pub(super) struct SimConnection {
 struct Traffic {
     /// Calls on their way to the node, in order.
     sent: VecDeque<(u64, Vec<Request>)>,
-    /// Answers on their way back, and when they arrive.
-    answers: BTreeMap<u64, (Instant, Vec<Answered>)>,
+    /// Responses on their way back, and when they arrive.
+    responses: BTreeMap<u64, (Instant, Vec<Response>)>,
     last_id: u64,
-    /// When the last call arrives, and the last answer: nothing overtakes.
+    /// When the last call arrives, and the last response: nothing overtakes.
     clear: (Instant, Instant),
     /// Whether the connection has lost something, and so everything behind it.
     is_dead: bool,
@@ -124,7 +124,7 @@ impl SimTransport {
         let (now, (events, receiver)) = (Instant::now(), unbounded_channel());
         let traffic = Traffic {
             sent: VecDeque::new(),
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             last_id: 0,
             clear: (now, now),
             is_dead: false,
@@ -152,7 +152,7 @@ impl SimTransport {
 }
 
 impl Session for SimSession {
-    type Answer = Vec<Answered>;
+    type RawResponse = Vec<Response>;
 
     async fn introduce(
         &mut self,
@@ -161,19 +161,19 @@ impl Session for SimSession {
         Ok(Some(self.connection.transport.server.lock().info(max_ttl)))
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Vec<Answered>> {
+    fn call(&mut self, requests: &[Pending]) -> Call<Vec<Response>> {
         let is_release = |pending: &&Pending| matches!(pending.request, Request::Release { .. });
-        let repeated = requests
+        let retries = requests
             .iter()
             .filter(is_release)
-            .filter(|pending| pending.is_repeated())
+            .filter(|pending| pending.is_retry())
             .count();
         self.connection
             .transport
             .server
             .lock()
             .counts
-            .repeated_releases += repeated as u64;
+            .repeated_releases += retries as u64;
         let (id, arrives) = self.connection.depart(
             requests
                 .iter()
@@ -184,20 +184,20 @@ impl Session for SimSession {
         Box::pin(async move {
             sleep_until(arrives).await;
             connection.arrive(id);
-            let answered = connection.traffic().answers.remove(&id);
-            let Some((returns, answer)) = answered else {
+            let returning = connection.traffic().responses.remove(&id);
+            let Some((returns, response)) = returning else {
                 return std::future::pending().await;
             };
             sleep_until(returns).await;
-            Ok(answer)
+            Ok(response)
         })
     }
 
-    fn replies(_requests: &[Pending], answer: Vec<Answered>) -> Vec<Answered> {
-        answer
+    fn replies(_requests: &[Pending], response: Vec<Response>) -> Vec<Response> {
+        response
     }
 
-    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Vec<Answered>> {
+    fn subscribe(&mut self, keys: &[String], is_wanted: bool) -> Call<Vec<Response>> {
         let subscriber = Arc::as_ptr(&self.connection).addr();
         let mut server = self.connection.transport.server.lock();
         for key in keys {
@@ -205,7 +205,7 @@ impl Session for SimSession {
             if is_wanted {
                 let events = self.connection.events.clone();
                 let released = move |key: &str, value: &str| {
-                    // The connection may have ended.
+                    // Ignore a closed channel, because the connection may have ended.
                     let _ = events.send(Ok(Notice {
                         key: key.to_owned(),
                         value: Some(value.as_bytes().to_vec()),
@@ -262,30 +262,31 @@ impl SimConnection {
         departed
     }
 
-    /// The node carries out call `id`, after all calls before it.
+    /// The node applies call `id`, after all calls before it.
     fn arrive(&self, id: u64) {
         while let Some((next, requests)) = self.next_until(id) {
             let mut server = self.transport.server.lock();
             if !server.up || server.starts != self.start {
-                // It reached a machine that does not know this connection any more.
+                // Drop the call and count it as lost. The node has stopped or restarted, so it no
+                // longer knows this connection.
                 server.counts.losses += 1;
                 continue;
             }
-            let answers: Vec<_> = requests
+            let responses: Vec<_> = requests
                 .iter()
-                .map(|request| server.answer(None, request))
+                .map(|request| server.apply(None, request))
                 .collect();
             let granted = requests
                 .iter()
-                .zip(&answers)
-                .filter(|(_, answer)| matches!(answer, Ok(Reply::Granted { .. })));
+                .zip(&responses)
+                .filter(|(_, response)| matches!(response, Ok(Reply::Granted { .. })));
             let late = granted
                 .filter(|(request, _)| self.has_release_of(request))
                 .count();
             server.counts.late_grants += late as u64;
             drop(server);
             deliver_notices(&self.transport.server);
-            self.answer(next, answers);
+            self.respond(next, responses);
         }
     }
 
@@ -298,8 +299,8 @@ impl SimConnection {
         }
     }
 
-    /// The answers to call `id` leave the node.
-    fn answer(&self, id: u64, answers: Vec<Answered>) {
+    /// The responses to call `id` leave the node.
+    fn respond(&self, id: u64, responses: Vec<Response>) {
         let delay = self.transport.delay();
         let is_lost = self.transport.loses(self.transport.network().reply_loss);
         let mut traffic = self.traffic();
@@ -313,7 +314,7 @@ impl SimConnection {
             return;
         }
         let returns = traffic.clear.1;
-        traffic.answers.insert(id, (returns, answers));
+        traffic.responses.insert(id, (returns, responses));
     }
 
     /// Whether the release of the lock that `request` acquires is on its way already.
@@ -358,7 +359,7 @@ impl SimConnection {
 }
 
 impl OnStop for SimConnection {
-    /// The node has stopped: the connection ends once the answers that it has sent are here.
+    /// The node has stopped: the connection ends once the responses that it has sent are here.
     fn node_stopped(&self) {
         let mut traffic = self.traffic();
         traffic.is_dead = true;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{ANSWER_LIMIT, Bench, TTL, acquire, assert_held, claim, extend, keys, release};
+use super::{Bench, RESPONSE_LIMIT, TTL, acquire, assert_held, claim, extend, keys, release};
 use crate::node::{Reply, Request};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::{Claim, marks, owner_value};
@@ -74,7 +74,7 @@ impl Bench {
         let start = Instant::now();
         while self.ask(extend(&short, Duration::ZERO)).await != Ok(Reply::NotHeld) {
             assert!(
-                start.elapsed() < ANSWER_LIMIT,
+                start.elapsed() < RESPONSE_LIMIT,
                 "a reader ends with its ttl, also if others stay"
             );
             tokio::time::sleep(Duration::from_millis(5)).await;

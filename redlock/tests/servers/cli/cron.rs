@@ -69,6 +69,23 @@ async fn a_job_is_not_skipped_after_one_slow_attempt_without_a_winner() {
 }
 
 #[tokio::test]
+async fn a_skip_without_a_known_holder_has_a_warning() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    for key in ["job", "job:0"] {
+        command(&servers[0], &["SET", key, "a crashed host", "EX", "600"]).await;
+    }
+    servers[2].kill().await.unwrap();
+    for kind in [&[][..], &["--shared"], &["--slots", "1"]] {
+        let options = [&["--if-held", "skip", "--wait", "0"], kind].concat();
+        let skipped = output(script(&servers, &options, "exit 3")).await;
+        assert_status(&skipped, 0);
+        let said = stderr(&skipped);
+        assert!(said.contains("no client has a majority"), "{said}");
+        assert!(said.contains(&servers[2].url()), "{said}");
+    }
+}
+
+#[tokio::test]
 async fn skipping_waits_for_nodes_but_not_for_the_holder() {
     let servers = RedisServer::fleet(3).await.unwrap();
     let held = manager(&servers).lock("job").await.unwrap();

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use testkit::documents::Document;
 use testkit::{Mode, Proxy, RedisServer};
 
-use crate::support::cli::{Notes, assert_status, ended, output, script, stderr};
-use crate::support::crontab::host;
+use crate::support::cli::{Notes, assert_status, bare, ended, output, script, stderr, stdout};
+use crate::support::crontab::{host, host_with};
 
 /// Longer than the longest lease.
 const LATE: Duration = Duration::from_secs(11);
@@ -87,4 +88,32 @@ async fn skipping_warns_if_the_wait_outlasts_the_lock() {
         assert_status(&ran, 3);
         assert_eq!(stderr(&ran).contains("--wait is longer"), warns, "{ran:?}");
     }
+}
+
+#[tokio::test]
+async fn a_job_that_hangs_one_night_is_ended_and_runs_again_the_next() {
+    let server = RedisServer::start().await.unwrap();
+    let notes = Notes::new();
+    let seconds = [
+        ("--at-least 1h", "--at-least 1s"),
+        ("--max-hold 6h", "--max-hold 2s"),
+    ];
+    let night = |job: &str| {
+        let mut host = host_with(&[server.url()], &notes, job, &seconds);
+        host.env("REDLOCK_RESTART_GUARD", "off");
+        output(host)
+    };
+    assert_status(&night(&notes.until_end()).await, 76);
+    assert_status(&night("").await, 0);
+    assert_eq!(notes.read("runs"), "ran\nran\n");
+}
+
+#[tokio::test]
+async fn the_timer_and_the_help_have_the_flags_of_the_crontab() {
+    let page = Document::read("redlock/docs/command.md");
+    let crontab = &page.in_language("crontab").next().unwrap().text;
+    let (_, line) = crontab.split_once("/usr/local/bin/").unwrap();
+    assert!(page.in_language("ini").any(|unit| unit.text.contains(line)));
+    let help = stdout(&output(bare(&["run", "--help"])).await);
+    assert!(help.contains(line), "{help}");
 }

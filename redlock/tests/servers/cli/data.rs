@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 
 use serde_json::Value;
-use testkit::{Mode, Proxy, RedisServer, Reply, eventually};
-use tokio::io::copy_bidirectional;
-use tokio::net::{TcpSocket, TcpStream};
+use testkit::{Mode, Proxy, RedisServer, Reply, Restart, eventually};
+use tokio::net::TcpSocket;
 
-use crate::support::cli::{assert_status, ended, json, manager, output, redlock, stderr, stdout};
+use crate::support::cli::{
+    assert_status, ended, json, manager, output, redlock, script, stderr, stdout,
+};
 use crate::support::{SECOND, command};
 
 const DATA: &str = r#"{"rows":17}"#;
@@ -147,23 +148,15 @@ fn closed_port() -> (SocketAddr, TcpSocket) {
 #[tokio::test]
 async fn a_job_that_may_be_skipped_waits_for_a_node_beside_data() {
     let servers = with_data(1).await;
-    let (late, socket) = closed_port();
-    let nodes = format!("{},{},redis://{late}", servers[0].url(), servers[1].url());
-    let run = ["run", "report", "--nodes", &nodes, "--if-held", "skip"];
-    let args = [&run[..], &["--", "echo", "done"]].concat();
+    servers[2].kill().await.unwrap();
+    let args = ["run", "report", "--if-held", "skip", "--", "echo", "done"];
     let child = redlock(&servers, &args).spawn().unwrap();
     // The first attempt leaves a counter on the free node.
     eventually(30 * SECOND, || async {
         !servers[1].keys("redlock:fence:*").await.is_empty()
     })
     .await;
-    let (listener, upstream) = (socket.listen(8).unwrap(), servers[2].addr());
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = listener.accept().await {
-            let mut server = TcpStream::connect(upstream).await.unwrap();
-            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
-        }
-    });
+    servers[2].restart(Restart::Empty).await.unwrap();
     let done = ended(child).await;
     assert_status(&done, 0);
     assert_eq!(stdout(&done), "done\n");
@@ -183,4 +176,18 @@ async fn a_key_of_another_type_is_named_and_kept() {
         assert!(stderr(&refused).contains("wrong type"), "{refused:?}");
     }
     assert_eq!(servers[0].keys("h").await, ["h"]);
+}
+
+#[tokio::test]
+async fn the_key_prefix_comes_from_the_flag_or_else_from_its_variable() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for flag in [&[][..], &["--key-prefix", "flag:"], &["--key-prefix", ""]] {
+        let mut run = script(&servers, &[&["--at-least", "1h"], flag].concat(), "true");
+        run.env("REDLOCK_KEY_PREFIX", "variable:");
+        assert_status(&output(run).await, 0);
+    }
+    assert_eq!(
+        servers[0].keys("*job").await,
+        ["flag:job", "job", "variable:job"]
+    );
 }

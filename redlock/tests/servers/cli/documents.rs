@@ -1,4 +1,4 @@
-//! The commands of the documents work, and so do the settings in the guide.
+//! The commands of the documents work, and so do the settings in operating.md.
 
 use std::fs;
 use std::path::Path;
@@ -35,9 +35,9 @@ async fn the_commands_of_all_pages_work_on_servers_that_have_just_started() {
 }
 
 #[tokio::test]
-async fn servers_and_their_users_can_be_set_up_as_the_guide_says() {
-    let guide = Document::read("redlock/docs/guide.md");
-    let blocks: Vec<_> = guide.in_language("text").map(|block| &block.text).collect();
+async fn servers_and_their_users_can_be_set_up_as_the_manual_says() {
+    let page = Document::read("redlock/docs/operating.md");
+    let blocks: Vec<_> = page.in_language("text").map(|block| &block.text).collect();
     let [settings, user] = blocks[..] else {
         panic!("{blocks:?}")
     };

@@ -1,28 +1,12 @@
 //! `redlock list` and `redlock watch`.
 
 use serde_json::{Value, json};
-use testkit::{RedisServer, eventually};
-use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
-use tokio::process::ChildStdout;
+use testkit::{Child, RedisServer, eventually};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::time::timeout;
 
 use crate::support::cli::{self, assert_status, ended, manager, output, redlock, stderr, stdout};
 use crate::support::{SECOND, command, lock_keys};
-
-/// Reads up to the first line that `is_wanted`, and returns it.
-async fn line(
-    lines: &mut Lines<BufReader<ChildStdout>>,
-    is_wanted: impl Fn(&str) -> bool,
-) -> String {
-    let reading = async {
-        loop {
-            let line = lines.next_line().await.unwrap().unwrap();
-            if is_wanted(&line) {
-                return line;
-            }
-        }
-    };
-    tokio::time::timeout(60 * SECOND, reading).await.unwrap()
-}
 
 #[tokio::test]
 async fn list_prints_a_line_for_each_lock_and_reports_nodes_that_are_down() {
@@ -75,13 +59,18 @@ async fn a_list_that_cannot_be_written_is_a_failure() {
 #[tokio::test]
 async fn watch_prints_each_state_and_never_subscribes() {
     let servers = RedisServer::fleet(3).await.unwrap();
-    let mut watch = redlock(&servers, &["watch", "leader", "--json"])
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
-    let mut state = async |word: &str| -> Value {
-        let wanted = format!("\"state\":\"{word}\"");
-        serde_json::from_str(&line(&mut lines, |line| line.contains(&wanted)).await).unwrap()
+    let mut watch = redlock(&servers, &["watch", "leader", "--json"]);
+    let watch = Child::spawn(watch.as_std_mut()).unwrap();
+    let state = async |word: &str| {
+        let search = async {
+            loop {
+                let state: Value = serde_json::from_str(&watch.line().await.unwrap()).unwrap();
+                if state["state"] == word {
+                    return state;
+                }
+            }
+        };
+        timeout(60 * SECOND, search).await.expect(word)
     };
     let free = json!({ "resource": "leader", "state": "free", "owner": null, "failures": [] });
     assert_eq!(state("free").await, free);
@@ -104,7 +93,8 @@ async fn watch_does_not_print_data_and_ends_with_its_reader() {
     command(&servers[0], &["SET", "report", "private"]).await;
     let mut watch = redlock(&servers, &["watch", "report"]).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
-    let first = line(&mut lines, |_| true).await;
+    let first = timeout(60 * SECOND, lines.next_line()).await;
+    let first = first.unwrap().unwrap().unwrap();
     assert!(
         first.starts_with("report: unknown: ") && !first.contains("private"),
         "{first}"

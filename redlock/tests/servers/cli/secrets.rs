@@ -32,3 +32,21 @@ async fn a_server_that_repeats_the_login_shows_no_password() {
     });
     assert_status(&right.await, 0);
 }
+
+#[tokio::test]
+async fn a_server_without_auth_shows_no_password_behind_any_kind_of_url() {
+    let mut builder = RedisServer::builder();
+    for command in ["HELLO", "AUTH"] {
+        builder = builder.arg("--rename-command").arg(command).arg("");
+    }
+    let server = builder.start().await.unwrap();
+    let (address, password) = (server.addr(), ENDS.join(&"long".repeat(50)));
+    for url in [
+        format!("redis://:{password}@{address}"),
+        format!("redis+cluster://:{password}@{address}"),
+        format!("redis+sentinel://{address}/locks?sentinel_password={password}"),
+    ] {
+        let text = printed(&["preflight", "--restart-guard", "off"], Some(&url), &[69]).await;
+        assert!(text.contains("not authorized"), "{text}");
+    }
+}

@@ -114,12 +114,26 @@ async fn a_command_that_has_started_keeps_its_lock_whatever_its_status() {
 async fn a_host_without_the_interpreter_behind_env_leaves_the_job_to_another() {
     let server = RedisServer::start().await.unwrap();
     let jobs = Jobs::new(&server.url());
-    for (interpreter, status) in [("no-such-python", 127), ("sh", 3)] {
-        jobs.write(
-            "nightly",
-            &format!("#!/usr/bin/env {interpreter}\nexit 3\n"),
-        );
+    for (first_line, status) in [
+        ("#!/usr/bin/env no-such-python", 127),
+        ("#! /usr/bin/env no-such-python", 127),
+        ("#!/usr/bin/env no-such-python ", 127),
+        ("#!\t/usr/bin/env \t no-such-python\t", 127),
+        ("#!/usr/bin/env no-such-python3.12", 127),
+        ("#!/usr/bin/env no-such-python -u", 127),
+        ("#!/usr/bin/env /no/python", 127),
+        ("#! /usr/bin/env sh ", 3),
+        // The lock is held now. These lines pass the check, so the host skips.
+        ("#!/usr/bin/env sh", 0),
+        ("#!/usr/bin/env -S PATH=/opt no-such-python", 0),
+    ] {
+        jobs.write("nightly", &format!("{first_line}\nexit 3\n"));
         let line = "./locked --at-least 1h --if-held skip -- ./nightly";
-        assert_status(&output(jobs.detached(line)).await, status);
+        let output = output(jobs.detached(line)).await;
+        assert_eq!(
+            output.status.code(),
+            Some(status),
+            "{first_line:?}: {output:?}"
+        );
     }
 }

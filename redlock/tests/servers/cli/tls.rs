@@ -1,11 +1,10 @@
 //! Certificates, and URLs with the wrong scheme.
 
 use rcgen::{BasicConstraints, IsCa};
-use testkit::{RedisServer, Restart};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use testkit::{Child, RedisServer, Restart};
 
 use crate::support::SECOND;
-use crate::support::cli::{assert_status, bare, ended, manager, stderr, stdout};
+use crate::support::cli::{assert_status, bare, manager, stderr, stdout};
 use crate::support::tls::TlsServer;
 use crate::support::users::{Expected, against, both_do};
 
@@ -118,13 +117,12 @@ async fn the_certificates_of_the_system_are_read_once_however_long_a_node_is_dea
         .env("REDLOCK_RESTART_GUARD", "off")
         .env("SSL_CERT_FILE", &copy)
         .env_remove("SSL_CERT_DIR");
-    let mut child = run.spawn().unwrap();
-    let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
-    let line = lines.next_line().await.unwrap().unwrap();
+    let child = Child::spawn_with_log(run.as_std_mut()).unwrap();
+    let line = child.logged("", 60 * SECOND).await.unwrap();
     assert!(line.contains("waiting for lock nodes"), "{line}");
     std::fs::remove_file(&copy).unwrap();
     tls.server.restart(Restart::Empty).await.unwrap();
-    assert_status(&ended(child).await, 0);
+    assert_status(&child.output(60 * SECOND).await.unwrap(), 0);
 }
 
 /// A standby waits for a held lock. Then the node restarts, after `change` has had the paths of the
@@ -144,19 +142,14 @@ async fn standby_takes_over_after(change: impl FnOnce(&TlsServer, [&str; 2])) {
     ])
     .env("REDLOCK_NODES", &tls.url)
     .env("REDLOCK_RESTART_GUARD", "off");
-    let mut child = run.spawn().unwrap();
-    let mut lines = BufReader::new(child.stderr.as_mut().unwrap()).lines();
-    let mut until_it_says = async |words: &str| {
-        let said = async { while !lines.next_line().await.unwrap().unwrap().contains(words) {} };
-        let said = tokio::time::timeout(20 * SECOND, said).await;
-        said.unwrap_or_else(|_| panic!("no line has `{words}`"));
-    };
+    let child = Child::spawn_with_log(run.as_std_mut()).unwrap();
+    let until_it_says = async |words: &str| child.logged(words, 20 * SECOND).await.unwrap();
     until_it_says("held by leader").await;
     tls.server.kill().await.unwrap();
     until_it_says("waiting for lock nodes").await;
     change(&tls, [&cert, &key]);
     tls.server.restart(Restart::Empty).await.unwrap();
-    assert_status(&ended(child).await, 0);
+    assert_status(&child.output(60 * SECOND).await.unwrap(), 0);
 }
 
 #[tokio::test]

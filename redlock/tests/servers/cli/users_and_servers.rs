@@ -88,14 +88,13 @@ async fn a_replica() {
 
 #[tokio::test]
 async fn the_address_of_a_sentinel() {
-    let sentinel = Sentinel::start("").await;
-    both_do(
-        "Sentinel",
-        &sentinel.url(),
-        &[],
-        Expected::Refused("Sentinel"),
-    )
-    .await;
+    let primary = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::of(&primary).await;
+    let advice = format!(
+        "is a Sentinel, which holds no locks; write {}",
+        sentinel.service_url()
+    );
+    both_do("Sentinel", &sentinel.url(), &[], Expected::Refused(&advice)).await;
 }
 
 #[tokio::test]
@@ -103,7 +102,11 @@ async fn one_shard_of_a_cluster_gets_the_same_answer_each_time() {
     let cluster = testkit::RedisCluster::start().await.unwrap();
     let shards = cluster.shards();
     // The slot of `job` is 2906, and that of `{a}` is 15495.
-    let (url, cause) = (shards[2].url(), "only a part of a cluster");
+    let url = shards[2].url();
+    let cause = &format!(
+        "only a part of a cluster; write redis+cluster://{}",
+        shards[2].addr()
+    );
     both_do("a shard", &url, &[], Expected::Refused(cause)).await;
     let own_slot = ["--key-prefix", "{a}"];
     both_do("its own slot", &url, &own_slot, Expected::Works).await;

@@ -3,14 +3,17 @@
 
 use std::time::Duration;
 
+use anyhow::Context as _;
+use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
 use releases::locks::{self, Holder};
 use releases::programs;
-use testkit::RedisServer;
+use testkit::{RedisServer, Reply, eventually};
+use tokio::time::timeout;
 
 use super::{manager, program};
 use crate::support::cli::{Notes, assert_status, output, stdout};
-use crate::support::crontab;
+use crate::support::{SECOND, command, crontab};
 
 async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
     let servers = RedisServer::fleet(3).await?;
@@ -47,6 +50,44 @@ async fn jobs_of_both_versions_never_overlap_and_their_tokens_grow() -> anyhow::
 
 #[tokio::test]
 #[ignore = "needs the build of a release: cargo xtask beside"]
+async fn each_version_listens_on_the_channel_where_the_other_publishes() -> anyhow::Result<()> {
+    const CHANNEL: &str = "redlock:released:job";
+    let (servers, urls) = nodes().await?;
+    let (old, present) = (programs::of_release("redlock")?, manager(&urls));
+    let mut notices = redis::Client::open(&*urls[0])?.get_async_pubsub().await?;
+    notices.subscribe(CHANNEL).await?;
+    let mut notices = notices.into_on_message();
+    let mut next_notice = async || {
+        let notice = timeout(30 * SECOND, notices.next()).await?;
+        anyhow::Ok(notice.context("no notice")?.get_payload::<String>()?)
+    };
+    // This test is one of the listeners.
+    let until_listeners = async |count| {
+        let expected = Reply::List(vec![CHANNEL.into(), Reply::Int(count)]);
+        let listeners = || command(&servers[0], &["PUBSUB", "NUMSUB", CHANNEL]);
+        eventually(30 * SECOND, async || listeners().await == expected).await;
+    };
+
+    let first = present.lock("job").owner("present").await?;
+    let first_token = first.fence().get();
+    let second = Holder::exclusive(&old, &urls, "job")?;
+    until_listeners(2).await;
+    first.release().await?;
+    assert!(next_notice().await?.starts_with("present:"));
+    let second_token = second.token().await?;
+    until_listeners(1).await;
+
+    let third = tokio::spawn(present.lock("job").wait(60 * SECOND));
+    until_listeners(2).await;
+    second.release().await;
+    assert!(next_notice().await?.starts_with("release:"));
+    let third_token = third.await??.fence().get();
+    assert!(first_token < second_token && second_token < third_token);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
 async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyhow::Result<()> {
     let (_servers, urls) = nodes().await?;
     let (old, present) = (programs::of_release("redlock")?, manager(&urls));
@@ -58,8 +99,8 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
         anyhow::Ok(status == Some(0))
     };
 
-    let mut writer = Holder::exclusive(&old, &urls, "written")?;
-    let token = writer.token()?;
+    let writer = Holder::exclusive(&old, &urls, "written")?;
+    let token = writer.token().await?;
     let refused = present.lock_shared("written").wait(Duration::ZERO).await;
     assert!(refused.unwrap_err().is_contended());
     writer.release().await;
@@ -74,8 +115,8 @@ async fn readers_and_writers_of_different_versions_exclude_each_other() -> anyho
     }
     for is_release_last in [true, false] {
         let name = if is_release_last { "read-1" } else { "read-2" };
-        let mut old = Holder::shared(&old_reader, &urls, name)?;
-        old.token()?;
+        let old = Holder::shared(&old_reader, &urls, name)?;
+        old.token().await?;
         let new = present.lock_shared(name).await?;
         // Each version renews its own entry, and keeps that of the other.
         new.extend(Duration::from_secs(10)).await?;

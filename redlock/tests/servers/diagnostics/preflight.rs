@@ -1,9 +1,9 @@
 //! `preflight` names what could lose locks, and changes no lock.
 
 use redlock::Redlock;
-use testkit::RedisServer;
+use testkit::{RedisCluster, RedisServer, eventually};
 
-use crate::support::{SECOND, command, connected, over, warm_up};
+use crate::support::{SECOND, command, connected, logs, over, unguarded, warm_up};
 
 #[tokio::test]
 async fn preflight_tells_what_could_drop_locks() {
@@ -66,5 +66,28 @@ async fn a_preflight_leaves_no_key() {
     assert!(redlock.close(5 * SECOND).await);
     for server in &servers {
         assert_eq!(server.keys("*").await, ["redlock:max_ttl"]);
+    }
+}
+
+#[tokio::test]
+async fn preflight_and_the_log_blame_no_permission_for_what_a_cluster_lacks() {
+    logs::keep();
+    let cluster = RedisCluster::of_one_shard().await.unwrap();
+    let redlock = unguarded().nodes([cluster.url()]).build().unwrap();
+    let preflight = redlock.preflight().await;
+    assert!(preflight.has_quorum(), "{preflight}");
+    eventually(10 * SECOND, async || {
+        !logs::about(&cluster.url()).is_empty()
+    })
+    .await;
+    for said in [
+        preflight.to_string(),
+        logs::about(&cluster.url()).remove(0).1,
+    ] {
+        assert!(
+            said.contains("the shards of a cluster are not asked for INFO"),
+            "{said}"
+        );
+        assert!(!said.contains("permi"), "{said}");
     }
 }

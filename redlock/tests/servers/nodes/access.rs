@@ -4,7 +4,7 @@ use redlock::{Cause, LockError};
 use testkit::RedisServer;
 
 use crate::support::users::{rules_of_the_guide, user};
-use crate::support::{SECOND, command, failures, unguarded};
+use crate::support::{SECOND, command, failures, lock_keys, take_many, unguarded};
 
 fn url(server: &RedisServer, user: &str) -> String {
     format!("redis://{user}@{}", server.addr())
@@ -36,6 +36,10 @@ async fn a_user_with_the_documented_commands_can_do_everything() {
     testkit::eventually(5 * SECOND, async || listeners().await != before).await;
     guard.release().await.unwrap();
     drop(waiting.await.unwrap().unwrap());
+    // The requests of a burst share calls.
+    drop(take_many(&redlock, 500).await);
+    assert!(redlock.close(5 * SECOND).await && other.close(5 * SECOND).await);
+    assert_eq!(lock_keys(std::slice::from_ref(&server)).await, [""; 0]);
     let denied = command(&server, &["ACL", "LOG"]).await;
     let asked = format!("{denied:?}");
     for needed in [

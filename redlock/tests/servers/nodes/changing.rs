@@ -1,4 +1,4 @@
-//! The guide's page on changing the nodes: each safe way keeps exclusion, and each unsafe one breaks it.
+//! "Changing the nodes" in operating.md: each safe way keeps exclusion, and each unsafe one breaks it.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::support::rollouts::{are_both_valid, clients_of, contend, overlaps, re
 use crate::support::{SECOND, millis};
 
 const MAX_TTL: Duration = SECOND;
-/// The guide's W: `max_ttl`, its drift, and a second.
+/// The default time of the restart guard: `max_ttl`, its drift, and a second.
 const W: Duration = millis(2_012);
 
 async fn fleet<const N: usize>() -> [RedisServer; N] {

@@ -7,18 +7,16 @@ use redis::cluster::ClusterClient;
 use redis::cluster_async::ClusterConnection;
 use redis::{Cmd, Pipeline, RedisFuture, Value};
 use redlock::{Guard, RedisNode, Redlock};
-use testkit::{RedisCluster, eventually};
+use testkit::{RedisBuilder, RedisCluster, RedisServer, Restart, eventually};
 use tokio::sync::watch;
 
-use crate::support::recipes::cluster::cluster_node;
 use crate::support::{SECOND, command, lock_keys, millis, renewed, unguarded, warm_up};
 
 /// A name on each shard. Their slots are 3300, 7365 and 15495.
 const NAMES: [&str; 3] = ["b", "c", "a"];
 
 fn manager(cluster: &RedisCluster) -> Redlock {
-    let node = cluster_node(cluster.urls()).unwrap();
-    unguarded().node(node).build().unwrap()
+    unguarded().nodes([cluster.url()]).build().unwrap()
 }
 
 async fn lease_on_each_shard(redlock: &Redlock) -> [Guard; 3] {
@@ -90,6 +88,71 @@ async fn only_the_names_of_a_dead_shard_suffer() {
         drop(redlock.try_lock("{c}:new").await.unwrap());
     }
     join_all(others.iter().map(renewed)).await;
+}
+
+#[tokio::test]
+async fn only_the_names_of_a_shard_that_loads_its_data_suffer() {
+    // At its start, a server needs 10 ms for each key, and responds in between.
+    let slow = ["--key-load-delay", "10000"];
+    let responsive = ["--loading-process-events-interval-bytes", "1024"];
+    let settings = slow.into_iter().chain(responsive);
+    let builder = settings.fold(RedisServer::builder(), RedisBuilder::arg);
+    let cluster = RedisCluster::with(builder).await.unwrap();
+    let loading = &cluster.shards()[0];
+    let fill = "for i = 1, 6000 do redis.call('SET', '{b}' .. i, redis.sha1hex(i):rep(20)) end";
+    command(loading, &["CONFIG", "SET", "rdbcompression", "no"]).await;
+    command(loading, &["EVAL", fill, "1", "b"]).await;
+    command(loading, &["SAVE"]).await;
+    let redlock = manager(&cluster);
+    let [_lost, others @ ..] = lease_on_each_shard(&redlock).await;
+
+    let is_loading = async || {
+        let info = loading.command(&["INFO", "persistence"]).await;
+        info.is_ok_and(|info| info.text().unwrap().contains("\nloading:1"))
+    };
+    let meanwhile = async {
+        eventually(10 * SECOND, is_loading).await;
+        for client in [&redlock, &manager(&cluster)] {
+            for _ in 0..20 {
+                let error = client.try_lock("{b}:new").await.unwrap_err();
+                assert!(!error.is_contended(), "{error}");
+                for name in ["{c}:new", "{a}:new"] {
+                    let guard = client.try_lock(name).await.unwrap();
+                    guard.release().await.unwrap();
+                }
+            }
+        }
+        join_all(others.iter().map(renewed)).await;
+        assert!(is_loading().await);
+    };
+    tokio::select! {
+        restarted = loading.restart(Restart::Empty) => panic!("the load is over: {restarted:?}"),
+        () = meanwhile => {}
+    }
+}
+
+#[tokio::test]
+async fn readers_and_writers_keep_their_leases_until_their_keys_leave_a_moving_slot() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let redlock = manager(&cluster);
+    let writer = redlock.lock("{c}:written").await.unwrap();
+    let reader = redlock.lock_shared("{c}:read").await.unwrap();
+    let used = redlock.lock("{c}:used").await.unwrap();
+    used.release().await.unwrap();
+    cluster.begin_move(7365, &[], 1, 2).await;
+    for guard in [writer, reader] {
+        guard.extend(9 * SECOND).await.unwrap();
+        guard.release().await.unwrap();
+    }
+    assert_eq!(lock_keys(cluster.shards()).await, [""; 0]);
+    // Of the first name no key exists, and of the second only the counter.
+    for name in ["c", "{c}:used"] {
+        let error = redlock.try_lock(name).await.unwrap_err().to_string();
+        assert!(
+            error.contains("not ready (slot 7365 is being moved"),
+            "{error}"
+        );
+    }
 }
 
 #[tokio::test]

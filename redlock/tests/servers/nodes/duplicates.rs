@@ -1,10 +1,10 @@
-//! Two URLs that lead to one server, where the second one connects after the lock was won.
+//! Two URLs that lead to one server, where connecting does not show that in time.
 
-use redlock::{Cause, ExtendError};
-use testkit::{Mode, Proxy, RedisServer};
+use redlock::{Cause, ExtendError, LockError};
+use testkit::{Mode, Proxy, RedisCluster, RedisServer};
 
 use crate::support::cli::{Notes, assert_status, ended, script, stderr};
-use crate::support::{SECOND, commands_run, over, status};
+use crate::support::{SECOND, commands_run, over, status, unguarded};
 
 /// Another address of `server`, which does not answer yet.
 async fn alias(server: &RedisServer) -> (Proxy, String) {
@@ -62,4 +62,18 @@ async fn a_job_that_has_started_runs_to_its_end_and_both_urls_are_named() {
     assert_status(&ended, 0);
     let said = stderr(&ended);
     assert!(said.contains(&urls[0]) && said.contains(&urls[1]), "{said}");
+}
+
+#[tokio::test]
+async fn one_cluster_under_several_urls_is_an_error_and_no_contention() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let shards = cluster.shards().iter();
+    let urls = shards.map(|shard| format!("redis+cluster://{}", shard.addr()));
+    let redlock = unguarded().nodes(urls).build().unwrap();
+    let error = redlock.lock("job").wait(20 * SECOND).await.unwrap_err();
+    let is_lasting = matches!(error, LockError::Unavailable { is_lasting, .. } if is_lasting);
+    assert!(
+        is_lasting && error.to_string().contains("in one URL"),
+        "{error}"
+    );
 }

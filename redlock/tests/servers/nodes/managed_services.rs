@@ -1,18 +1,18 @@
 //! Services that differ from a plain Redis server: clusters of one shard, and services that leave out fields or
 //! commands.
 
+use futures_util::future::try_join_all;
 use redlock::{Cause, LockError, Redlock, RestartGuard};
 use testkit::{RedisCluster, RedisServer, Restart};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
 use tracing::Level;
 
-use crate::support::{SECOND, command, logs, over, status, warm_up};
+use crate::support::managed::{rewriting, sharded_database};
+use crate::support::{SECOND, command, lock_keys, logs, over, status, unguarded, warm_up};
 
 /// Three clusters of one shard each, as managed services offer them.
 async fn clusters_of_one_shard() -> Vec<RedisServer> {
     let starting = (0..3).map(|_| RedisCluster::single_shard());
-    futures_util::future::try_join_all(starting).await.unwrap()
+    try_join_all(starting).await.unwrap()
 }
 
 #[tokio::test]
@@ -52,6 +52,34 @@ async fn a_cluster_of_one_shard_works_as_a_plain_server() {
 }
 
 #[tokio::test]
+async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_call() {
+    let (server, proxy) = sharded_database().await;
+    let url = format!("redis://{}", proxy.addr());
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    let burst = async |prefix: &str| -> Vec<_> {
+        let requests = (0..30).map(|number| redlock.try_lock(format!("{prefix}:{number}")));
+        try_join_all(requests).await.unwrap()
+    };
+    let mut guards = burst("first").await;
+
+    command(&server, &["CONFIG", "RESETSTAT"]).await;
+    // The node also remembers it on its next connection.
+    command(&server, &["CLIENT", "KILL", "TYPE", "normal"]).await;
+    guards.extend(burst("second").await);
+    let renewals = guards.iter().map(|guard| guard.extend(9 * SECOND));
+    try_join_all(renewals).await.unwrap();
+    let errors = command(&server, &["INFO", "errorstats"]).await;
+    assert!(!errors.text().unwrap().contains("CROSSSLOT"), "{errors:?}");
+
+    assert_eq!(redlock.list("first:").await.unwrap().locks.len(), 30);
+    let error = redlock.lock(["a", "b"]).await.unwrap_err().to_string();
+    assert!(error.contains("need a common hash tag"), "{error}");
+    drop(guards);
+    assert!(redlock.close(5 * SECOND).await);
+    assert_eq!(lock_keys(&[server]).await, [""; 0]);
+}
+
+#[tokio::test]
 async fn a_service_that_refuses_info_client_and_hello_can_be_locked_with_one_warning() {
     logs::keep();
     // No ACL can forbid HELLO.
@@ -83,54 +111,17 @@ async fn a_service_that_refuses_info_client_and_hello_can_be_locked_with_one_war
     );
 }
 
-/// A proxy to `server` that renames some fields of `INFO`.
-async fn without_fields(server: &RedisServer, fields: &'static [&'static str]) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, upstream) = (listener.local_addr().unwrap(), server.addr());
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            let Ok(server) = TcpStream::connect(upstream).await else {
-                continue;
-            };
-            let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
-                (client.into_split(), server.into_split());
-            tokio::spawn(async move { tokio::io::copy(&mut from_client, &mut to_server).await });
-            tokio::spawn(async move {
-                let mut buffer = vec![0; 64 * 1024];
-                while let Ok(count @ 1..) = from_server.read(&mut buffer).await {
-                    let mut bytes = buffer[..count].to_vec();
-                    for field in fields {
-                        let places: Vec<_> = bytes
-                            .windows(field.len())
-                            .enumerate()
-                            .filter(|(_, at)| *at == field.as_bytes())
-                            .map(|(at, _)| at)
-                            .collect();
-                        places.into_iter().for_each(|at| bytes[at] = b'x');
-                    }
-                    if to_client.write_all(&bytes).await.is_err() {
-                        return;
-                    }
-                }
-            });
-        }
-    });
-    format!("redis://{address}")
-}
-
 #[tokio::test]
 async fn restarts_of_a_service_without_a_run_id_are_noticed() {
     let server = RedisServer::start().await.unwrap();
-    let url = without_fields(
-        &server,
-        &[
-            "run_id:",
-            "server_time_usec:",
-            "redis_version:",
-            "maxmemory_policy:",
-        ],
-    )
-    .await;
+    let renamed = &[
+        ("run_id:", "xun_id:"),
+        ("server_time_usec:", "xerver_time_usec:"),
+        ("redis_version:", "xedis_version:"),
+        ("maxmemory_policy:", "xaxmemory_policy:"),
+    ];
+    let proxy = rewriting(&server, renamed).await;
+    let url = format!("redis://{}", proxy.addr());
     let builder = Redlock::builder()
         .nodes([&url])
         .ttl(SECOND)

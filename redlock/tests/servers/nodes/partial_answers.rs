@@ -4,52 +4,41 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redlock::{Redlock, RestartGuard};
-use testkit::{RedisServer, eventually};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use testkit::{Delivery, Direction, Proxy, RedisServer, eventually};
 
 use crate::support::{SECOND, command, millis};
 
-/// Forwards the answers of `from` in pieces of a few bytes.
-async fn dribble(
-    mut from: tokio::net::tcp::OwnedReadHalf,
-    mut to: tokio::net::tcp::OwnedWriteHalf,
-) {
-    let mut buffer = [0; 3];
-    while let Ok(count) = from.read(&mut buffer).await
-        && count > 0
-        && to.write_all(&buffer[..count]).await.is_ok()
-    {
-        tokio::task::yield_now().await;
-    }
+fn url(proxy: &Proxy) -> String {
+    format!("redis://{}", proxy.addr())
 }
 
-/// A proxy to `server` that splits every answer, and closes connections after about `lives` bytes.
-async fn dribbling(server: &RedisServer) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, upstream) = (listener.local_addr().unwrap(), server.addr());
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            let Ok(other) = TcpStream::connect(upstream).await else {
-                return;
-            };
-            for stream in [&stream, &other] {
-                stream.set_nodelay(true).unwrap();
-            }
-            let ((from_us, to_us), (from_it, to_it)) = (stream.into_split(), other.into_split());
-            tokio::spawn(dribble(from_us, to_it));
-            tokio::spawn(dribble(from_it, to_us));
+/// Starts a proxy that cuts off one answer, and closes its connection. `cut` returns what is left of an answer, or `None`
+/// to let it pass. The flag is set after the cut.
+async fn cutting(
+    server: &RedisServer,
+    cut: impl Fn(&[u8]) -> Option<Vec<u8>> + Clone + Send + 'static,
+) -> (Proxy, Arc<AtomicBool>) {
+    let has_cut = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&has_cut);
+    let hook = move |direction, bytes: &mut Vec<u8>| {
+        if direction == Direction::Replies
+            && let Some(left) = cut(bytes)
+            && !flag.swap(true, Ordering::SeqCst)
+        {
+            *bytes = left;
+            return Delivery::ThenClose;
         }
-    });
-    format!("redis://{address}")
+        Delivery::Whole
+    };
+    (Proxy::with_hook(server.addr(), hook).await, has_cut)
 }
 
 #[tokio::test]
 async fn answers_may_come_in_pieces() {
     let server = RedisServer::start().await.unwrap();
-    let url = dribbling(&server).await;
+    let proxy = Proxy::with_hook(server.addr(), |_, _| Delivery::InPieces(3)).await;
     let redlock = Redlock::builder()
-        .nodes([url])
+        .nodes([url(&proxy)])
         .node_timeout(5 * SECOND)
         .restart_guard(RestartGuard::Off);
     let redlock = redlock.build().unwrap();
@@ -67,57 +56,14 @@ async fn answers_may_come_in_pieces() {
 #[tokio::test]
 async fn an_answer_that_is_cut_off_is_no_answer() {
     let server = RedisServer::start().await.unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, upstream) = (listener.local_addr().unwrap(), server.addr());
-    tokio::spawn(async move {
-        // The first caller gets only the beginning of a script's hash.
-        let (mut first, _) = listener.accept().await.unwrap();
-        let _ = first.read(&mut [0; 64]).await;
-        first.write_all(b"$40\r\n0123").await.unwrap();
-        drop(first);
-        while let Ok((mut stream, _)) = listener.accept().await {
-            let Ok(mut other) = TcpStream::connect(upstream).await else {
-                return;
-            };
-            tokio::spawn(
-                async move { tokio::io::copy_bidirectional(&mut stream, &mut other).await },
-            );
-        }
-    });
+    // The first caller gets only the beginning of a script's hash.
+    let (proxy, has_cut) = cutting(&server, |_| Some(b"$40\r\n0123".to_vec())).await;
     let redlock = Redlock::builder()
-        .nodes([format!("redis://{address}")])
+        .nodes([url(&proxy)])
         .restart_guard(RestartGuard::Off);
     let redlock = redlock.node_timeout(millis(500)).build().unwrap();
     drop(redlock.lock("order:42").wait(5 * SECOND).await.unwrap());
-}
-
-/// A proxy to `server` that closes one connection in the middle of the first answer with `words`.
-async fn cutting(server: &RedisServer, words: &'static [u8]) -> (String, Arc<AtomicBool>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, upstream) = (listener.local_addr().unwrap(), server.addr());
-    let has_cut = Arc::new(AtomicBool::new(false));
-    let result = (format!("redis://{address}"), Arc::clone(&has_cut));
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            let (mut from_us, mut to_us) = client.into_split();
-            let (mut from_it, mut to_it) = TcpStream::connect(upstream).await.unwrap().into_split();
-            tokio::spawn(async move { tokio::io::copy(&mut from_us, &mut to_it).await });
-            let has_cut = Arc::clone(&has_cut);
-            tokio::spawn(async move {
-                let mut buffer = vec![0; 1 << 16];
-                while let Ok(count @ 1..) = from_it.read(&mut buffer).await {
-                    let answer = &buffer[..count];
-                    let found = answer.windows(words.len()).position(|it| it == words);
-                    let cut = found.filter(|_| !has_cut.swap(true, Ordering::SeqCst));
-                    let sent = to_us.write_all(&answer[..cut.unwrap_or(count)]).await;
-                    if sent.is_err() || cut.is_some() {
-                        return;
-                    }
-                }
-            });
-        }
-    });
-    result
+    assert!(has_cut.load(Ordering::SeqCst));
 }
 
 #[tokio::test]
@@ -125,9 +71,15 @@ async fn a_lock_waits_on_after_an_answer_was_cut_off_behind_the_login() {
     // The answer to `INFO`, and the answer to an acquire.
     for words in [&b"run_id"[..], b"theirs"] {
         let server = RedisServer::start().await.unwrap();
-        let (url, has_cut) = cutting(&server, words).await;
+        let up_to_words = move |answer: &[u8]| {
+            let at = answer.windows(words.len()).position(|it| it == words)?;
+            Some(answer[..at].to_vec())
+        };
+        let (proxy, has_cut) = cutting(&server, up_to_words).await;
         command(&server, &["SET", "order:42", "theirs", "EX", "600"]).await;
-        let builder = Redlock::builder().nodes([url]).node_timeout(2 * SECOND);
+        let builder = Redlock::builder()
+            .nodes([url(&proxy)])
+            .node_timeout(2 * SECOND);
         let redlock = builder.restart_guard(RestartGuard::Off).build().unwrap();
         let freeing = async {
             eventually(30 * SECOND, || async { has_cut.load(Ordering::SeqCst) }).await;

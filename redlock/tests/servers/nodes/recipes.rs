@@ -2,13 +2,13 @@
 
 use std::cell::RefCell;
 
-use testkit::{RedisServer, Reply, eventually};
+use redlock::Cause;
+use testkit::documents::Document;
+use testkit::{Port, RedisServer, eventually};
 
 use crate::support::cli::Notes;
 use crate::support::recipes::passwords::rotating_node;
-use crate::support::recipes::sentinel::sentinel_node;
 use crate::support::recipes::{with_redlock, with_rslock};
-use crate::support::topologies::Sentinel;
 use crate::support::{SECOND, command, lock_keys, over, unguarded};
 
 #[tokio::test]
@@ -49,40 +49,46 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
     guard.release().await.unwrap();
 }
 
+/// The application uses database 0, and staging has the number after that of operating.md.
 #[tokio::test]
-async fn a_node_behind_sentinel_follows_a_failover() {
-    let master = RedisServer::start().await.unwrap();
-    let replica = RedisServer::start().await.unwrap();
-    let port = master.port().to_string();
-    command(&master, &["CONFIG", "SET", "repl-diskless-sync-delay", "0"]).await;
-    command(&replica, &["REPLICAOF", "127.0.0.1", &port]).await;
-    eventually(60 * SECOND, || async {
-        let info = command(&replica, &["INFO", "replication"]).await;
-        info.text().unwrap().contains("master_link_status:up")
-    })
-    .await;
-    let sentinel = Sentinel::start(&format!("sentinel monitor locks 127.0.0.1 {port} 1")).await;
-    let node = sentinel_node(vec![sentinel.url()], "locks").unwrap();
-    let redlock = unguarded().node(node).wait(60 * SECOND).build().unwrap();
-    let first = redlock.lock("before").await.unwrap();
-    assert_eq!(master.keys("before").await, ["before"]);
-    first.release().await.unwrap();
+async fn a_database_of_its_own_keeps_locks_from_a_flush_and_from_the_max_ttl_of_others() {
+    let page = Document::read("redlock/docs/operating.md");
+    let mut quoted = page.text.split('`');
+    let database = quoted.find_map(|it| it.strip_prefix("redis://10.0.0.1/"));
+    let database: u8 = database
+        .expect("the page names a database")
+        .parse()
+        .unwrap();
+    let server = RedisServer::start().await.unwrap();
+    let client = |database: u8| unguarded().nodes([format!("{}/{database}", server.url())]);
+    let production = client(database).build().unwrap();
+    let guard = production.lock("job").await.unwrap();
+    command(&server, &["FLUSHDB"]).await;
+    guard.release().await.unwrap();
 
-    // The Sentinel refuses until it has met the replica.
-    eventually(90 * SECOND, || async {
-        sentinel.command(&["SENTINEL", "FAILOVER", "locks"]).await == Reply::from("OK")
-    })
-    .await;
-    // When it promotes the replica, the Sentinel closes the connections of all clients, also this one.
-    eventually(90 * SECOND, || async {
-        let info = replica.command(&["INFO", "replication"]).await;
-        info.is_ok_and(|info| info.text().unwrap().contains("role:master"))
-    })
-    .await;
-    master.kill().await.unwrap();
+    for (staging, is_shared) in [(database + 1, false), (database, true)] {
+        let staging = client(staging).key_prefix("staging:").max_ttl(300 * SECOND);
+        assert!(staging.build().unwrap().ready(30 * SECOND).await);
+        let preflight = production.preflight().await.to_string();
+        assert_eq!(
+            preflight.contains("max_ttl of 300s"),
+            is_shared,
+            "{preflight}"
+        );
+    }
+}
 
-    let _second = redlock.lock("after").await.unwrap();
-    assert_eq!(replica.keys("after").await, ["after"]);
+#[tokio::test]
+async fn after_ready_the_status_shows_a_server_that_was_never_reached() {
+    let port = Port::draw().unwrap();
+    let url = format!("redis://{}", port.addr());
+    let redlock = unguarded().nodes([&url]).build().unwrap();
+    assert!(!redlock.ready(SECOND).await);
+    eventually(30 * SECOND, || async {
+        !redlock.node_failures().is_empty()
+    })
+    .await;
+    assert_eq!(redlock.node_status(), [(url, Some(Cause::Refused))]);
 }
 
 #[tokio::test]

@@ -155,12 +155,12 @@ async fn operations_that_travel_together_keep_their_own_terms() {
 /// What a key holds before a request: the command that makes it so, without the key.
 type Content = &'static [&'static str];
 
-/// Runs one request of the script on fresh keys. Returns its reply, and what the keys hold then.
+/// Runs one request of the script on fresh keys. Returns the script's answer, and what the keys hold then.
 async fn outcome_of(
     server: &RedisServer,
     contents: [Content; 2],
-    request: &[&str],
-    is_alone: bool,
+    plan: &[&str],
+    words: &[&str],
 ) -> String {
     const KEYS: [&str; 2] = ["lock", "counter"];
     command(server, &["FLUSHALL"]).await;
@@ -169,23 +169,11 @@ async fn outcome_of(
             command(server, &[&[*verb, key], rest].concat()).await;
         }
     }
-    let mut keys = KEYS[..request.len() - 1].to_vec();
-    let mut words = request.to_vec();
-    if !is_alone {
-        keys.push("other");
-        words.push("inspect 1 0 0 0 0");
-    }
+    let keys = &KEYS[..words.len()];
     let count = keys.len().to_string();
-    let call = [
-        &["EVAL", redlock::node::script(), &count],
-        &keys[..],
-        &words,
-    ]
-    .concat();
-    let testkit::Reply::List(replies) = command(server, &call).await else {
-        panic!("the script returns a list");
-    };
-    let mut outcome = format!("{:?}", replies[0]);
+    let start = ["EVAL", redlock::node::script(), &count];
+    let answer = command(server, &[&start, keys, plan, words].concat()).await;
+    let mut outcome = format!("{answer:?}");
     for key in KEYS {
         let value = server.command(&["GET", key]).await.unwrap();
         let expires = command(server, &["TTL", key]).await != testkit::Reply::Int(-1);
@@ -195,7 +183,7 @@ async fn outcome_of(
 }
 
 #[tokio::test]
-async fn a_request_that_travels_alone_does_the_same_as_beside_another() {
+async fn the_loop_for_usual_requests_does_the_same_as_the_general_path() {
     let server = RedisServer::start().await.unwrap();
     let locks: [Content; 4] = [
         &[],
@@ -213,18 +201,22 @@ async fn a_request_that_travels_alone_does_the_same_as_beside_another() {
         &["SET", "9007199254740991"],
         &["HSET", "a", "b"],
     ];
-    let requests: [&[&str]; 4] = [
-        &["acquire 1 60000 1 60000 0", "own", "500"],
-        &["acquire 1 60000 256 60000 0", "own", "500"],
-        &["release 1 0 0 60000 1", "own"],
-        &["release 1 0 0 60001 0", "own"],
+    // The plan for the loop, the terms for the general path, and the words of the request. The loop takes only
+    // the letter `r` for a release, and does not know `01` as one key.
+    let requests: [(&[&str], &str, &[&str]); 2] = [
+        (
+            &["t", "acquire 1 60000 1 60000 0"],
+            "acquire 01 60000 1 60000 0",
+            &["own", "500"],
+        ),
+        (&["r"], "release 1 0 0 0 1", &["own"]),
     ];
-    for request in requests {
+    for (usual, terms, words) in requests {
         for contents in locks.iter().flat_map(|lock| counters.map(|it| [*lock, it])) {
             assert_eq!(
-                outcome_of(&server, contents, request, true).await,
-                outcome_of(&server, contents, request, false).await,
-                "{request:?} on {contents:?}"
+                outcome_of(&server, contents, usual, words).await,
+                outcome_of(&server, contents, &["t", terms], words).await,
+                "{terms} on {contents:?}"
             );
         }
     }

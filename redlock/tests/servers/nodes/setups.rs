@@ -7,11 +7,10 @@ use redlock::{Builder, Redlock, RestartGuard};
 use testkit::{Mode, Proxy, RedisCluster, RedisServer};
 use tokio::time::sleep;
 
-use crate::support::recipes::cluster::cluster_node;
-use crate::support::recipes::sentinel::sentinel_node;
+use crate::support::managed::sharded_database;
 use crate::support::recipes::tls::tls_node;
 use crate::support::tls::TlsServer;
-use crate::support::topologies::Sentinel;
+use crate::support::topologies::{SecureCluster, SecureSentinel, Sentinel};
 use crate::support::{SECOND, command, count_lost, lock_keys, millis, renewed, take_many};
 
 /// Checks two managers with the nodes of `add_nodes`. The restart guard is off, because `servers` are new.
@@ -81,24 +80,47 @@ async fn tls_with_a_password() {
 #[tokio::test]
 async fn sentinel() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let watched = format!("sentinel monitor locks 127.0.0.1 {} 1", servers[0].port());
-    let sentinel = Sentinel::start(&watched).await;
-    let node = || sentinel_node(vec![sentinel.url()], "locks").unwrap();
-    works(&servers, |it| it.node(node())).await;
+    let sentinel = Sentinel::of(&servers[0]).await;
+    works(&servers, |it| it.nodes([sentinel.service_url()])).await;
+}
+
+#[tokio::test]
+async fn sentinel_with_tls_and_passwords() {
+    let secure = SecureSentinel::start().await;
+    let node = || tls_node(&secure.url, &secure.primary.cert).unwrap();
+    works(std::slice::from_ref(&secure.primary.server), |it| {
+        it.node(node())
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn a_cluster_of_three_shards() {
     let cluster = RedisCluster::start().await.unwrap();
-    let node = || cluster_node(cluster.urls()).unwrap();
-    works(cluster.shards(), |it| it.node(node())).await;
+    works(cluster.shards(), |it| it.nodes([cluster.url()])).await;
+}
+
+#[tokio::test]
+async fn a_cluster_with_tls_and_a_password() {
+    let secure = SecureCluster::start().await;
+    let node = || tls_node(&secure.url, &secure.certificate.cert).unwrap();
+    works(secure.cluster.shards(), |it| it.node(node())).await;
 }
 
 #[tokio::test]
 async fn a_cluster_with_all_names_in_one_slot() {
     let cluster = RedisCluster::start().await.unwrap();
-    let node = || cluster_node(cluster.urls()).unwrap();
-    works(cluster.shards(), |it| it.node(node()).key_prefix("{app}:")).await;
+    works(cluster.shards(), |it| {
+        it.nodes([cluster.url()]).key_prefix("{app}:")
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_sharded_database_behind_one_address() {
+    let (server, proxy) = sharded_database().await;
+    let url = format!("redis://{}", proxy.addr());
+    works(&[server], |it| it.nodes([&url])).await;
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use crate::support::{command, millis, warm_up};
 async fn nodes_beyond_the_node_timeout_are_named_by_preflight_and_by_the_error() {
     let network = Network::start((millis(100), DEFAULT)).await;
     let redlock = network.manager();
-    let reason = "no answer within the node_timeout of 50ms";
+    let reason = "no response within the node_timeout of 50ms";
     let preflight = redlock.preflight().await;
     assert!(!preflight.has_quorum(), "{preflight}");
     assert!(

@@ -1,10 +1,10 @@
-//! Sentinel and Cluster: a short test of each.
+//! Sentinel and Cluster through the factories and through plain URLs.
 
 use redis::cluster::ClusterClientBuilder;
+use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
 use testkit::{RedisCluster, RedisServer, Restart};
 
-use crate::support::recipes::sentinel::sentinel_node;
 use crate::support::topologies::Sentinel;
 use crate::support::{SECOND, over, status, unguarded};
 
@@ -24,9 +24,13 @@ async fn smoke(redlock: &Redlock, resource: &str) {
 #[tokio::test]
 async fn a_node_behind_sentinel() {
     let master = RedisServer::start().await.unwrap();
-    let watched = format!("sentinel monitor locks 127.0.0.1 {} 1", master.port());
-    let sentinel = Sentinel::start(&watched).await;
-    let node = sentinel_node(vec![sentinel.url()], "locks").unwrap();
+    let sentinel = Sentinel::of(&master).await;
+    let url = sentinel.url();
+    let node = RedisNode::from_client_factory("locks", move || {
+        let client =
+            SentinelClient::build(vec![url.clone()], "locks", None, SentinelServerType::Master);
+        async move { client?.async_get_client().await }
+    });
     let redlock = unguarded().node(node).build().unwrap();
     smoke(&redlock, "order:42").await;
     assert!(

@@ -40,6 +40,24 @@ async fn what_cannot_be_used_is_named_with_its_value_and_what_is_allowed() {
             &["--nodes", "h:1", "redis://"],
         ),
         (
+            &["preflight"],
+            ("REDLOCK_NODES", "127.0.0.1:1,127.0.0.1:2"),
+            &[
+                "`127.0.0.1:1,127.0.0.1:2`",
+                "redis://127.0.0.1:1,redis://127.0.0.1:2",
+            ],
+        ),
+        (
+            &["preflight"],
+            ("REDLOCK_NODES", "redis+cluster://127.0.0.1:1,127.0.0.1:2"),
+            &["--restart-guard off", "REDLOCK_RESTART_GUARD=off"],
+        ),
+        (
+            &["preflight", "--nodes", "redis://127.0.0.1:1"],
+            ("REDLOCK_KEY_PREFIX", "redlock:fence:"),
+            &["REDLOCK_KEY_PREFIX", "redlock:fence:"],
+        ),
+        (
             &["preflight", "--nodes", "redis://a,redis://a"],
             NODES,
             &["--nodes", "redis://a", "same server"],
@@ -230,5 +248,30 @@ async fn help_tells_the_exit_statuses() {
     assert_status(&output, 0);
     for status in ["75", "69", "76", "64", "126", "127"] {
         assert!(stdout(&output).contains(status), "{status}");
+    }
+}
+
+#[tokio::test]
+async fn one_cause_on_several_nodes_is_said_once() {
+    let ports = [(); 5].map(|()| testkit::Port::draw().unwrap());
+    let urls = ports
+        .each_ref()
+        .map(|port| format!("redis://{}", port.addr()));
+    for args in [
+        &["run", "job", "--wait", "0", "--", "true"][..],
+        &["run", "job", "--wait", "1500ms", "--", "true"],
+        &["inspect", "job"],
+        &["list"],
+        &["release", "--force", "job"],
+    ] {
+        let mut command = bare(args);
+        command.env("REDLOCK_NODES", urls.join(","));
+        let failed = output(command).await;
+        assert_status(&failed, 69);
+        for line in stderr(&failed).lines() {
+            assert_eq!(line.matches("no connection").count(), 1, "{line}");
+            // A round may end before the last two nodes have failed.
+            assert!(line.matches("redis://").count() >= 3, "{line}");
+        }
     }
 }

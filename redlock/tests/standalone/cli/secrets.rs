@@ -48,7 +48,15 @@ async fn passwords_are_shown_nowhere_whichever_characters_they_have() {
 
 #[tokio::test]
 async fn passwords_in_the_wrong_place_are_not_repeated() {
-    let url = &*format!("redis://me:{}@127.0.0.1:1", ENDS.join("!"));
+    let password = ENDS.join("!");
+    is_not_repeated(&format!("redis://me:{password}@127.0.0.1:1")).await;
+    is_not_repeated(&format!(
+        "redis+sentinel://127.0.0.1:1/locks?sentinel_password={password}"
+    ))
+    .await;
+}
+
+async fn is_not_repeated(url: &str) {
     for args in [
         &["preflight", url][..],
         &["preflight", "--node", url],
@@ -56,6 +64,7 @@ async fn passwords_in_the_wrong_place_are_not_repeated() {
         &["preflight", &format!("--json={url}")],
         &["preflight", "--max-ttl", url],
         &["preflight", "--restart-guard", url],
+        &["preflight", "--cacert", url],
         &["completions", url],
         &[url],
     ] {

@@ -115,3 +115,42 @@ fn a_heal_that_the_node_refuses_is_not_counted() {
     ::metrics::with_local_recorder(&recorder, || runtime.block_on(taken_for_a_while));
     assert_eq!(seen(&recorder.snapshotter())["redlock_heals_total"], 1);
 }
+
+#[test]
+fn each_request_is_counted_once_with_its_outcome() {
+    let recorder = DebuggingRecorder::new();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build()
+        .unwrap();
+    let requests = async {
+        let node = SimNode::new("a");
+        let builder = crate::support::unguarded().node(node.clone());
+        let redlock = builder.build().unwrap();
+        let _guard = redlock.lock("job").await.unwrap();
+        // These tasks wait behind the holder, and so never make an attempt.
+        let waiters = (0..3).map(|_| redlock.lock("job").wait(SECOND));
+        let waited = futures_util::future::join_all(waiters).await;
+        assert!(waited.iter().all(Result::is_err));
+        redlock.try_lock("job").await.unwrap_err();
+        let impatient = tokio::time::timeout(SECOND, redlock.lock_any(["job"]));
+        impatient.await.unwrap_err();
+        redlock.lock("").await.unwrap_err();
+        redlock.lock("other").ttl(millis(0)).await.unwrap_err();
+        node.stop();
+        redlock.lock("other").wait(SECOND).await.unwrap_err();
+    };
+    ::metrics::with_local_recorder(&recorder, || runtime.block_on(requests));
+    let seen = seen(&recorder.snapshotter());
+    for (outcome, count) in [
+        ("acquired", 1),
+        ("contended", 4),
+        ("cancelled", 1),
+        ("invalid", 2),
+        ("unavailable", 1),
+    ] {
+        let name = format!("redlock_requests_total {outcome}");
+        assert_eq!(seen.get(&name), Some(&count), "{outcome}: {seen:#?}");
+    }
+}

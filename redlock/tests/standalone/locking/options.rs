@@ -1,7 +1,9 @@
-//! The owner and the floor of a request, and the errors of `run`.
+//! The names, the owner, the floor and the `max_hold` of a request, and the errors of `run`.
+
+use std::time::Duration;
 
 use futures_util::future::join_all;
-use redlock::{FencingToken, LockError};
+use redlock::{FencingToken, LockError, LossReason, Redlock, Resource, RunError, SimNode};
 use tokio::time::sleep;
 
 use crate::support::simulated::{process, three_nodes};
@@ -131,4 +133,62 @@ async fn an_error_of_run_tells_contention_from_a_loss() {
         .await
         .unwrap_err();
     assert_eq!((lost.is_contended(), lost.retry_after()), (false, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_max_hold_of_the_builder_is_the_default_of_every_request() {
+    let builder = Redlock::builder().node(SimNode::new("a"));
+    let redlock = builder.max_hold(2 * SECOND).build().unwrap();
+    let requests = [
+        redlock.lock("a"),
+        redlock.try_lock("b"),
+        redlock.lock_shared("c"),
+        redlock.try_lock_shared("d"),
+        redlock.lock_any(["e"]),
+        redlock.try_lock_any(["f"]),
+    ];
+    let limited = join_all(requests).await;
+    let unlimited = redlock.lock("g").max_hold(Duration::MAX).await.unwrap();
+    sleep(3 * SECOND).await;
+    for guard in limited {
+        let error = RunError::from(guard.unwrap().release().await.unwrap_err());
+        assert!(
+            matches!(error, RunError::Lost(LossReason::MaxHold)),
+            "{error}"
+        );
+    }
+    unlimited.release().await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn others_get_the_lock_of_a_stuck_holder_within_one_ttl_after_its_max_hold() {
+    let nodes = three_nodes();
+    let (redlock, other) = (process(&nodes, 1), process(&nodes, 2));
+    for max_hold in [2 * SECOND, 25 * SECOND] {
+        let ttl = 10 * SECOND;
+        let _stuck = redlock
+            .lock("job")
+            .ttl(ttl)
+            .max_hold(max_hold)
+            .await
+            .unwrap();
+        sleep(max_hold + ttl).await;
+        other
+            .try_lock("job")
+            .await
+            .unwrap()
+            .release()
+            .await
+            .unwrap();
+    }
+}
+
+#[test]
+fn borrowed_and_collected_names_are_the_same_resource() {
+    let resource = Resource::from(["a", "b"]);
+    let owned = vec!["b".to_owned(), "a".to_owned()];
+    assert_eq!(Resource::from(&resource), resource);
+    assert_eq!(Resource::from(&owned), resource);
+    assert_eq!(Resource::from(&["b", "a", "b"]), resource);
+    assert_eq!(owned.into_iter().collect::<Resource>(), resource);
 }

@@ -82,7 +82,7 @@ async fn a_timeout_after_a_slow_connect_names_the_whole_wait() {
     let (redlock, _) = at_distance(&SimNode::new("a"), millis(800));
     let error = redlock.try_lock("order:42").await.unwrap_err();
     assert!(
-        error.to_string().contains("no answer within 2050ms"),
+        error.to_string().contains("no response within 2050ms"),
         "{error}"
     );
 }

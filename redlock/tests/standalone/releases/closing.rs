@@ -1,8 +1,9 @@
 //! `close` waits for the releases that nodes still need.
 
 use redlock::{Redlock, RestartGuard, SimNetwork, SimNode};
+use tracing::Level;
 
-use crate::support::{SECOND, millis};
+use crate::support::{SECOND, count_lost, logs, millis, take_many};
 
 #[tokio::test(start_paused = true)]
 async fn closing_waits_for_simulated_nodes_too() {
@@ -25,4 +26,24 @@ async fn closing_waits_for_simulated_nodes_too() {
     node.start(true);
     assert!(closing.await.unwrap());
     assert!(node.is_empty());
+}
+
+/// Other tests of the process may close a manager too, but none with this many guards.
+#[tokio::test(start_paused = true)]
+async fn closing_releases_no_guard_and_warns_with_their_number() {
+    logs::keep();
+    let redlock = Redlock::builder().node(SimNode::new("a")).build().unwrap();
+    let mut guards = take_many(&redlock, 35).await;
+    guards.push(redlock.lock_shared("catalog").await.unwrap());
+    guards.push(redlock.lock_shared("catalog").await.unwrap());
+    guards.push(redlock.lock("once").renew(false).await.unwrap());
+    assert!(redlock.close(SECOND).await);
+    assert_eq!(count_lost(&guards), 0);
+    let lines = logs::about("guards=38 ");
+    assert!(matches!(lines[..], [(Level::WARN, _)]), "{lines:?}");
+
+    drop(guards);
+    assert!(redlock.close(SECOND).await);
+    assert_eq!(logs::about("guards=38 ").len(), 1);
+    assert_eq!(logs::about("guards=0 "), []);
 }

@@ -2,8 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use testkit::RedisServer;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use testkit::{Child, RedisServer};
 
 use crate::support::SECOND;
 use crate::support::jobs::Jobs;
@@ -23,20 +22,15 @@ async fn a_process_of_another_user_is_named_at_once_and_again_when_it_survives()
     std::fs::set_permissions(jobs.notes.path(""), open).unwrap();
     let job = "sh -c 'setpriv --reuid 65533 ./work 1; true'";
     let mut run = jobs.detached(&format!("{USER} ./locked --grace 0 -- {job}"));
-    let mut run = run.spawn().unwrap();
-    let mut lines = BufReader::new(run.stderr.take().unwrap()).lines();
+    let run = Child::spawn_with_log(run.as_std_mut()).unwrap();
     let process = format!("process {} ", jobs.pid("work").await);
-    let mut line_with = async |words: &str| loop {
-        let line = tokio::time::timeout(40 * SECOND, lines.next_line()).await;
-        let line = line.expect(words).unwrap().expect(words);
-        if line.contains(words) {
-            assert!(line.contains(&process), "{line}");
-            assert!(line.contains("`sudo redlock run`"), "{line}");
-            return;
-        }
+    let line_with = async |words: &str| {
+        let line = run.logged(words, 40 * SECOND).await.unwrap();
+        assert!(line.contains(&process), "{line}");
+        assert!(line.contains("`sudo redlock run`"), "{line}");
     };
     line_with("cannot be signalled").await;
     node.command(&["DEL", &jobs.key()]).await.unwrap();
     line_with("the lock on `job` was lost").await;
-    assert_eq!(run.wait().await.unwrap().code(), Some(76));
+    assert_eq!(run.ended(40 * SECOND).await.unwrap().code(), Some(76));
 }

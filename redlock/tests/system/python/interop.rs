@@ -2,12 +2,10 @@
 //!
 //! Needs a Python interpreter in `TESTKIT_PYTHON` with pottery and redlock-py. `cargo xtask test --long` installs it.
 
-use std::process::Stdio;
+use std::process::Command;
 
 use redlock::{Builder, LockError, Redlock};
-use testkit::RedisServer;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use testkit::{Child, RedisServer};
 
 use crate::support::{SECOND, over};
 
@@ -41,49 +39,28 @@ for line in sys.stdin:
 "#;
 
 /// A lock client in another language, controlled by lines of text.
-struct Foreign {
-    input: ChildStdin,
-    output: Lines<BufReader<ChildStdout>>,
-    _child: Child,
-}
+struct Foreign(Child);
 
 impl Foreign {
     fn start(script: &str, servers: &[RedisServer]) -> Self {
         let python = std::env::var("TESTKIT_PYTHON")
             .expect("TESTKIT_PYTHON names a Python with pottery and redlock-py; see xtask");
-        let mut child = Command::new(python)
-            .args(["-c", script])
-            .args(servers.iter().map(RedisServer::url))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let input = child.stdin.take().unwrap();
-        let output = BufReader::new(child.stdout.take().unwrap()).lines();
-        Self {
-            input,
-            output,
-            _child: child,
-        }
+        let mut command = Command::new(python);
+        command.args(["-c", script]);
+        command.args(servers.iter().map(RedisServer::url));
+        Self(Child::spawn(&mut command).unwrap())
     }
 
-    async fn ask(&mut self, what: &str) -> bool {
-        self.input
-            .write_all(format!("{what}\n").as_bytes())
-            .await
-            .unwrap();
-        let answer = tokio::time::timeout(20 * SECOND, self.output.next_line())
-            .await
-            .unwrap();
-        answer.unwrap().expect("the foreign client lives") == "True"
+    async fn ask(&self, what: &str) -> bool {
+        self.0.say(what).await.unwrap();
+        self.0.line_after("", 20 * SECOND).await.unwrap() == "True"
     }
 }
 
 async fn exclude_each_other(script: &str, family: impl Fn(Builder) -> Builder) {
     let servers = RedisServer::fleet(3).await.unwrap();
     let ours: Redlock = family(over(&servers)).build().unwrap();
-    let mut theirs = Foreign::start(script, &servers);
+    let theirs = Foreign::start(script, &servers);
 
     assert!(theirs.ask("acquire").await, "a free lock is theirs");
     let refused = ours.try_lock("order:42").await;

@@ -1,10 +1,9 @@
 //! Many tasks of several processes share one key, and none of them starves.
 
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use redlock::{Redlock, RestartGuard};
-use testkit::RedisServer;
+use testkit::{Child, RedisServer};
 
 use crate::support::{SECOND, connected, lock_keys, millis, own_process};
 
@@ -58,19 +57,11 @@ async fn every_task_of_four_processes_gets_its_share() {
         .map(RedisServer::url)
         .collect::<Vec<_>>()
         .join(",");
-    let start = || {
-        own_process(module_path!(), "worker")
-            .env(NODES, &nodes)
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap()
-    };
-    let workers: Vec<_> = (0..PROCESSES).map(|_| start()).collect();
-    let finish = |worker: std::process::Child| worker.wait_with_output().unwrap();
-    let outputs =
-        tokio::task::spawn_blocking(move || workers.into_iter().map(finish).collect::<Vec<_>>());
+    let start = |_| Child::spawn(own_process(module_path!(), "worker").env(NODES, &nodes)).unwrap();
+    let workers: Vec<_> = (0..PROCESSES).map(start).collect();
     let mut turns = Vec::new();
-    for output in outputs.await.unwrap() {
+    for worker in workers {
+        let output = worker.output(TIME + 60 * SECOND).await.unwrap();
         assert!(
             output.status.success(),
             "{}",

@@ -69,16 +69,12 @@ impl<'a> Nodes<'a> {
             if wait.is_zero() {
                 return Ok(());
             }
-            let why = "The lock nodes just started and do not vote yet (REDLOCK_RESTART_GUARD)";
+            let why = "The lock nodes just started and do not vote yet (REDLOCK_RESTART_GUARD).";
             let sentence = |left: Duration| {
-                format!(
-                    "{why}. The protected sale starts in {:.0} s.",
-                    left.as_secs_f64().ceil()
-                )
+                let seconds = left.as_secs_f64().ceil();
+                format!("The protected sale starts in {seconds:.0} s.")
             };
-            if !self.screen.is_terminal() {
-                self.screen.say(&sentence(wait));
-            }
+            self.screen.say(&format!("{why} {}", sentence(wait)));
             let until = Instant::now() + wait;
             while let Some(left) = until.checked_duration_since(Instant::now()) {
                 self.screen.show(&sentence(left));
@@ -99,7 +95,8 @@ impl<'a> Nodes<'a> {
             };
             node.kill();
             calm().await;
-            // A visitor may have started the node.
+            // Restart the node only if it is still down, because a visitor of the demo's web page may have restarted it
+            // during the pause.
             if !node.is_up() {
                 node.restart(!rand::random_ratio(1, LOSES_DATA));
             }

@@ -1,6 +1,5 @@
 //! The report at the end of the demo: all articles in a table, and whether the protected sale was correct.
 
-use std::fmt;
 use std::time::Duration;
 
 use comfy_table::presets::UTF8_FULL_CONDENSED;
@@ -9,6 +8,7 @@ use comfy_table::{CellAlignment, Table};
 use super::article::Article;
 use super::buyer::LIMIT;
 use super::tally::{Figures, Tally};
+use super::wrap::wrap;
 use crate::domain::log::Audit;
 use crate::instance::Instance;
 use crate::inventory::Inventory;
@@ -135,6 +135,25 @@ impl Report {
         results.map(|it| it.figures.clone()).collect()
     }
 
+    /// The whole report. Its sentences are wrapped at `width` columns.
+    pub(super) fn text(&self, width: usize) -> String {
+        let orders = self.sum(|it| it.orders);
+        let time = self.protected.iter().map(|it| it.time).sum();
+        let figures = [
+            ("paid orders", orders),
+            ("paid orders a second", per_second(orders, time)),
+            ("rejected by the limit", self.sum(|it| it.over_limit)),
+            ("killed instances", self.killed_instances),
+            ("failed lock nodes", self.node_failures),
+            ("retried requests", self.sum(|it| it.retries)),
+        ];
+        let mut lines = vec![self.table().to_string()];
+        lines.extend(wrap(&self.unprotected.summary(), width));
+        lines.extend(wrap(&self.verdict(), width));
+        lines.extend(figures.map(|(name, figure)| format!("  {name:<22}{figure:>8}")));
+        lines.join("\n")
+    }
+
     fn fault(&self) -> Option<String> {
         self.protected.iter().find_map(ArticleResult::fault)
     }
@@ -157,26 +176,6 @@ impl Report {
             column.set_cell_alignment(CellAlignment::Right);
         }
         table
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let orders = self.sum(|it| it.orders);
-        let time = self.protected.iter().map(|it| it.time).sum();
-        writeln!(f, "{}", self.table())?;
-        writeln!(f, "{}", self.unprotected.summary())?;
-        writeln!(f, "{}", self.verdict())?;
-        let figures = [
-            ("paid orders", orders),
-            ("paid orders a second", per_second(orders, time)),
-            ("rejected by the limit", self.sum(|it| it.over_limit)),
-            ("killed instances", self.killed_instances),
-            ("failed lock nodes", self.node_failures),
-            ("retried requests", self.sum(|it| it.retries)),
-        ];
-        let lines = figures.map(|(name, figure)| format!("  {name:<22}{figure:>8}"));
-        write!(f, "{}", lines.join("\n"))
     }
 }
 

@@ -13,6 +13,7 @@ use super::buyer::Buyer;
 use super::instances::{INSTANCES, Instances, State};
 use super::report::{ArticleResult, PROTECTED};
 use super::screen::Screen;
+use crate::error_chain::chain;
 use crate::inventory::Inventory;
 use crate::service::Requests;
 
@@ -107,7 +108,9 @@ impl Sale {
             sleep(BETWEEN_ARTICLES).await;
             match Article::create(&self.inventory, sku, units).await {
                 Ok(article) => return article,
-                Err(error) => tracing::warn!(%error, "cannot create the next article"),
+                Err(error) => {
+                    tracing::warn!(error = %chain(&error), "cannot create the next article");
+                }
             }
         }
     }

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
+use super::wrap::{COLUMNS, wrap};
+
 /// Erases the line that shows the figures.
 const ERASE: &str = "\r\x1b[2K";
 
@@ -29,11 +31,6 @@ impl Screen {
             is_terminal,
             figures: Mutex::default(),
         }
-    }
-
-    /// Whether a person can see the output and press keys.
-    pub(super) fn is_terminal(&self) -> bool {
-        self.is_terminal
     }
 
     /// Prints the address of the control room. Gives visitors time to open it, if there is a terminal.
@@ -62,15 +59,22 @@ impl Screen {
     /// Prints a line that stays, with minutes and seconds since the start.
     pub(super) fn say(&self, line: &str) {
         let seconds = self.opened.elapsed().as_secs();
-        let line = format!("{:02}:{:02} {line}\n", seconds / 60, seconds % 60);
+        let time = format!("{:02}:{:02} ", seconds / 60, seconds % 60);
+        let text = if self.is_terminal {
+            let indent = " ".repeat(time.len());
+            wrap(line, COLUMNS - time.len()).join(&format!("\n{indent}"))
+        } else {
+            line.to_owned()
+        };
         let figures = self.figures.lock();
-        self.write(&line, &figures);
+        self.write(&format!("{time}{text}\n"), &figures);
     }
 
     /// Replaces the last line on a terminal. Prints nothing elsewhere.
     pub(super) fn show(&self, line: &str) {
         let mut figures = self.figures.lock();
-        line.clone_into(&mut figures);
+        // Drop the words that do not fit, because `ERASE` erases only one row of the terminal.
+        *figures = wrap(line, COLUMNS).into_iter().next().unwrap_or_default();
         self.write("", &figures);
     }
 
@@ -80,7 +84,7 @@ impl Screen {
         } else {
             line.to_owned()
         };
-        // A closed terminal does not end the sale.
+        // Ignore a failed write, so that the demo keeps running if its terminal is closed.
         let _ = std::io::stderr().write_all(text.as_bytes());
     }
 }
@@ -88,7 +92,8 @@ impl Screen {
 /// Resolves when Enter is pressed.
 async fn enter() {
     let (pressed, is_pressed) = tokio::sync::oneshot::channel();
-    // A tokio task that reads would block the end of the program until the next Enter.
+    // Read stdin on a plain thread. The tokio runtime waits for its own blocking reads when it shuts down, so the
+    // program could not exit until the user pressed Enter.
     std::thread::spawn(move || {
         if std::io::stdin().read_line(&mut String::new()).is_ok() {
             let _ = pressed.send(());

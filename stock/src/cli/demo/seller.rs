@@ -74,13 +74,14 @@ impl Seller {
             self.service.close().await;
             inventory.close().await;
         };
-        // The demo has its result already, so a failure changes nothing.
+        // Ignore a panic during this shutdown, because the demo has already computed its result.
         let _ = self.process.handle.spawn(closing).await;
     }
 }
 
 async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Service, Vec<SimLink>)> {
-    // The port is for the other instances alone, which need no token. So no one knows this one.
+    // Protect the API with a random token that is never shown, so that no client can use this port. Only the demo's
+    // other instances connect to it, and they need no token.
     let settings = Settings {
         bind: ([127, 0, 0, 1], 0).into(),
         api_token: Some(RequestId::make().to_string().into()),
@@ -103,7 +104,8 @@ async fn open(settings: Settings, first: Arc<Instance>) -> anyhow::Result<(Servi
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // A killed process cannot release its leases.
+        // Drop all traffic to the lock nodes before stopping the tasks. This simulates a killed process, which cannot
+        // release its locks.
         for link in &self.links {
             link.set(SimNetwork::new().loss(1.0));
         }

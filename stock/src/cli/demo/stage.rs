@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::io::IsTerminal as _;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use parking_lot::Mutex;
@@ -58,12 +58,12 @@ impl Stage<'_> {
         if let Some(nodes) = &nodes {
             nodes.check().await?;
         }
-        let announced = self.screen.announce(self.service.url(), self.demo.open);
-        let announced = self.stop.run_until_cancelled(announced).await;
+        let mut skus = catalogue(self.prefix);
+        let article = self.create(&mut skus).await?;
+        let announced = self.stop.run_until_cancelled(self.announce(&article)).await;
         announced.context(STOPPED)?;
 
-        let mut skus = catalogue(self.prefix);
-        let unprotected = self.sell_unprotected(self.create(&mut skus).await?).await?;
+        let unprotected = self.sell_unprotected(article).await?;
         self.screen.say(&unprotected.summary());
         if let Some(nodes) = &nodes {
             let ready = self.stop.run_until_cancelled(nodes.ready()).await;
@@ -71,6 +71,21 @@ impl Stage<'_> {
         }
         anyhow::ensure!(!self.stop.is_cancelled(), STOPPED);
         self.sell_protected(skus, unprotected, nodes.as_ref()).await
+    }
+
+    /// Says what is about to happen, in the control room and on the terminal. Gives visitors time to open the page.
+    async fn announce(&self, first: &Article) {
+        let text = format!(
+            "Two flash sales are about to begin, with {} buyers at a time. The first is unprotected, to show how a shop \
+             oversells. The second is protected, and must not oversell even when instances are killed.",
+            self.demo.buyers
+        );
+        let sales = [figures(UNPROTECTED, first)];
+        let state = json!({ "text": text, "is_over": false, "sales": sales });
+        self.service.show(state).await;
+        self.screen.say(&text);
+        let url = self.service.url();
+        self.screen.announce(url, self.demo.open).await;
     }
 
     async fn create(&self, skus: &mut impl Iterator<Item = String>) -> anyhow::Result<Article> {
@@ -84,6 +99,7 @@ impl Stage<'_> {
         );
         self.screen.say(&text);
         let inventory = self.service.inventory();
+        let began = Instant::now();
         let end = self.stop.child_token();
         let show = async {
             loop {
@@ -100,7 +116,7 @@ impl Stage<'_> {
             never = end_after(Some(UNPROTECTED_AT_MOST), &end) => match never {},
             () = show => {}
         }
-        Ok(ArticleResult::of(UNPROTECTED, &article, article.age(), inventory).await)
+        Ok(ArticleResult::of(UNPROTECTED, &article, began.elapsed(), inventory).await)
     }
 
     async fn sell_protected(

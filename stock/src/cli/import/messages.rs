@@ -1,12 +1,16 @@
-//! Collects the problems of an import, so that rows with the same cause share one message.
+//! Collects the problems of an import, so that rows with the same cause share one message. So do many warnings with
+//! the same topic.
 
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::files::{Problem, shown};
+use crate::files::{Problem, Topic, shown};
 
 /// How many rows a message lists.
 const LISTED: usize = 10;
+
+/// How many warnings with one topic are printed separately. More share a message.
+const MAX_SEPARATE: usize = 20;
 
 /// How many messages may wait for further rows.
 const MAX_WAITING: usize = 1_000;
@@ -24,14 +28,20 @@ pub(super) enum Kind {
 struct Cause {
     kind: Kind,
     column: Option<String>,
-    text: String,
+    subject: Subject,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum Subject {
+    Text(String),
+    Topic(Topic),
 }
 
 /// The rows with one cause.
 #[derive(Debug)]
 pub(super) struct Message {
     kind: Kind,
-    /// Never empty.
+    /// The first rows, up to [`MAX_SEPARATE`]. Never empty.
     listed: Vec<Problem>,
     rows: usize,
 }
@@ -45,7 +55,10 @@ impl Messages {
         let cause = Cause {
             kind,
             column: problem.column.clone(),
-            text: problem.cause.clone(),
+            subject: match problem.topic {
+                Some(topic) => Subject::Topic(topic),
+                None => Subject::Text(problem.cause.clone()),
+            },
         };
         let message = self.0.entry(cause).or_insert(Message {
             kind,
@@ -53,7 +66,7 @@ impl Messages {
             rows: 0,
         });
         message.rows += 1;
-        if message.rows <= LISTED {
+        if message.rows <= MAX_SEPARATE {
             message.listed.push(problem.clone());
         }
     }
@@ -73,12 +86,28 @@ impl Messages {
     /// Takes messages, in the order of their first lines.
     fn take(&mut self, is_due: fn(&Message) -> bool) -> Vec<Message> {
         let due = self.0.extract_if(|_, message| is_due(message));
-        let mut due: Vec<_> = due.map(|(_, message)| message).collect();
+        let mut due: Vec<_> = due.flat_map(|(_, message)| message.split()).collect();
         due.sort_by_cached_key(|message| {
             let first = &message.listed[0];
             (first.line, message.kind, first.cause.clone())
         });
         due
+    }
+}
+
+impl Message {
+    /// Returns a message for each row, if the rows are few and their causes differ.
+    fn split(self) -> Vec<Self> {
+        let is_like_first = |problem: &Problem| problem.cause == self.listed[0].cause;
+        if self.rows > MAX_SEPARATE || self.listed.iter().all(is_like_first) {
+            return vec![self];
+        }
+        let alone = |problem| Self {
+            kind: self.kind,
+            listed: vec![problem],
+            rows: 1,
+        };
+        self.listed.into_iter().map(alone).collect()
     }
 }
 
@@ -95,7 +124,7 @@ impl fmt::Display for Message {
             return Ok(());
         }
         write!(f, " ({} rows: lines {}", self.rows, first.line)?;
-        for problem in &self.listed[1..] {
+        for problem in self.listed.iter().take(LISTED).skip(1) {
             write!(f, ", {}", problem.line)?;
             if problem.column.is_some() && problem.value != first.value {
                 write!(f, " {}", shown(&problem.value))?;

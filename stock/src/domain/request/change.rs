@@ -22,11 +22,11 @@ pub struct Change {
     /// When the hold expires, if it is not paid by then. Only with a lock for an order. Replaces the earlier time of an
     /// open hold.
     pub expires_in: Option<ExpiresIn>,
-    /// The change is refused if the record has another version.
+    /// The change is rejected if the record has another version.
     pub version: Option<u64>,
-    /// The change is refused if the record has another stock. Only with a reset.
+    /// The change is rejected if the record has another stock. Only with a reset.
     pub expected_stock: Option<u64>,
-    /// The change is refused if fewer units would stay available. Only with a lock.
+    /// The change is rejected if fewer units would stay available. Only with a lock.
     pub keep: Option<Quantity>,
     /// Why the change is made. The log keeps it.
     pub reason: Option<Reason>,
@@ -191,7 +191,7 @@ impl Change {
         note
     }
 
-    /// NOTE: these texts must never change, because repeated requests are compared with the stored ones.
+    /// NOTE: these texts must never change, because retries are compared with the stored ones.
     fn asked(&self) -> Option<String> {
         match (&self.intent, self.kept()) {
             (Intent::Plain, 0) => None,
@@ -207,7 +207,8 @@ impl Change {
 
     pub(crate) fn check(&self) -> Result<(), InvalidRequest> {
         let is_removal = self.intent == Intent::Remove;
-        // A removal moves at least one unit, like the opposite operation.
+        // A removal of units is stored with the operation `Reset`, which allows a quantity of zero. Validate it as an
+        // `Add` instead, because a removal must move at least one unit.
         let operation = if is_removal {
             Operation::Add
         } else {

@@ -1,10 +1,11 @@
 //! The part of a request that concerns a whole order.
 
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::change::{Change, Intent};
 use super::ids::{Customer, ExpiresIn, OrderId};
-use crate::domain::note::{Reason, Reference};
+use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
 
 /// How many bytes of a digest the log keeps.
@@ -14,19 +15,43 @@ const FINGERPRINT: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct WholeOrder {
     pub(crate) order_id: OrderId,
-    /// `None` if the request locks lines. These are its changes.
-    pub(crate) step: Option<Step>,
-    /// The units that the step moves. Empty for all that the order holds.
-    pub(crate) lines: Vec<Portion>,
-    /// Only if the request locks lines.
-    pub(crate) customer: Option<Customer>,
-    /// Whether the request ends what earlier requests have locked. It is a replacement then, or with a step a cancellation.
-    pub(crate) supersedes: bool,
+    pub(crate) kind: OrderKind,
+    /// The reason and the reference of the log entries. Empty for a lock or a replacement, whose changes have their own.
+    pub(crate) note: Note,
     /// The records that are locked for the order's holds, beside those of the request's changes.
     pub(crate) keys: Vec<StockKey>,
 }
 
-/// Units of a variant that a step takes from the holds of an order.
+/// What a request does with its order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum OrderKind {
+    /// Locks the request's changes, in addition to what the order holds.
+    Lock { customer: Option<Customer> },
+    /// Makes the request's changes all that the order has locked.
+    Replace { customer: Option<Customer> },
+    /// Moves the units that `lines` names. Without lines, moves all units that the order holds.
+    Move {
+        movement: Movement,
+        lines: Vec<Portion>,
+    },
+    /// Sets when the locked units expire.
+    Extend { expires_in: ExpiresIn },
+    /// Makes shipped units available again.
+    Return { lines: Vec<Portion> },
+    /// Unlocks the locked units, releases the paid units, and gives up the expired units.
+    Cancel,
+}
+
+/// The operations that move units which an order holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Movement {
+    Reserve,
+    Unlock,
+    Release,
+    Deduct,
+}
+
+/// Units of a variant that a move or a return takes from the holds of an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Portion {
     pub(crate) variant_id: Id,
@@ -55,99 +80,130 @@ impl Portion {
     }
 }
 
-impl WholeOrder {
-    pub(crate) fn is_replacement(&self) -> bool {
-        self.supersedes && self.step.is_none()
+impl OrderKind {
+    /// The operation of the request's log entries. A replacement can also log an `unlock`, a cancellation a `release`, and
+    /// a late payment a `lock`.
+    pub(crate) fn operation(&self) -> Operation {
+        match self {
+            Self::Lock { .. } | Self::Replace { .. } | Self::Extend { .. } => Operation::Lock,
+            Self::Move { movement, .. } => match movement {
+                Movement::Reserve => Operation::Reserve,
+                Movement::Unlock => Operation::Unlock,
+                Movement::Release => Operation::Release,
+                Movement::Deduct => Operation::Deduct,
+            },
+            Self::Return { .. } => Operation::Add,
+            Self::Cancel => Operation::Unlock,
+        }
     }
 
-    pub(crate) fn is_cancellation(&self) -> bool {
-        self.supersedes && self.step.is_some()
+    /// The lines of a move or a return. Empty for the other kinds.
+    pub(crate) fn lines(&self) -> &[Portion] {
+        match self {
+            Self::Move { lines, .. } | Self::Return { lines } => lines,
+            _ => &[],
+        }
+    }
+
+    /// The customer that a lock or a replacement names.
+    pub(crate) fn customer(&self) -> Option<&Customer> {
+        match self {
+            Self::Lock { customer } | Self::Replace { customer } => customer.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// The time that an extension sets.
+    pub(crate) fn expires_in(&self) -> Option<ExpiresIn> {
+        match self {
+            Self::Extend { expires_in } => Some(*expires_in),
+            _ => None,
+        }
+    }
+
+    /// Whether the request brings its own changes. The other kinds derive their changes from the order's holds.
+    pub(crate) fn has_changes(&self) -> bool {
+        matches!(self, Self::Lock { .. } | Self::Replace { .. })
+    }
+
+    pub(crate) fn is_payment(&self) -> bool {
+        self.operation() == Operation::Reserve
+    }
+}
+
+impl WholeOrder {
+    /// The change of one hold by a move, an extension or a cancellation.
+    pub(crate) fn change(&self, key: StockKey, quantity: Quantity) -> Change {
+        self.complete(Change {
+            expires_in: self.kind.expires_in(),
+            intent: Intent::WholeOrder,
+            ..Change::new(key, self.kind.operation(), quantity)
+        })
+    }
+
+    /// Adds the order, the reason and the reference to a change.
+    pub(crate) fn complete(&self, change: Change) -> Change {
+        Change {
+            order_id: Some(self.order_id.clone()),
+            reason: self.note.reason.clone(),
+            reference: self.note.reference.clone(),
+            ..change
+        }
     }
 
     /// NOTE: the digested text must never change, because retries are compared with stored fingerprints.
     pub(super) fn fingerprint(&self, changes: &[Change]) -> Option<String> {
-        let asked = match (&self.step, &self.customer) {
-            (None, customer) if self.supersedes => {
-                let line = |line: &Change| {
-                    let warehouse_ids =
-                        Vec::from_iter(line.candidates().map(|key| key.warehouse_id.get()));
-                    let limit = line.limit.map(Quantity::get);
-                    (
-                        line.key.variant_id.get(),
-                        warehouse_ids,
-                        line.quantity.get(),
-                        line.kept(),
-                        limit,
-                    )
-                };
+        let order_id = self.order_id.as_str();
+        let reason = self.note.reason.as_ref().map(Reason::as_str);
+        let reference = self.note.reference.as_ref().map(Reference::as_str);
+        let asked = match &self.kind {
+            OrderKind::Lock { customer } => {
+                let limits = changes.iter().map(|it| it.limit.map(Quantity::get));
+                json!([customer.as_ref()?.as_str(), Vec::from_iter(limits)])
+            }
+            OrderKind::Replace { customer } => {
                 let first = changes.first()?;
-                serde_json::json!([
-                    self.order_id.as_str(),
+                json!([
+                    order_id,
                     "replace",
                     first.reason.as_ref().map(Reason::as_str),
                     first.reference.as_ref().map(Reference::as_str),
                     first.expires_in.map(ExpiresIn::get),
                     customer.as_ref().map(Customer::as_str),
-                    Vec::from_iter(changes.iter().map(line)),
+                    Vec::from_iter(changes.iter().map(digested_change)),
                 ])
             }
-            (Some(step), _) if self.supersedes => serde_json::json!([
-                self.order_id.as_str(),
-                "cancel",
-                step.reason.as_ref().map(Reason::as_str),
-                step.reference.as_ref().map(Reference::as_str),
-            ]),
-            (None, Some(customer)) => {
-                let limits = changes.iter().map(|it| it.limit.map(Quantity::get));
-                serde_json::json!([customer.as_str(), Vec::from_iter(limits)])
+            OrderKind::Move { lines, .. } if lines.is_empty() => return None,
+            OrderKind::Move { lines, .. } | OrderKind::Return { lines } => {
+                let operation = self.kind.operation().name();
+                let lines = Vec::from_iter(lines.iter().map(digested_portion));
+                json!([order_id, operation, reason, reference, lines])
             }
-            (Some(step), _) if !self.lines.is_empty() => {
-                let lines = self.lines.iter().map(|line| {
-                    let warehouse_ids =
-                        Vec::from_iter(line.warehouse_ids.iter().map(|id| id.get()));
-                    let keep = line.keep.map_or(0, Quantity::get);
-                    (
-                        line.variant_id.get(),
-                        warehouse_ids,
-                        line.quantity.get(),
-                        keep,
-                    )
-                });
-                serde_json::json!([
-                    self.order_id.as_str(),
-                    step.operation.name(),
-                    step.reason.as_ref().map(Reason::as_str),
-                    step.reference.as_ref().map(Reference::as_str),
-                    Vec::from_iter(lines),
-                ])
-            }
-            _ => return None,
+            OrderKind::Extend { .. } => return None,
+            OrderKind::Cancel => json!([order_id, "cancel", reason, reference]),
         };
         let digest = Sha256::digest(asked.to_string());
         Some(hex::encode(&digest[..FINGERPRINT]))
     }
 }
 
-/// What a request does with each hold of an order.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Step {
-    /// A lock moves no units, and only sets the time. An `add` is a return.
-    pub(crate) operation: Operation,
-    pub(crate) expires_in: Option<ExpiresIn>,
-    pub(crate) reason: Option<Reason>,
-    pub(crate) reference: Option<Reference>,
+/// A line of a cart, as its fingerprint has it.
+fn digested_change(line: &Change) -> Value {
+    json!([
+        line.key.variant_id.get(),
+        Vec::from_iter(line.candidates().map(|key| key.warehouse_id.get())),
+        line.quantity.get(),
+        line.kept(),
+        line.limit.map(Quantity::get),
+    ])
 }
 
-impl Step {
-    /// The change of one hold.
-    pub(crate) fn change(&self, order_id: &OrderId, key: StockKey, quantity: Quantity) -> Change {
-        Change {
-            order_id: Some(order_id.clone()),
-            expires_in: self.expires_in,
-            reason: self.reason.clone(),
-            reference: self.reference.clone(),
-            intent: Intent::WholeOrder,
-            ..Change::new(key, self.operation, quantity)
-        }
-    }
+/// A line of a move or a return, as its fingerprint has it.
+fn digested_portion(line: &Portion) -> Value {
+    json!([
+        line.variant_id.get(),
+        Vec::from_iter(line.warehouse_ids.iter().map(|id| id.get())),
+        line.quantity.get(),
+        line.keep.map_or(0, Quantity::get),
+    ])
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::domain::hold::{self, Hold, Refusal};
+use crate::domain::levels::LevelsError;
 use crate::domain::log::LogEntry;
 use crate::domain::record::{StockRecord, StockRow};
 use crate::domain::request::{Change, Intent, RequestId};
@@ -22,13 +23,22 @@ impl StockRow {
         name: (&RequestId, u32),
     ) -> Result<Changed, Refusal> {
         let change = &*self.operation_for(change)?;
-        let (after, held, hold) = hold::apply(self, hold, change)?;
+        let kept = || Refusal::Kept {
+            available: self.record.levels.available(),
+            quantity: change.quantity.get(),
+            keep: change.kept(),
+        };
+        let (after, held, hold) = match hold::apply(self, hold, change) {
+            // The request has set `keep`, a number of units that must stay available after it. Report the shortage with
+            // that number, because a plain "insufficient stock" would suggest that the caller can have all available
+            // units.
+            Err(Refusal::Levels(LevelsError::InsufficientStock { .. })) if change.kept() > 0 => {
+                return Err(kept());
+            }
+            applied => applied?,
+        };
         if after.available() < change.kept() {
-            return Err(Refusal::Kept {
-                available: self.record.levels.available(),
-                quantity: change.quantity.get(),
-                keep: change.kept(),
-            });
+            return Err(kept());
         }
         let record = StockRecord {
             levels: after,

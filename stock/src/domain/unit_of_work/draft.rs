@@ -12,7 +12,7 @@ use crate::domain::hold_row::HoldRow;
 use crate::domain::log::Entry;
 use crate::domain::operation::{Id, StockKey};
 use crate::domain::record::{StockRecord, StockRow};
-use crate::domain::request::{Change, Intent, OrderId, Request, ResidentAccess};
+use crate::domain::request::{Change, Intent, OrderId, OrderKind, Request, ResidentAccess};
 
 /// The state, and what one request has changed of it so far.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ impl<'a> Draft<'a> {
     fn may_place_order(&self) -> bool {
         let request = self.request;
         let is_streamed = matches!(request.resident_access, ResidentAccess::InEpochs(_));
-        is_streamed || (request.order.is_some() && request.step().is_none())
+        is_streamed || request.order_kind().is_some_and(OrderKind::has_changes)
     }
 
     fn change(&self, change: &Change) -> Result<Changed, Rejection> {

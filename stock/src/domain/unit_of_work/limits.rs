@@ -6,9 +6,8 @@ use super::draft::{Applied, Draft};
 use super::rejection::{Rejected, Rejection};
 use crate::domain::customer::{Check, CustomerRow};
 use crate::domain::hold::Refusal;
-use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::{Id, Operation};
-use crate::domain::request::{Customer, OrderId, WholeOrder};
+use crate::domain::request::{Customer, OrderId, OrderKind, WholeOrder};
 
 /// The limit of each product.
 type Limits = BTreeMap<Id, u64>;
@@ -19,12 +18,18 @@ impl Draft<'_> {
     pub(super) fn customer_of(&self, order: &WholeOrder) -> Result<Option<Customer>, Rejection> {
         let rows = self.state.customer_rows(&order.order_id);
         let stored = rows.first().map(|row| &row.customer);
-        let Some(named) = &order.customer else {
+        let Some(named) = order.kind.customer() else {
             return Ok(stored.cloned());
         };
-        let fixes_customer =
-            |row: &&HoldRow| row.is_placed && (!order.supersedes || row.may_be_paid());
-        let may_get_one = || !self.holds_of(&order.order_id).iter().any(fixes_customer);
+        let may_get_one = || {
+            // An order has one hold for each record that it uses. Look for a placed hold and for a paid hold
+            // separately, because they can differ: a payment that arrives after the order has expired can take its
+            // units from another warehouse.
+            let holds = self.holds_of(&order.order_id);
+            let is_placed = holds.iter().any(|row| row.is_placed);
+            let is_paid = holds.iter().any(|row| row.may_be_paid());
+            !is_placed || (matches!(order.kind, OrderKind::Replace { .. }) && !is_paid)
+        };
         if stored.map_or_else(may_get_one, |stored| stored == named) {
             return Ok(Some(named.clone()));
         }
@@ -54,7 +59,9 @@ impl Draft<'_> {
                 }));
             }
         } else if stored.is_empty() || self.locks().next().is_some() {
-            // A simultaneous lock that sets the order's first limit takes the same position, so one of the two starts over.
+            // The order has no purchase limit to check, but add a row that links it to the customer anyway. A
+            // concurrent request may be setting the order's first limit, and inserts its row at the same position. One
+            // of the two transactions then fails on the duplicate key and retries, so neither overlooks the other.
             checks.push(None);
         }
         let first = stored.last().map_or(0, |row| row.position + 1);
@@ -96,8 +103,10 @@ impl Draft<'_> {
             let units = bought.entry(row.product_id).or_default();
             *units = units.saturating_add(row.bought());
         }
-        // The holds have the units of all lines, so the walk goes back from the last one.
-        let mut refusal = None;
+        // `bought` already includes all lines of this request. Walk backwards and subtract the units of each line,
+        // which gives the total up to each line. The last rejection found then belongs to the first line that exceeds a
+        // limit.
+        let mut rejection = None;
         for lock in self.locks().rev() {
             let product_id = lock.record.product_id;
             let units = bought.entry(product_id).or_default();
@@ -109,19 +118,19 @@ impl Draft<'_> {
                     limit,
                     units: *units,
                 };
-                refusal = Some(Rejection::refused(lock.record.key, reason).at(lock.line));
+                rejection = Some(Rejection::refused(lock.record.key, reason).at(lock.line));
             }
             let line = self.request.changes.get(lock.line);
             let quantity = line.map_or(lock.entry.change.quantity, |line| line.quantity);
             *units = units.saturating_sub(quantity.get());
         }
-        refusal.map_or(Ok(()), Err)
+        rejection.map_or(Ok(()), Err)
     }
 
     /// The changes that have locked units. In a replacement each line counts, even if the order had its units already.
     fn locks(&self) -> impl DoubleEndedIterator<Item = &Applied> {
         self.edits.applied.iter().filter(|applied| {
-            if self.request.supersedes() {
+            if let Some(OrderKind::Replace { .. }) = self.request.order_kind() {
                 return applied.line < self.request.changes.len();
             }
             let change = &applied.entry.change;

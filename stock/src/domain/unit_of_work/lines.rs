@@ -8,13 +8,12 @@ use crate::domain::hold::{Held, HoldState, Refusal};
 use crate::domain::hold_row::{HoldRow, lost_units};
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
-use crate::domain::request::{Change, Portion, Step, WholeOrder};
+use crate::domain::request::{Change, OrderKind, Portion, WholeOrder};
 
 /// A line of a request.
 #[derive(Clone, Copy)]
 struct Line<'a> {
     order: &'a WholeOrder,
-    step: &'a Step,
     index: usize,
     portion: &'a Portion,
 }
@@ -23,13 +22,22 @@ impl WholeOrder {
     /// The records that the lines need: those of the order's holds of their variants, and those in which a payment may
     /// lock lost units again.
     pub(crate) fn records_of_lines(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
-        let variants: BTreeSet<_> = self.lines.iter().map(|line| line.variant_id).collect();
+        let variants: BTreeSet<_> = self
+            .kind
+            .lines()
+            .iter()
+            .map(|line| line.variant_id)
+            .collect();
         let mut keys: Vec<_> = holds.iter().map(|row| row.hold.key).collect();
         keys.retain(|key| variants.contains(&key.variant_id));
         if self.is_payment_of_lines() {
             let lost = holds.iter().filter(|row| row.has_losses());
             let lost: BTreeSet<_> = lost.map(|row| row.hold.key.variant_id).collect();
-            let late = self.lines.iter().filter(|it| lost.contains(&it.variant_id));
+            let late = self
+                .kind
+                .lines()
+                .iter()
+                .filter(|it| lost.contains(&it.variant_id));
             keys.extend(late.flat_map(Portion::keys));
         }
         keys
@@ -37,8 +45,7 @@ impl WholeOrder {
 
     /// Whether the request may lock lost units again.
     pub(crate) fn is_payment_of_lines(&self) -> bool {
-        let operation = self.step.as_ref().map(|step| step.operation);
-        operation == Some(Operation::Reserve) && !self.lines.is_empty()
+        self.kind.is_payment() && !self.kind.lines().is_empty()
     }
 }
 
@@ -49,16 +56,15 @@ impl Draft<'_> {
     /// The order of the request comes first, because it repeats the choices of a lock with the same lines.
     ///
     /// NOTE: the draft must have no edits yet.
-    pub(super) fn move_lines(&mut self, order: &WholeOrder, step: &Step) -> Result<(), Rejected> {
+    pub(super) fn move_lines(&mut self, order: &WholeOrder) -> Result<(), Rejected> {
         let needed = order.records_of_lines(&self.holds_of(&order.order_id));
         order.require_locked(&self.request.keys(), needed.into_iter())?;
         let line = |(index, portion)| Line {
             order,
-            step,
             index,
             portion,
         };
-        let mut lines: Vec<_> = order.lines.iter().enumerate().map(line).collect();
+        let mut lines: Vec<_> = order.kind.lines().iter().enumerate().map(line).collect();
         match self.move_each(&lines) {
             Err(rejected) if follows_wider_line(&rejected, &lines) => {
                 self.edits = Edits::default();
@@ -87,7 +93,7 @@ impl Draft<'_> {
         }
         let keys = holds.iter().map(|row| row.hold.key);
         let lost: Vec<_> = keys.zip(lost_units(&holds)).collect();
-        let may_be_late = line.step.operation == Operation::Reserve
+        let may_be_late = line.order.kind.is_payment()
             && holds.iter().all(|row| row.totals.is_some())
             && missing <= lost.iter().map(|(_, units)| units).sum();
         if missing > 0 && !may_be_late {
@@ -103,10 +109,11 @@ impl Draft<'_> {
     }
 
     fn move_units(&mut self, line: Line<'_>, key: StockKey, units: u64) -> Result<(), Rejection> {
-        let change = Change::new(key, line.step.operation, line.quantity(units)?);
-        self.apply(line.index, &line.complete(change))?;
-        // An `add` leaves holds alone.
-        if line.step.operation == Operation::Add
+        let change = Change::new(key, line.order.kind.operation(), line.quantity(units)?);
+        self.apply(line.index, &line.order.complete(change))?;
+        // If the customer returns goods, add them to the order's total of returned units here. The call above applies a
+        // return as a plain `add` to the stock, which does not update the order.
+        if line.is_return()
             && let Some(mut row) = self.hold(&line.order.order_id, key).cloned()
             && let Some(totals) = &mut row.totals
         {
@@ -132,12 +139,15 @@ impl Draft<'_> {
             let is_spread = lost.len() > 1 && missing <= lost.iter().map(|(_, units)| units).sum();
             match self.lock_and_pay(line, lock.map_err(|_| Rejection::NotFound { key })?) {
                 Ok(()) => missing = 0,
-                // No warehouse has all the units. In time, the line would have paid the holds of several.
+                // This payment arrived after the order's units had expired, and no single warehouse can supply them all
+                // again. The order had held them in several warehouses, so it may be split again: ignore the rejection,
+                // and let the loop below take the units from each of those warehouses.
                 Err(Rejection::Refused { .. }) if is_spread => {}
                 Err(rejection) => return Err(rejection),
             }
         }
-        // The records that have the units come first.
+        // Take the missing units from the stock records in which the order's units expired. Start with the records that
+        // still have enough available units, because a record with too few fails the whole payment.
         let kept = portion.keep.map_or(0, Quantity::get);
         lost.sort_by_key(|&(key, units)| self.available(key) < Some(units.min(missing) + kept));
         for (key, units) in lost {
@@ -155,7 +165,7 @@ impl Draft<'_> {
     fn lock_and_pay(&mut self, line: Line<'_>, mut lock: Change) -> Result<(), Rejection> {
         let units = lock.quantity.get();
         lock.keep = line.portion.keep;
-        let key = self.apply(line.index, &line.complete(lock))?;
+        let key = self.apply(line.index, &line.order.complete(lock))?;
         self.move_units(line, key, units)
     }
 }
@@ -193,12 +203,16 @@ impl Line<'_> {
         named
     }
 
-    /// The units of a hold that the step can move.
+    fn is_return(self) -> bool {
+        matches!(self.order.kind, OrderKind::Return { .. })
+    }
+
+    /// The units of a hold that the line can move.
     fn movable(self, row: &HoldRow) -> u64 {
-        match self.step.operation {
-            Operation::Add => row.returnable(),
-            operation => row.hold.held.source(operation).0,
+        if self.is_return() {
+            return row.returnable();
         }
+        row.hold.held.source(self.order.kind.operation()).0
     }
 
     fn quantity(self, units: u64) -> Result<Quantity, Rejection> {
@@ -206,20 +220,10 @@ impl Line<'_> {
         Quantity::new(units).map_err(|error| Rejection::refused(key, LevelsError::from(error)))
     }
 
-    /// Adds the order, the reason and the reference.
-    fn complete(self, change: Change) -> Change {
-        Change {
-            order_id: Some(self.order.order_id.clone()),
-            reason: self.step.reason.clone(),
-            reference: self.step.reference.clone(),
-            ..change
-        }
-    }
-
     /// Why the holds of the variant cannot give the units.
     fn shortage(self, holds: &[&HoldRow]) -> Rejection {
         let order_id = self.order.order_id.clone();
-        let operation = self.step.operation;
+        let operation = self.order.kind.operation();
         let quantity = self.portion.quantity.get();
         let named = self.named(holds);
         let is_unknown = |holds: &[&HoldRow]| holds.iter().any(|row| row.totals.is_none());
@@ -228,8 +232,8 @@ impl Line<'_> {
         let refusal = match operation {
             Operation::Reserve if is_unknown(holds) => Refusal::LostUnknown { order_id },
             _ if named.is_empty() => Refusal::HoldNotFound { order_id },
-            Operation::Add if is_unknown(&named) => Refusal::ShippedUnknown { order_id },
-            Operation::Add => Refusal::ReturnExceeded {
+            _ if self.is_return() && is_unknown(&named) => Refusal::ShippedUnknown { order_id },
+            _ if self.is_return() => Refusal::ReturnExceeded {
                 order_id,
                 returnable: named.iter().map(|row| row.returnable()).sum(),
                 quantity,

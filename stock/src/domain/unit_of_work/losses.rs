@@ -78,7 +78,7 @@ impl Draft<'_> {
                 }
             }
         }
-        // The log keeps them in one column.
+        // Limit the number of lines, because the log stores all of them in one column.
         lines.truncate(MAX_ORDER_RECORDS);
         lines
     }

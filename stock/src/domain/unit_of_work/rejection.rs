@@ -1,11 +1,11 @@
-//! Why a request was not carried out.
+//! Why a request was not applied.
 
 use crate::domain::code::Code;
 use crate::domain::hold::Refusal;
 use crate::domain::operation::StockKey;
 use crate::domain::request::{OrderId, RequestId};
 
-/// Why a request was not carried out. Nothing has changed.
+/// Why a request was not applied. Nothing has changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say it")]
@@ -58,7 +58,7 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// A refusal of a change of this record.
+    /// A rejection of a change of this record.
     pub fn refused(key: StockKey, reason: impl Into<Refusal>) -> Self {
         Self::Refused {
             key,

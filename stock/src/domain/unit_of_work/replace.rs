@@ -13,7 +13,7 @@ use crate::domain::hold::{Expiry, HoldState, Refusal};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Id, Operation, Quantity, StockKey};
-use crate::domain::request::{Change, Intent, MAX_CHANGES, Step, WholeOrder};
+use crate::domain::request::{Change, Intent, MAX_CHANGES, OrderKind, WholeOrder};
 
 /// Locked units of the order, by record, that no line of the new cart has taken.
 type Spare = BTreeMap<StockKey, u64>;
@@ -21,15 +21,15 @@ type Spare = BTreeMap<StockKey, u64>;
 impl WholeOrder {
     /// The records whose holds a replacement or a cancellation has to write.
     pub(crate) fn records_to_end(&self, holds: &[&HoldRow]) -> Vec<StockKey> {
+        let is_cancellation = self.kind == OrderKind::Cancel;
         let is_affected = |row: &&&HoldRow| {
             let held = row.hold.held;
-            held.locked > 0
-                || has_expired_units(row)
-                || (self.is_cancellation() && held.reserved > 0)
+            held.locked > 0 || has_expired_units(row) || (is_cancellation && held.reserved > 0)
         };
         let mut keys = Vec::from_iter(holds.iter().filter(is_affected).map(|row| row.hold.key));
-        // A cancellation that moves nothing is logged in the order's first record.
-        if self.is_cancellation() && holds.iter().all(|row| row.hold.state != HoldState::Open) {
+        // A cancellation is logged even if the order holds no units any more, and each log entry needs a stock record.
+        // Add the order's first record for that case.
+        if is_cancellation && holds.iter().all(|row| row.hold.state != HoldState::Open) {
             keys.splice(..0, holds.first().map(|row| row.hold.key));
         }
         keys
@@ -125,7 +125,9 @@ impl Draft<'_> {
                 return Ok(key);
             }
         }
-        // The numbers include the order's own units, because the shop knows only its cart.
+        // No record has enough units for this line of the new cart. In the error, count the units that the order has
+        // already locked as available, because the caller asked for the line's full quantity. For example, if the order
+        // has 2 units, 1 more is free and the line asks for 5, report 3 as available.
         let refusal = match line.intent {
             Intent::FirstOf(_) => Refusal::NoWarehouse { quantity, most },
             _ if keep == 0 => LevelsError::InsufficientStock {
@@ -143,7 +145,7 @@ impl Draft<'_> {
     }
 
     /// Unlocks the locked units of an order, releases the paid ones, and gives up the expired ones.
-    pub(super) fn cancel(&mut self, order: &WholeOrder, step: &Step) -> Result<(), Rejection> {
+    pub(super) fn cancel(&mut self, order: &WholeOrder) -> Result<(), Rejection> {
         let keys = self.give_up_expired_units(order)?;
         order.check_size_within(keys.len(), MAX_CHANGES)?;
         let mut moves = Vec::new();
@@ -153,13 +155,15 @@ impl Draft<'_> {
         }
         moves.retain(|(_, _, units)| *units > 0);
         if moves.is_empty() {
-            // The log must have the request, or its retry would end the order again after a later lock.
+            // The order holds no units, but log an unlock of zero units anyway, because retries are recognized by the
+            // request id in the log. Otherwise a retry of this cancellation would run again, and cancel units that the
+            // order has locked in the meantime.
             let order_id = order.order_id.clone();
             let key = keys.first().ok_or(Rejection::UnknownOrder { order_id })?;
             moves.push((*key, Operation::Unlock, 0));
         }
         for (key, operation, units) in moves {
-            let change = step.change(&order.order_id, key, quantity_of(key, units)?);
+            let change = order.change(key, quantity_of(key, units)?);
             self.apply(
                 0,
                 &Change {

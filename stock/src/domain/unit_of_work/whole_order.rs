@@ -1,44 +1,44 @@
-//! Which units a request for a whole order moves, and when it is refused.
+//! Which units a request for a whole order moves, and when it is rejected.
 
 use super::rejection::Rejection;
 use crate::domain::hold::{Held, Hold, HoldState, Refusal};
 use crate::domain::hold_row::HoldRow;
 use crate::domain::levels::LevelsError;
 use crate::domain::operation::{Operation, Quantity, StockKey};
-use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderId, Step, WholeOrder};
+use crate::domain::request::{Change, MAX_CHANGES, MAX_ORDER_RECORDS, OrderKind, WholeOrder};
 use crate::failpoint::planted;
 
-impl Step {
-    /// One change for each hold that has units in the state that the step takes from, sorted by record. `holds` has
-    /// at least the open and the lapsed holds of the order.
-    pub(crate) fn changes(
-        &self,
-        order_id: &OrderId,
-        holds: &[&HoldRow],
-    ) -> Result<Vec<Change>, Rejection> {
+impl WholeOrder {
+    /// Returns the changes of an extension, or of a move without lines: one for each hold that has units to extend or to
+    /// move, sorted by record. `holds` has at least the open and the lapsed holds of the order.
+    pub(crate) fn changes_of_holds(&self, holds: &[&HoldRow]) -> Result<Vec<Change>, Rejection> {
+        let is_extension = matches!(self.kind, OrderKind::Extend { .. });
         let holds: Vec<_> = holds.iter().map(|row| &row.hold).collect();
-        // A payment or an extension of the rest would hide that the order has lost units.
-        if matches!(self.operation, Operation::Reserve | Operation::Lock)
+        // Reject a payment or an extension if one of the order's holds has expired. Applying it to the other holds
+        // would hide that the order has lost units.
+        if (self.kind.is_payment() || is_extension)
             && let Some(hold) = holds.iter().find(|hold| hold.lapsed)
         {
             return Err(expired(hold));
         }
         let mut changes = Vec::new();
         for hold in &holds {
-            let units = match hold.held.source(self.operation) {
+            let units = match hold.held.source(self.kind.operation()) {
                 (0, _) => continue,
-                _ if self.operation == Operation::Lock => 0,
+                _ if is_extension => 0,
                 (units, _) => units,
             };
             let quantity = Quantity::new(units)
                 .map_err(|error| Rejection::refused(hold.key, LevelsError::from(error)))?;
-            changes.push(self.change(order_id, hold.key, quantity));
+            changes.push(self.change(hold.key, quantity));
         }
         if changes.is_empty() {
-            return Err(self.nothing_to_move(order_id, &holds));
+            return Err(self.nothing_to_move(&holds));
         }
-        // Concurrent locks, and those that wait in Redis, can take an order past the limit of a lock.
-        check_size(order_id, changes.len(), MAX_CHANGES)?;
+        // Allow up to `MAX_CHANGES` records here, which is more than a request may lock for one order. An order can
+        // exceed that smaller limit through concurrent requests, or through requests that Redis accepted before the
+        // database saw them. Such an order must still be usable.
+        self.check_size_within(changes.len(), MAX_CHANGES)?;
         changes.sort_unstable_by_key(|change| change.key);
         if planted("orders-moved-in-part") {
             changes.truncate(1);
@@ -46,28 +46,36 @@ impl Step {
         Ok(changes)
     }
 
-    fn nothing_to_move(&self, order_id: &OrderId, holds: &[&Hold]) -> Rejection {
-        // Paid units do not expire. So an expiry explains their absence only if the order was never paid.
+    fn nothing_to_move(&self, holds: &[&Hold]) -> Rejection {
+        let operation = self.kind.operation();
+        // The order has no units for this operation. Report "expired" for an unlock if a hold has expired. A release or
+        // a deduction needs paid units, which never expire. So report "expired" for these two only if the whole order
+        // expired unpaid.
         let is_unpaid = holds.iter().all(|hold| hold.state == HoldState::Expired);
         let lapsed = holds.iter().find(|hold| hold.lapsed);
         match lapsed {
-            Some(hold) if self.operation == Operation::Unlock || is_unpaid => expired(hold),
+            Some(hold) if operation == Operation::Unlock || is_unpaid => expired(hold),
             _ => Rejection::NothingHeld {
-                order_id: order_id.clone(),
-                level: Held::default().source(self.operation).1,
+                order_id: self.order_id.clone(),
+                level: Held::default().source(operation).1,
             },
         }
     }
-}
 
-impl WholeOrder {
-    /// Refuses a lock that leaves the order with too many records.
+    /// Rejects a lock that leaves the order with too many records.
     pub(super) fn check_size(&self, count: usize) -> Result<(), Rejection> {
         self.check_size_within(count, MAX_ORDER_RECORDS)
     }
 
     pub(super) fn check_size_within(&self, count: usize, most: usize) -> Result<(), Rejection> {
-        check_size(&self.order_id, count, most)
+        if count <= most {
+            return Ok(());
+        }
+        Err(Rejection::OrderTooLarge {
+            order_id: self.order_id.clone(),
+            count,
+            most,
+        })
     }
 
     /// Has the request start over unless it has locked all `needed` records. `locked` must be sorted.
@@ -85,17 +93,6 @@ impl WholeOrder {
             keys,
         })
     }
-}
-
-fn check_size(order_id: &OrderId, count: usize, most: usize) -> Result<(), Rejection> {
-    if count <= most {
-        return Ok(());
-    }
-    Err(Rejection::OrderTooLarge {
-        order_id: order_id.clone(),
-        count,
-        most,
-    })
 }
 
 fn expired(hold: &Hold) -> Rejection {

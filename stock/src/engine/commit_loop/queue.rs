@@ -44,10 +44,11 @@ impl Queue {
             .send(queued)
             .map_err(|_| RepositoryError::Overloaded)?;
         if failpoint::planted("redlocked-answered-early") {
-            return answer_early(request_id, verdict).await;
+            return respond_early(request_id, verdict).await;
         }
         verdict.await.unwrap_or_else(|_| {
-            // The transaction has panicked.
+            // The channel closed without a result, which happens only if the transaction has panicked. The panic may
+            // have come after the commit, so report the outcome as unknown.
             let source = StoreError::from(sqlx::Error::WorkerCrashed);
             Err(RepositoryError::OutcomeUnknown { request_id, source }.into())
         })
@@ -61,7 +62,7 @@ impl Queue {
 }
 
 /// A planted bug: responds before the commit if that takes more than a moment. The job goes on.
-async fn answer_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>) -> Verdict {
+async fn respond_early(request_id: RequestId, verdict: oneshot::Receiver<Verdict>) -> Verdict {
     match tokio::time::timeout(Duration::from_millis(2), tokio::spawn(verdict)).await {
         Ok(Ok(Ok(verdict))) => verdict,
         _ => Ok(Answer {

@@ -24,6 +24,8 @@ pub(super) struct Queued {
     pub(super) lost_leases: u32,
     /// Whether the job has left a transaction because other transactions had its rows locked.
     pub(super) met_locked_rows: bool,
+    /// The job joins no transaction before this time.
+    paused_until: Option<Instant>,
     /// Closed if the caller was cancelled.
     caller: oneshot::Sender<Verdict>,
 }
@@ -37,6 +39,7 @@ impl Queued {
             job,
             lost_leases: 0,
             met_locked_rows: false,
+            paused_until: None,
             caller,
         };
         (queued, verdict)
@@ -44,6 +47,16 @@ impl Queued {
 
     pub(super) fn finish(self, verdict: Verdict) {
         let _ = self.caller.send(verdict);
+    }
+
+    /// Keeps the job out of transactions for a while, because another transaction has one of its keys.
+    pub(super) fn pause_until(&mut self, until: Instant) {
+        self.job.waits.begin(Wait::Rows);
+        self.paused_until = Some(until);
+    }
+
+    pub(super) fn is_paused(&self, now: Instant) -> bool {
+        self.paused_until.is_some_and(|until| now < until)
     }
 
     /// Whether the caller still waits for the verdict.

@@ -22,8 +22,7 @@ async fn commit_loop() -> (CommitLoop, TempDir) {
         .node(SimNode::new("node"))
         .build()
         .unwrap();
-    let meters = Meters::new("test");
-    let runner = Arc::new(Runner { store, meters });
+    let runner = Arc::new(Runner::new(store, Meters::new("test")));
     let (_, arrivals) = mpsc::unbounded_channel();
     (
         CommitLoop::new(runner, Some((redlock, Queuing::BehindAll)), arrivals),
@@ -35,7 +34,7 @@ fn key(variant: u64) -> StockKey {
     StockKey::new(variant, 0).unwrap()
 }
 
-/// Returns a request for records 1 and 2, and the receiver of its answer.
+/// Returns a request for records 1 and 2, and the receiver of its response.
 fn basket(wait: Duration) -> (Queued, oneshot::Receiver<Verdict>) {
     let changes =
         [1, 2].map(|variant| Change::new(key(variant), Operation::Lock, Quantity::new(1).unwrap()));
@@ -51,13 +50,18 @@ fn selection(jobs: Vec<Queued>, lock_wait: LockWait) -> Selection {
 }
 
 #[tokio::test]
-async fn a_late_request_that_met_locked_rows_is_refused_before_the_next_transaction() {
+async fn a_late_request_that_met_locked_rows_is_rejected_before_the_next_transaction() {
     let (mut commit_loop, _folder) = commit_loop().await;
-    let (late, mut answer) = basket(Duration::ZERO);
+    let (late, mut response) = basket(Duration::ZERO);
     let outcome = Outcome::RowsLocked(vec![(key(1), 0)]);
     commit_loop.finish(selection(vec![late], LockWait::Short), vec![outcome]);
     assert_eq!(
-        answer.try_recv().unwrap().unwrap_err().into_error().code(),
+        response
+            .try_recv()
+            .unwrap()
+            .unwrap_err()
+            .into_error()
+            .code(),
         "store_conflict"
     );
     assert!(commit_loop.waiting.is_empty());
@@ -70,7 +74,8 @@ async fn a_retry_waits_longer_for_rows_only_if_no_request_of_its_batch_is_late()
         (Duration::ZERO, LockWait::Short),
     ] {
         let (mut commit_loop, _folder) = commit_loop().await;
-        let ((mut retry, _first_answer), (other, _second_answer)) = (basket(MINUTE), basket(wait));
+        let ((mut retry, _first_response), (other, _second_response)) =
+            (basket(MINUTE), basket(wait));
         retry.met_locked_rows = true;
         commit_loop.waiting.extend([retry, other]);
         let selection = commit_loop.select(Instant::now());

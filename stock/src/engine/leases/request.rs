@@ -46,7 +46,7 @@ pub(in crate::engine) enum LeaseResponse {
     NoRecord,
     NoQuorum(LockError),
     /// Another process keeps the lease, or the database has failed.
-    Refused(RepositoryError),
+    Failed(RepositoryError),
 }
 
 /// Sends lease requests. The tasks of all requests share one requester.
@@ -73,12 +73,13 @@ impl Requester {
         match self.exists(wanted.key).await {
             Ok(true) => {}
             Ok(false) => return LeaseResponse::NoRecord,
-            Err(error) => return LeaseResponse::Refused(error.into()),
+            Err(error) => return LeaseResponse::Failed(error.into()),
         }
         let previous = wanted.previous.take();
         let is_first = previous.is_none();
         if let Some(previous) = previous {
-            // The response to the release tells the lock manager which processes wait, so that it lets them go first.
+            // Wait for the release of the previous lease. Its response tells the lock manager which other processes
+            // wait, so that the manager lets them go first.
             let _ = previous.release().await;
         }
         if self.queuing == Queuing::BehindAll {
@@ -126,7 +127,7 @@ impl Requester {
         match lease {
             Ok(guard) => LeaseResponse::Granted(guard),
             Err(LockError::Contended { retry_after, .. }) => {
-                LeaseResponse::Refused(RepositoryError::LockContended { key, retry_after })
+                LeaseResponse::Failed(RepositoryError::LockContended { key, retry_after })
             }
             Err(error) => LeaseResponse::NoQuorum(error),
         }
@@ -153,7 +154,7 @@ impl Requester {
         loop {
             tokio::time::sleep(pause).await;
             let asked_at = Instant::now();
-            // Unlike an inspection, a watch does not wait for a node that hangs.
+            // Read the lock's state with `watch`, because `inspect` would wait for a node that hangs.
             let state = self.redlock.watch(key.lock_key()).changed().await;
             if is_instance(state.owner()) {
                 return asked_at;

@@ -168,7 +168,7 @@ impl LeaseTable {
     }
 
     /// Forgets a failed lease request, so that a job can request the lease again.
-    pub(super) fn refuse(&mut self, key: StockKey) {
+    pub(super) fn give_up(&mut self, key: StockKey) {
         self.records.remove(&key);
     }
 

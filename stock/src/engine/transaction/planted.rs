@@ -44,7 +44,9 @@ pub(super) async fn save(
     }
     let entries = steps::save(batch, transaction, changeset).await?;
     reached(batch, "written");
-    // This bug shows only if a consumer reads between the commit of a newer log entry and this one.
+    // For this injected bug, delay a quarter of the commits, so that log entries become visible out of order. The bug
+    // makes the change feed skip an entry, but only if a consumer reads while a newer entry is committed and this one
+    // is not.
     if planted("changes-gaps-forgotten") && rand::random_ratio(1, 4) {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }

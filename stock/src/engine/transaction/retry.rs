@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Batch, Outcome};
+use crate::error_chain::chain;
 use crate::store::{LockWait, StoreError};
 
 /// The most attempts for a batch of one job that conflicts with other transactions.
@@ -18,7 +19,18 @@ impl Batch<'_, '_> {
     /// Returns the batches to run after this batch's transaction has failed: the same batch, or its two halves. If no
     /// retry is left or can help, fails the jobs with `error` and returns no batch.
     pub(super) async fn retry_after(mut self, error: &StoreError) -> Vec<Self> {
-        tracing::debug!(%error, requests = self.members.len(), "a transaction was rolled back");
+        tracing::debug!(error = %chain(error), requests = self.members.len(), "a transaction was rolled back");
+        if error.is_denied() && self.remove_forwarded(error) {
+            tracing::warn!(
+                error = %chain(error),
+                "the database user lacks a right, so this instance gives forwarded requests back and resigns as the writer"
+            );
+            return if self.members.is_empty() {
+                Vec::new()
+            } else {
+                vec![self]
+            };
+        }
         let is_conflict = matches!(
             error,
             StoreError::Conflict(_) | StoreError::DuplicateRequest(_)
@@ -49,6 +61,15 @@ impl Batch<'_, '_> {
             ..self
         };
         vec![second_half, self]
+    }
+
+    /// Fails the forwarded jobs, so that their senders run them. Only these jobs need rights on the forwarding fence.
+    /// Returns whether there were any.
+    fn remove_forwarded(&mut self, error: &StoreError) -> bool {
+        self.remove(|job| {
+            job.forwarded
+                .map(|_| Outcome::Decided(Err(error.clone().into())))
+        })
     }
 
     /// Lets transactions that have collided try again at different times. The commit loop never pauses, because all other

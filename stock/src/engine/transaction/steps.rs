@@ -64,7 +64,8 @@ async fn remove_blocked(
     if keys.is_empty() {
         return Ok(());
     }
-    // A row that this transaction could not lock is either locked elsewhere or missing. A plain read tells which.
+    // The locking query did not return the rows of these keys. Each row is either locked by another transaction or does
+    // not exist. Read them again without locking, which returns only the rows that exist.
     let blocked = transaction.read_rows(&keys).await?;
     if !blocked.is_empty() {
         batch.meters.conflicts.increment(1);

@@ -215,10 +215,10 @@ fn check_record(Found { row, record, .. }: &Found, file: &StockFile) -> Result<(
             Err(row.problem(columns, Role::ProductId, cause))
         }
         (None, _, Some(committed)) if row.has_units() => {
-            let advice = match columns.flag_for_available_units() {
+            let advice = match columns.advice_for_available_units() {
+                Some(advice) if !columns.is_surely_export() => format!(", or {advice}"),
                 _ if columns.is_export() => ", or restore a backup".to_owned(),
-                Some(flag) => format!(", or read only the available units with {flag}"),
-                None => String::new(),
+                _ => String::new(),
             };
             let cause = format!(
                 "the record does not exist, and these units of open orders would be sold again; \

@@ -120,7 +120,7 @@ pub(super) async fn decide(
     let regroups = Regrouping::of(&found).filter(|_| file.options.regroup);
     let Found { row, record, .. } = found;
     if let Some(record) = record
-        && let Some(problem) = refusal(inventory, file, &row, record).await?
+        && let Some(problem) = rejection(inventory, file, &row, record).await?
     {
         return Ok(Outcome::Refused(problem));
     }
@@ -148,8 +148,8 @@ pub(super) async fn decide(
     })
 }
 
-/// Why the database would refuse the quantity of a row. It checks that again when it writes.
-async fn refusal(
+/// Why the database would reject the quantity of a row. It checks that again when it writes.
+async fn rejection(
     inventory: &Inventory,
     file: &StockFile,
     row: &Row,
@@ -168,13 +168,13 @@ async fn refusal(
         let cause = format!("{name} has a stock of {stock} by now: count it again");
         return Ok(Some(row.problem(columns, Role::Expected, cause)));
     }
-    let is_refused = quantity.get() < ordered_units(record)
+    let is_rejected = quantity.get() < ordered_units(record)
         && file.options.below_committed == BelowCommitted::Refuse;
     let (locked, reserved) = (record.levels.locked(), record.levels.reserved());
-    Ok(is_refused.then(|| below_committed(row, columns, locked, reserved)))
+    Ok(is_rejected.then(|| below_committed(row, columns, locked, reserved)))
 }
 
-/// The refusal of a row whose quantity is less than orders hold.
+/// The rejection of a row whose quantity is less than orders hold.
 pub(super) fn below_committed(row: &Row, columns: &Columns, locked: u64, reserved: u64) -> Problem {
     let cause = format!(
         "{} has {locked} locked and {reserved} reserved units, which the quantity must include. Its \

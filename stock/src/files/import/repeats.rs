@@ -36,7 +36,8 @@ impl<T> Claims<T> {
         self.claims.push(Claim {
             subject: self.hasher.hash_one(&subject),
             line,
-            // With the subject, so that subjects with the same hash never seem to agree.
+            // Hash the subject together with the value. Then two subjects whose hashes collide never seem to have the
+            // same value.
             value: self.hasher.hash_one((value, &subject)),
             detail,
         });

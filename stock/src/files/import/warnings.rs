@@ -7,7 +7,7 @@ use super::plan::{Outcome, Plan, ordered_units};
 use super::survey::Survey;
 use crate::domain::operation::Operation;
 use crate::domain::record::StockRecord;
-use crate::files::error::Problem;
+use crate::files::error::{Problem, Topic};
 use crate::files::read::columns::{Columns, Role};
 use crate::files::read::file::StockFile;
 use crate::files::read::number::KEPT_DIGITS;
@@ -47,7 +47,8 @@ pub(super) fn second_product(entry: &Entry<Found>, file: &StockFile) -> Option<P
         "the variant has product {other} in another warehouse, and a limit counts each product \
          separately; --regroup gives all its records this product"
     );
-    Some(found.row.problem(file.columns(), Role::ProductId, cause))
+    let warning = found.row.problem(file.columns(), Role::ProductId, cause);
+    Some(warning.about(Topic::SecondProduct))
 }
 
 /// Orders keep units that the file says are not there.
@@ -58,7 +59,8 @@ pub(super) fn shortage(plan: &Plan, columns: &Columns) -> Option<Problem> {
              or is cancelled: then set the stock again",
             plan.row.name
         );
-        plan.row.problem(columns, Role::Quantity, cause)
+        let warning = plan.row.problem(columns, Role::Quantity, cause);
+        warning.about(Topic::Shortage)
     })
 }
 
@@ -70,7 +72,10 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
             "this new SKU differs from {other} only in what typing, a spreadsheet or a wrong \
              encoding can change; if it is the same article, correct it"
         );
-        return Some(row.problem(columns, Role::Sku, cause));
+        return Some(
+            row.problem(columns, Role::Sku, cause)
+                .about(Topic::Lookalike),
+        );
     }
     if !plan.creates() {
         return None;
@@ -88,7 +93,8 @@ fn doubtful_name(plan: &Plan, columns: &Columns, survey: &Survey) -> Option<Prob
         "the count creates {}; check that a spreadsheet has not changed its name",
         row.name
     );
-    Some(row.problem(columns, row.name.role(), cause))
+    let warning = row.problem(columns, row.name.role(), cause);
+    Some(warning.about(Topic::CreatedByCount))
 }
 
 /// Another system holds back units that the quantity includes.
@@ -98,8 +104,8 @@ fn units_not_for_sale(plan: &Plan, columns: &Columns) -> Option<Problem> {
     let share = plan.row.unavailable;
     let Share { position, units } = share.or(plan.row.committed.filter(is_foreign))?;
     let mut cause = "the quantity includes these units, so they will be for sale".to_owned();
-    if let Some(flag) = columns.flag_for_available_units() {
-        cause = format!("{cause}; read only the available units with {flag}");
+    if let Some(advice) = columns.advice_for_available_units() {
+        cause = format!("{cause}; {advice}");
     }
     Some(columns.problem(plan.row.line, Some(position), units, cause))
 }
@@ -112,7 +118,8 @@ fn orders_taken_twice(plan: &Plan, columns: &Columns) -> Option<Problem> {
              orders hold {ordered}",
             plan.row.name
         );
-        plan.row.problem(columns, Role::Quantity, cause)
+        let warning = plan.row.problem(columns, Role::Quantity, cause);
+        warning.about(Topic::OrdersTakenTwice)
     })
 }
 
@@ -126,7 +133,8 @@ fn shipped_units(
     let shipments = match last_actions.get(&record.id) {
         Some(Operation::Reset) => return None,
         Some(_) => "units were shipped",
-        // The log was pruned.
+        // The log no longer shows whether units of this record were shipped, because its old entries were deleted. So
+        // the warning says only "may".
         None => "units may have been shipped",
     };
     let cause = format!(
@@ -135,7 +143,8 @@ fn shipped_units(
         plan.row.name,
         record.levels.stock()
     );
-    Some(plan.row.problem(columns, Role::Quantity, cause))
+    let warning = plan.row.problem(columns, Role::Quantity, cause);
+    Some(warning.about(Topic::ShippedUnits))
 }
 
 /// The record, if a row without `expected` raises its stock.

@@ -1,6 +1,6 @@
 //! Applies the plans of a batch, in this order: new products, new records and SKUs, resets, removals.
 //!
-//! Each request is all or nothing. If the stock has changed since it was read and a row is refused,
+//! Each request is all or nothing. If the stock has changed since it was read and a row is rejected,
 //! the request is sent again without that row.
 
 use std::collections::HashMap;
@@ -25,7 +25,7 @@ use crate::repository::RepositoryError;
 /// The reason that the log has for each reset and removal.
 const REASON: &str = "import";
 
-/// How often a request is sent while the database is busy or its answer is lost.
+/// How often a request is sent while the database is busy or its response is lost.
 const ATTEMPTS: u32 = 5;
 
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -71,10 +71,10 @@ async fn regroup_all(
             Err(error) if is_temporary(inventory, &error) => return Err(error),
             Err(error) => error,
         };
-        let refused = error.key().map(|key| key.variant_id);
-        let index = moves.iter().position(|it| Some(it.variant_id) == refused);
+        let rejected = error.key().map(|key| key.variant_id);
+        let index = moves.iter().position(|it| Some(it.variant_id) == rejected);
         let index = index.ok_or_else(|| error.clone())?;
-        refuse(&mut outcomes[places[index]], columns, &error);
+        reject(&mut outcomes[places[index]], columns, &error);
     }
     Ok(())
 }
@@ -96,7 +96,7 @@ async fn create_all(
         let index = error.line().filter(|_| error.code() == Code::AlreadyExists);
         let place = index.and_then(|line| places.get(line - 1));
         let place = *place.ok_or_else(|| error.clone())?;
-        refuse(&mut outcomes[place], columns, &error);
+        reject(&mut outcomes[place], columns, &error);
     }
     Ok(())
 }
@@ -117,15 +117,15 @@ async fn reset_all(
             Err(error) if is_temporary(inventory, &error) => return Err(error),
             Err(error) => error,
         };
-        let is_refused = |change: &Change| Some(change.key) == error.key();
-        let index = request.changes.iter().position(is_refused);
+        let is_rejected = |change: &Change| Some(change.key) == error.key();
+        let index = request.changes.iter().position(is_rejected);
         let index = index.ok_or_else(|| error.clone())?;
         match &mut outcomes[places[index]] {
             Outcome::Changed(plan) if may_be_short && error.code() == Code::BelowCommitted => {
                 plan.is_short = true;
                 shortages.extend(warnings::shortage(plan, file.columns()));
             }
-            outcome => refuse(outcome, file.columns(), &error),
+            outcome => reject(outcome, file.columns(), &error),
         }
     }
     Ok(shortages)
@@ -149,7 +149,7 @@ async fn empty_short_records(
         };
         let index = keys.iter().position(|key| Some(*key) == error.key());
         let index = index.ok_or_else(|| error.clone())?;
-        refuse(&mut outcomes[places[index]], columns, &error);
+        reject(&mut outcomes[places[index]], columns, &error);
     }
     Ok(())
 }
@@ -213,7 +213,7 @@ fn select<T>(
     (!places.is_empty()).then_some((places, lines))
 }
 
-/// To repeat the creation of a record only gives it the SKU. The repeat has the first stock, because
+/// Retrying the creation of a record only gives it the SKU. The retry has the first stock, because
 /// a sale can change the present one. If the log has lost the first, any stock is accepted.
 fn new_record(plan: &Plan, first_stocks: &HashMap<u64, u64>) -> Option<NewRecord> {
     let first = plan
@@ -235,7 +235,7 @@ fn reset(plan: &Plan, reason: &Reason) -> Option<Change> {
     Some(change.reason(reason.clone()))
 }
 
-fn refuse(outcome: &mut Outcome, columns: &Columns, error: &Error) {
+fn reject(outcome: &mut Outcome, columns: &Columns, error: &Error) {
     let Some(Plan { row, .. }) = outcome.plan() else {
         return;
     };
@@ -251,7 +251,7 @@ fn refuse(outcome: &mut Outcome, columns: &Columns, error: &Error) {
     });
 }
 
-/// Repeats a call that may succeed later. Each kind of request is carried out only once.
+/// Retries a call that may succeed later. Each kind of request is applied only once.
 async fn patiently<T, F>(inventory: &Inventory, call: impl Fn() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,

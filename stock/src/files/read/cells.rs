@@ -110,7 +110,8 @@ impl<'a> Cells<'a> {
             quantity: quantity?,
             expected: expected?,
             committed: self.committed_share()?,
-            // It only causes a warning, so it cannot make a row invalid.
+            // Treat an unreadable number of unavailable (damaged or held back) units as absent. That number is used
+            // only for a warning, so it must not make the row invalid.
             unavailable: self.share(self.columns.unavailable()).unwrap_or(None),
         }))
     }

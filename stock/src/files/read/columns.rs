@@ -15,6 +15,9 @@ use crate::files::error::{Problem, shown};
 /// How many headers a message lists.
 const LISTED: usize = 60;
 
+/// The name in `--column` for a quantity that leaves out the units of open orders.
+const AVAILABLE_UNITS: &str = "available";
+
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
@@ -53,6 +56,8 @@ impl Role {
 pub(crate) struct NamedColumn {
     role: Role,
     header: String,
+    /// Whether the column is a quantity that has only the available units.
+    is_available: bool,
 }
 
 impl FromStr for NamedColumn {
@@ -60,14 +65,18 @@ impl FromStr for NamedColumn {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let named = text.split_once('=').and_then(|(name, header)| {
+            let is_available = name.trim().eq_ignore_ascii_case(AVAILABLE_UNITS);
             let is_meant = |role: &Role| role.name().eq_ignore_ascii_case(name.trim());
-            let role = Role::ALL.into_iter().find(is_meant)?;
-            let header = header.trim().to_owned();
-            Some(Self { role, header })
+            let role = Role::ALL.into_iter().find(is_meant);
+            Some(Self {
+                role: role.or(is_available.then_some(Role::Quantity))?,
+                header: header.trim().to_owned(),
+                is_available,
+            })
         });
         named.ok_or_else(|| {
             let names = Role::ALL.map(Role::name).join(", ");
-            format!("expected NAME=HEADER, where NAME is one of {names}")
+            format!("expected NAME=HEADER, where NAME is one of {names}, {AVAILABLE_UNITS}")
         })
     }
 }
@@ -93,6 +102,8 @@ pub(crate) struct Columns {
     headers: Vec<String>,
     simplified: Vec<String>,
     positions: [Option<usize>; Role::ALL.len()],
+    /// Whether the user has said that the quantity has only the available units.
+    is_named_available: bool,
     committed: Vec<usize>,
     unavailable: Vec<usize>,
     /// A column of all units on hand, if the user has chosen an unknown column beside it as the quantity.
@@ -112,6 +123,7 @@ impl Columns {
             headers: cells.iter().map(|cell| (*cell).to_owned()).collect(),
             simplified: cells.iter().map(|cell| simplified(cell)).collect(),
             positions: Default::default(),
+            is_named_available: false,
             committed: Vec::new(),
             unavailable: Vec::new(),
             on_hand: None,
@@ -188,7 +200,7 @@ impl Columns {
 
     /// Whether the quantity leaves out the units of open orders.
     pub(crate) fn reads_available_units(&self) -> bool {
-        self.quantity_is_one_of(AVAILABLE)
+        self.is_named_available || self.quantity_is_one_of(AVAILABLE)
     }
 
     /// Whether the SKU or the quantity has only a fallback header, such as `Inventory`. A title can have that word too.
@@ -213,6 +225,7 @@ impl Columns {
             column: position.map(|position| self.headers[position].clone()),
             value: value.to_string(),
             cause: cause.to_string(),
+            topic: None,
         }
     }
 
@@ -231,7 +244,18 @@ impl Columns {
     }
 
     fn assign(&mut self, named: &[NamedColumn], regroups: bool) -> Result<(), String> {
-        for NamedColumn { role, header } in named {
+        let quantities = || named.iter().filter(|named| named.role == Role::Quantity);
+        let is_contradicted = |available: &NamedColumn| {
+            quantities().any(|other| {
+                !other.is_available && simplified(&other.header) != simplified(&available.header)
+            })
+        };
+        if quantities().any(|it| it.is_available && is_contradicted(it)) {
+            return Err(format!(
+                "--column has different headers for quantity= and {AVAILABLE_UNITS}=; give only one of them"
+            ));
+        }
+        for NamedColumn { role, header, .. } in named {
             self.positions[*role as usize] = None;
             if !header.is_empty() {
                 let missing = || format!("there is no column {}", shown(header));
@@ -239,6 +263,9 @@ impl Columns {
                 self.positions[*role as usize] = Some(position.ok_or_else(missing)?);
             }
         }
+        self.is_named_available = named.iter().any(|named| {
+            named.is_available && self.quantity_is_one_of(&[&simplified(&named.header)])
+        });
         for role in Role::ALL {
             if named.iter().all(|named| named.role != role) {
                 self.positions[role as usize] = self.only(role, self.known_headers(role))?;
@@ -292,7 +319,7 @@ impl Columns {
         match role {
             Role::Sku if has(SKUS) || has(&["variantid"]) => SKUS,
             Role::Sku => FALLBACK_SKUS,
-            // In the product lists of Medusa and Shopify, these are the ids of that system.
+            // Ignore the id columns in a product list of Medusa or Shopify, because they hold the ids of that system.
             Role::VariantId | Role::ProductId if has(&["variantsku"]) => &[],
             Role::VariantId => &["variantid"],
             Role::ProductId => &["productid"],
@@ -301,10 +328,14 @@ impl Columns {
             Role::Quantity if has(LEVELS) => LEVELS,
             Role::Quantity => FALLBACK_LEVELS,
             Role::Expected if has(EXPECTED) => EXPECTED,
-            // The units on hand in another system were never the stock of these records.
+            // `Expected` is the stock that a record should have before the import overwrites it. Use no column for it
+            // if the import reads only the available units from another system's file. That system's total also
+            // includes units that are not for sale, so it would not match the stock stored here.
             Role::Expected if self.reads_available_units() && !has(ONLY_OF_EXPORT) => &[],
             Role::Expected if has(COUNTS) => LEVELS,
-            // An exported level that is not the quantity is the stock before the count.
+            // The file was written by `stock export`, so its column `stock` shows each record's stock at the time of
+            // the export. If the new quantities come from another column, use `stock` as the value that the record
+            // should still have. The import then notices if the stock has changed since the export.
             Role::Expected if has(OF_EXPORT) => &["stock"],
             Role::Expected => &["onhandcurrent"],
         }
@@ -361,7 +392,11 @@ impl fmt::Display for Columns {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let used = Role::ALL.into_iter().filter_map(|role| {
             let header = &self.headers[self.position(role)?];
-            Some(format!("{}={}", role.name(), shown(header)))
+            let name = match role {
+                Role::Quantity if self.is_named_available => AVAILABLE_UNITS,
+                _ => role.name(),
+            };
+            Some(format!("{name}={}", shown(header)))
         });
         f.write_str(&used.collect::<Vec<_>>().join(" "))
     }

@@ -53,7 +53,7 @@ impl Lines {
                 return Ok(None);
             };
             let line = self.decoded(&bytes, number)?;
-            // Files that were joined have a mark at each joint.
+            // Strip a byte order mark from every line, because concatenated files have one at the start of each part.
             let line = line.trim_start_matches(BYTE_ORDER_MARK);
             self.ahead
                 .push_back(line.trim_end_matches(END_OF_FILE).to_owned());
@@ -96,7 +96,8 @@ impl Lines {
     }
 
     fn decoded<'a>(&self, bytes: &'a [u8], number: u64) -> Result<&'a str, FileError> {
-        // A decoder has put U+FFFD in the place of bytes that it could not read.
+        // Reject a decoded line that contains U+FFFD, because the decoder puts that character in place of bytes that it
+        // cannot read.
         let is_whole =
             |text: &&str| self.encoding == UTF_8 || !text.contains(char::REPLACEMENT_CHARACTER);
         let text = str::from_utf8(bytes).ok().filter(is_whole);

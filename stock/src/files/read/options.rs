@@ -11,6 +11,7 @@ use crate::domain::operation::Id;
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
     /// The header of a column: sku, variant_id, warehouse, product_id, quantity or expected. NAME= reads no such column.
+    /// available=HEADER reads a quantity that leaves out the units of open orders.
     #[arg(long, value_name = "NAME=HEADER")]
     pub(crate) column: Vec<NamedColumn>,
     /// The number of a warehouse that the file names. A number alone is for rows without a warehouse.

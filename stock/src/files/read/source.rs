@@ -107,7 +107,8 @@ fn encoding_of(
         return Ok(encoding);
     }
     match named {
-        // Most encodings accept any bytes, and would turn `Ö` into `Ã–` without an error.
+        // Reject a single-byte encoding for a file that is valid UTF-8. Such an encoding accepts any bytes, and would
+        // turn `Ö` into `Ã–` without an error.
         Some(named) if named != UTF_8 && named.is_single_byte() && is_utf8_beyond_ascii(head) => {
             Err(FileError::IsUtf8(named.name()))
         }
@@ -119,7 +120,7 @@ fn encoding_of(
 fn is_utf8_beyond_ascii(head: &[u8]) -> bool {
     match str::from_utf8(head) {
         Ok(text) => !text.is_ascii(),
-        // The head may end inside a character.
+        // Tolerate an incomplete last character, because `head` is only the start of the file.
         Err(error) => error.error_len().is_none() && !head[..error.valid_up_to()].is_ascii(),
     }
 }

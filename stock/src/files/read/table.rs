@@ -110,7 +110,8 @@ impl Table {
         }
         let is_misread = match row.doubt {
             Some(Doubt::Broken) => true,
-            // Programs that write tabs often quote nothing, and real cells hardly ever contain one.
+            // Try other quoting styles if a quoted cell of a tab-separated file seems to contain whole rows. Programs
+            // that write tabs often quote nothing, and real cells hardly ever contain a tab.
             Some(Doubt::HoldsRows) if self.delimiter == '\t' => true,
             _ => !columns.can_read(row.cells.len()),
         };

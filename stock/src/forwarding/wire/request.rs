@@ -3,10 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Key, key, of_key};
-use crate::domain::note::{Reason, Reference};
+use crate::domain::note::{Note, Reason, Reference};
 use crate::domain::operation::{Id, Operation, Quantity};
 use crate::domain::request::{
-    Change, Customer, ExpiresIn, Intent, OrderId, Portion, Request, RequestId, Step, WholeOrder,
+    Change, Customer, ExpiresIn, Intent, Movement, OrderId, OrderKind, Portion, Request, RequestId,
+    WholeOrder,
 };
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -17,6 +18,16 @@ pub(in crate::forwarding) struct WireRequest {
     order: Option<WireOrder>,
 }
 
+/// A whole order. The fields `step` and `supersedes` together say its [`OrderKind`]:
+///
+/// | kind | `step` | `supersedes` |
+/// |---|---|---|
+/// | lock | none | false |
+/// | replace | none | true |
+/// | move | `reserve`, `unlock`, `release` or `deduct` | false |
+/// | extend | `lock` | false |
+/// | return | `add` | false |
+/// | cancel | `unlock` | true |
 #[derive(Debug, Serialize, Deserialize)]
 struct WireOrder {
     id: String,
@@ -106,37 +117,38 @@ impl WireRequest {
 }
 
 impl WireOrder {
-    fn of(
-        WholeOrder {
+    fn of(order: &WholeOrder) -> Self {
+        let WholeOrder {
             order_id,
-            step,
-            lines,
-            customer,
-            supersedes,
+            kind,
+            note,
             keys,
-        }: &WholeOrder,
-    ) -> Self {
+        } = order;
+        let step = || Action::of(kind.operation(), kind.expires_in(), note);
         Self {
             id: order_id.as_str().to_owned(),
-            step: step.clone().map(Action::of),
-            lines: lines.iter().map(WireLine::of).collect(),
-            customer: customer.as_ref().map(|id| id.as_str().to_owned()),
-            supersedes: *supersedes,
+            step: (!kind.has_changes()).then(step),
+            lines: kind.lines().iter().map(WireLine::of).collect(),
+            customer: kind.customer().map(|id| id.as_str().to_owned()),
+            supersedes: matches!(kind, OrderKind::Replace { .. } | OrderKind::Cancel),
             keys: keys.iter().copied().map(of_key).collect(),
         }
     }
 
     fn parse(self) -> Option<WholeOrder> {
+        let customer = optional(self.customer, |id| Customer::new(&id).ok())?;
+        let lines = self.lines.into_iter().map(WireLine::parse);
+        let lines = lines.collect::<Option<_>>()?;
+        let kind = match (&self.step, self.supersedes) {
+            (None, false) => OrderKind::Lock { customer },
+            (None, true) => OrderKind::Replace { customer },
+            (Some(step), false) => step.order_kind(lines)?,
+            (Some(_), true) => OrderKind::Cancel,
+        };
         Some(WholeOrder {
             order_id: OrderId::new(&self.id).ok()?,
-            step: optional(self.step, Action::parse)?,
-            lines: self
-                .lines
-                .into_iter()
-                .map(WireLine::parse)
-                .collect::<Option<_>>()?,
-            customer: optional(self.customer, |id| Customer::new(&id).ok())?,
-            supersedes: self.supersedes,
+            kind,
+            note: optional(self.step.as_ref(), Action::note)?.unwrap_or_default(),
             keys: self.keys.into_iter().map(key).collect::<Option<_>>()?,
         })
     }
@@ -187,14 +199,14 @@ impl WireChange {
             limit,
             ended_at: _,
         } = change.clone();
+        let note = Note {
+            reason,
+            reference,
+            asked: None,
+        };
         Self {
             key: of_key(key),
-            action: Action::of(Step {
-                operation,
-                expires_in,
-                reason,
-                reference,
-            }),
+            action: Action::of(operation, expires_in, &note),
             quantity: quantity.get(),
             order: order_id.map(|id| id.as_str().to_owned()),
             version,
@@ -213,18 +225,18 @@ impl WireChange {
     }
 
     fn parse(self) -> Option<Change> {
-        let action = self.action.parse()?;
+        let note = self.action.note()?;
         Some(Change {
             key: key(self.key)?,
-            operation: action.operation,
+            operation: self.action.operation()?,
             quantity: Quantity::new(self.quantity).ok()?,
             order_id: optional(self.order, |id| OrderId::new(&id).ok())?,
-            expires_in: action.expires_in,
+            expires_in: optional(self.action.expires_in, seconds)?,
             version: self.version,
             expected_stock: self.expected_stock,
             keep: optional(self.keep, |units| Quantity::new(units).ok())?,
-            reason: action.reason,
-            reference: action.reference,
+            reason: note.reason,
+            reference: note.reference,
             intent: match self.intent {
                 WireIntent::Plain => Intent::Plain,
                 WireIntent::Remove => Intent::Remove,
@@ -243,30 +255,47 @@ impl WireChange {
 }
 
 impl Action {
-    fn of(
-        Step {
-            operation,
-            expires_in,
-            reason,
-            reference,
-        }: Step,
-    ) -> Self {
+    fn of(operation: Operation, expires_in: Option<ExpiresIn>, note: &Note) -> Self {
         Self {
             operation: operation.name().to_owned(),
             expires_in: expires_in.map(ExpiresIn::get),
-            reason: reason.map(|reason| reason.as_str().to_owned()),
-            reference: reference.map(|reference| reference.as_str().to_owned()),
+            reason: note.reason.as_ref().map(|it| it.as_str().to_owned()),
+            reference: note.reference.as_ref().map(|it| it.as_str().to_owned()),
         }
     }
 
-    fn parse(self) -> Option<Step> {
-        Some(Step {
-            operation: self.operation.parse::<Operation>().ok()?,
-            expires_in: optional(self.expires_in, |seconds| ExpiresIn::seconds(seconds).ok())?,
-            reason: optional(self.reason, |text| Reason::new(&text).ok())?,
-            reference: optional(self.reference, |text| Reference::new(&text).ok())?,
+    fn operation(&self) -> Option<Operation> {
+        self.operation.parse().ok()
+    }
+
+    fn note(&self) -> Option<Note> {
+        Some(Note {
+            reason: optional(self.reason.as_deref(), |text| Reason::new(text).ok())?,
+            reference: optional(self.reference.as_deref(), |text| Reference::new(text).ok())?,
+            asked: None,
         })
     }
+
+    /// The move, the extension or the return that has this step.
+    fn order_kind(&self, lines: Vec<Portion>) -> Option<OrderKind> {
+        let movement = match self.operation()? {
+            Operation::Reserve => Movement::Reserve,
+            Operation::Unlock => Movement::Unlock,
+            Operation::Release => Movement::Release,
+            Operation::Deduct => Movement::Deduct,
+            Operation::Lock => {
+                let expires_in = seconds(self.expires_in?)?;
+                return Some(OrderKind::Extend { expires_in });
+            }
+            Operation::Add if !lines.is_empty() => return Some(OrderKind::Return { lines }),
+            Operation::Add | Operation::Reset => return None,
+        };
+        Some(OrderKind::Move { movement, lines })
+    }
+}
+
+fn seconds(count: u64) -> Option<ExpiresIn> {
+    ExpiresIn::seconds(count).ok()
 }
 
 /// Parses a value that may be missing. `None` if it is there and invalid.

@@ -22,7 +22,7 @@ impl Bindings {
     pub(super) async fn read(store: &Store, lines: &[Line]) -> Result<Self, Error> {
         let with_sku = || lines.iter().filter(|line| line.sku.is_some());
         let mut skus: Vec<_> = with_sku().filter_map(|line| line.sku.clone()).collect();
-        // In this order, the database reads each page of its index once.
+        // Sort the SKUs, so that the database reads each page of its index only once.
         skus.sort_unstable();
         let variant_ids: Vec<_> = with_sku().filter_map(|line| line.variant_id).collect();
         let mut bindings = Self::default();

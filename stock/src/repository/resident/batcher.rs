@@ -11,13 +11,13 @@ const FULL: usize = 1_000;
 /// A question, its size, and its caller.
 type Waiting<Q, A> = (Q, usize, oneshot::Sender<Result<A, RepositoryError>>);
 
-/// The way to a task that answers one batch at a time. The task ends when this value is dropped.
+/// The way to a task that handles one batch at a time. The task ends when this value is dropped.
 #[derive(Debug)]
 pub(super) struct Batcher<Q, A>(UnboundedSender<Waiting<Q, A>>);
 
 impl<Q: Send + 'static, A: Send + 'static> Batcher<Q, A> {
-    /// `answer` returns the answers in the order of the questions.
-    pub(super) fn new<F>(answer: impl Fn(Vec<Q>) -> F + Send + 'static) -> Self
+    /// `respond` returns the responses in the order of the questions.
+    pub(super) fn new<F>(respond: impl Fn(Vec<Q>) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Vec<Result<A, RepositoryError>>> + Send,
     {
@@ -28,20 +28,21 @@ impl<Q: Send + 'static, A: Send + 'static> Batcher<Q, A> {
                     .into_iter()
                     .map(|(question, _, caller)| (question, caller))
                     .unzip();
-                for (caller, answer) in callers.into_iter().zip(answer(questions).await) {
-                    let _ = caller.send(answer);
+                for (caller, response) in callers.into_iter().zip(respond(questions).await) {
+                    let _ = caller.send(response);
                 }
             }
         });
         Self(sender)
     }
 
-    /// Returns the answer of a batch that begins after this call.
+    /// Returns the response of a batch that begins after this call.
     pub(super) async fn ask(&self, question: Q, size: usize) -> Result<A, RepositoryError> {
-        let (caller, answer) = oneshot::channel();
-        // If the task has ended, the answer's channel closes.
+        let (caller, response) = oneshot::channel();
+        // Sending fails only if the task that runs the batches has ended. Ignore that here: the failed send drops
+        // `caller`, so the next line returns an error.
         let _ = self.0.send((question, size, caller));
-        answer.await.map_err(|_| RepositoryError::Overloaded)?
+        response.await.map_err(|_| RepositoryError::Overloaded)?
     }
 }
 
@@ -57,7 +58,8 @@ async fn next_batch<Q, A>(
             batch.push((question, size, caller));
         }
         if waiting.is_empty() {
-            // Clients that were answered together ask together, and each batch has a price.
+            // Yield once, so that more callers can join this batch. Callers that got their responses together tend to
+            // ask again together, and each batch costs a round trip.
             tokio::task::yield_now().await;
         }
     }

@@ -6,7 +6,8 @@
 
 local epochs = {}
 for n, hash in ipairs(KEYS) do
-  -- The removal comes first: a full server refuses only the first write of a script.
+  -- A Redis that is out of memory rejects a script only at its first write, and always allows a
+  -- deletion. So delete the field first, which lets the HSET through.
   redis.call('HDEL', hash, 'run_id')
   redis.call('HSET', hash, 'run_id', ARGV[1])
   redis.call('PEXPIRE', hash, ARGV[2])

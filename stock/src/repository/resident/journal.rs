@@ -1,9 +1,9 @@
 //! Carries the journal of the first release into the database, when the repository is opened.
 //!
-//! That release carried out all operations in Redis, and wrote them to the database from a journal.
+//! That release applied all operations in Redis, and wrote them to the database from a journal.
 //! Its requests keep their ids and their order here, so each is written once, even if several
 //! instances start together or one is killed. A request is written only while its rows still have
-//! its epochs, because a later epoch may have sold its units again. All others join the refused
+//! its epochs, because a later epoch may have sold its units again. All others join the rejected
 //! orders, which `stock reconcile` lists.
 
 mod database;
@@ -25,7 +25,7 @@ const ENTRIES: usize = 64;
 /// A transaction takes no further entry once it has so many requests.
 const REQUESTS_AT_ONCE: usize = 2_000;
 
-/// The refused requests of each entry that leaves a stream, by the id of the entry.
+/// The rejected requests of each entry that leaves a stream, by the id of the entry.
 type Settled = HashMap<String, Vec<Refused>>;
 
 fn key(name: &str) -> String {
@@ -37,7 +37,8 @@ pub(super) async fn carry_over(
     redis: &ResidentRedis,
     store: &Store,
 ) -> Result<(), RepositoryError> {
-    // These two commands are all that a Redis without a journal has to permit.
+    // Only the first version of this crate wrote a journal, so there usually is none. Look for one with just `XLEN` and
+    // `HGET`, so that the Redis user needs no permission for the commands that empty it.
     let waiting: u64 = redis.ask(cmd("XLEN").arg(key("journal"))).await?;
     let counted: Option<String> = redis
         .ask(cmd("HGET").arg(key("state")).arg("backlog"))
@@ -115,7 +116,8 @@ async fn list_diverged(redis: &ResidentRedis) -> Result<(), RepositoryError> {
             }
             remove(redis, &kept, &settled).await?;
         }
-        // Such a record may also lack requests that no stream has any more.
+        // Also add the record itself to the list of rejections that `stock reconcile` shows. The record contradicted
+        // the database, so an operator must check it even if Redis has kept none of its requests.
         let mut list = cmd("XADD");
         list.arg(REFUSED).arg(&["*", "reason", &reason]);
         redis.ask::<()>(&list).await?;
@@ -126,7 +128,7 @@ async fn list_diverged(redis: &ResidentRedis) -> Result<(), RepositoryError> {
     Ok(())
 }
 
-/// The accepted requests of the oldest entries of a stream. Damaged entries are refused already.
+/// The accepted requests of the oldest entries of a stream. Damaged entries are rejected already.
 async fn oldest(
     redis: &ResidentRedis,
     stream: &str,
@@ -149,7 +151,7 @@ async fn oldest(
     Ok((accepted, settled))
 }
 
-/// Removes entries from a stream, and lists their refused requests.
+/// Removes entries from a stream, and lists their rejected requests.
 async fn remove(
     redis: &ResidentRedis,
     stream: &str,
@@ -171,7 +173,7 @@ async fn remove(
         .await
 }
 
-/// Moves the request ids of a hash, so that a client's repeat gets its first answer.
+/// Moves the request ids of a hash, so that a client's retry gets its first response.
 async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), RepositoryError> {
     let mut scan = 0;
     loop {
@@ -184,9 +186,11 @@ async fn move_request_ids(redis: &ResidentRedis, hash: &str) -> Result<(), Repos
             let milliseconds = Place::parse(place).map_or(0, |place| place.milliseconds);
             add.arg(milliseconds).arg(id);
         }
-        // A full Redis must not stop the start. The log still keeps a repeat from being written.
-        let is_refused = !places.is_empty() && redis.ask::<()>(&add).await.is_err();
-        if next == 0 || is_refused {
+        // If Redis rejects the ids, for example because it is out of memory, drop the remaining ones so that the
+        // instance can still start. A retry with a dropped id is not written twice, because the database's log has the
+        // id too.
+        let is_rejected = !places.is_empty() && redis.ask::<()>(&add).await.is_err();
+        if next == 0 || is_rejected {
             return redis.ask(cmd("UNLINK").arg(hash)).await;
         }
         scan = next;

@@ -39,12 +39,13 @@ impl Resident {
     ///
     /// # Errors
     ///
-    /// [`RepositoryError`] if one of them does not answer.
+    /// [`RepositoryError`] if one of them does not respond.
     pub async fn reconcile(
         &self,
         key: StockKey,
     ) -> Result<Option<Reconciliation>, RepositoryError> {
-        // Redis is read first. So the row is at least as new, and the log has the levels of that version.
+        // Read Redis before the database, so that the row is at least as new as the copy in Redis. If the row is newer,
+        // `levels_at` finds the levels of the copy's version in the record's change log.
         let (seen, ordered) = self.redis.snapshot(key).await?;
         let row = self.row(key).await?;
         let Some(epoch) = row.resident_epoch else {
@@ -83,7 +84,8 @@ impl Resident {
                 .map(|logged| &logged.entry)
                 .find(|entry| entry.version == version)
         };
-        // A record without changes has no entry for its version. The next entry begins with its levels.
+        // The log may have no entry for `version`, for example if the record had never been changed at that point. In
+        // that case, use the levels from before the next change, which are the same.
         let levels = entry(version)
             .map(|entry| entry.after)
             .or_else(|| Some(entry(version + 1)?.before));
@@ -92,7 +94,7 @@ impl Resident {
         Ok(levels.filter(|_| explains_present))
     }
 
-    /// Orders that were answered, and that the database has refused later, because a row was changed by hand. They stay
+    /// Orders that were acknowledged, and that the database has rejected later, because a row was changed by hand. They stay
     /// in the stream `product_stock:resident:refused` until a person deletes them.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! The commands for the Redis of resident records, except for `take`.
 //!
-//! NOTE: a server that has reached `maxmemory` must refuse only new orders, or it could never be
+//! NOTE: a server that has reached `maxmemory` must reject only new orders, or it could never be
 //! emptied. So no command here uses MULTI, and all other scripts begin with a removal.
 
 mod connection;
@@ -31,7 +31,7 @@ use crate::repository::error::RepositoryError;
 /// The stream of orders that the database does not have yet.
 pub(super) const ORDERS: &str = "product_stock:resident:orders";
 
-/// The stream of orders that the database has refused.
+/// The stream of orders that the database has rejected.
 pub(super) const REFUSED: &str = "product_stock:resident:refused";
 
 /// The ids of the newest requests, by their time.
@@ -47,11 +47,11 @@ pub(super) struct ResidentRedis {
     connector: Connector,
     /// The most orders that the stream may contain.
     pub(super) most_orders: u64,
-    /// Whether the server has refused a command for lack of memory.
+    /// Whether the server has rejected a command for lack of memory.
     was_full: AtomicBool,
 }
 
-/// An order that can leave the stream, with the reason if the database has refused it.
+/// An order that can leave the stream, with the reason if the database has rejected it.
 pub(super) type Settled = (Place, Option<String>);
 
 /// What waits in the stream.
@@ -65,14 +65,14 @@ pub(super) struct Pending {
     pub(super) uncounted: Vec<StockKey>,
 }
 
-/// An order that was answered, and that the database has refused later.
+/// An order that was acknowledged, and that the database has rejected later.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RefusedOrder {
     /// The id of its request.
     pub request_id: String,
     /// Its changes, as the stream `product_stock:resident:refused` has them.
     pub order: String,
-    /// The reason of the refusal.
+    /// The reason of the rejection.
     pub reason: String,
 }
 
@@ -120,14 +120,14 @@ impl ResidentRedis {
             .await
     }
 
-    /// Whether the server has refused a command for lack of memory since the last call.
+    /// Whether the server has rejected a command for lack of memory since the last call.
     pub(super) fn was_full(&self) -> bool {
         self.was_full.swap(false, Ordering::Relaxed)
     }
 
-    /// Whether the server refuses orders now, for lack of memory.
+    /// Whether the server rejects orders now, for lack of memory.
     pub(super) async fn is_full(&self) -> bool {
-        // This changes nothing, because no request has an empty id.
+        // Probe with a write that changes nothing: `XX` only updates existing members, and no request has an empty id.
         let mut probe = redis::cmd("ZADD");
         probe.arg(REQUESTS).arg(&["XX", "0", ""]);
         match self.ask::<()>(&probe).await {
@@ -178,10 +178,10 @@ impl ResidentRedis {
         for key in keys {
             all.cmd("HGET").arg(hash(*key)).arg("pending");
         }
-        let answers: Vec<Value> = self
+        let responses: Vec<Value> = self
             .run(async |commands, _| all.query_async(commands).await)
             .await?;
-        let newest = answers
+        let newest = responses
             .first()
             .and_then(|value| redis::from_redis_value_ref::<Vec<Entry>>(value).ok());
         let mut pending = Pending {
@@ -189,7 +189,7 @@ impl ResidentRedis {
             keys: Vec::new(),
             uncounted: Vec::new(),
         };
-        for (key, units) in keys.iter().zip(&answers[1..]) {
+        for (key, units) in keys.iter().zip(&responses[1..]) {
             match redis::from_redis_value_ref::<u64>(units) {
                 Ok(0) => {}
                 Ok(_) => pending.keys.push(*key),
@@ -218,7 +218,7 @@ impl ResidentRedis {
         Ok(!self.range((ORDERS, &place, &place)).await?.is_empty())
     }
 
-    /// The orders that the database has refused.
+    /// The orders that the database has rejected.
     pub(super) async fn refused(&self) -> Result<Vec<RefusedOrder>, RepositoryError> {
         let entries = self.range((REFUSED, "-", "+")).await?;
         let read = |(_, mut fields): Entry| {
@@ -247,7 +247,7 @@ impl ResidentRedis {
         rows.sort_unstable_by_key(|record| (record.key, Reverse(record.version)));
         rows.dedup_by_key(|record| record.key);
         let row = |record: &StockRecord| {
-            // As text, because Lua would round large ids.
+            // Send the numbers as text, because Lua would round large ids.
             let fields = record::fields(record).map(|(name, it)| [name.to_owned(), it.to_string()]);
             json!([hash(record.key), record.version, fields.as_flattened()])
         };

@@ -2,6 +2,8 @@
 //!
 //! A *mark* in Redis ends the sale of a record, and keeps buyers from making it resident again. A request marks all its
 //! records at once, and renews the marks until it has ended.
+//!
+//! If the instance dies, the counts of pending units expire with the marks. So a missing count means that orders may wait.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -75,7 +77,9 @@ impl Resident {
         keys: &[StockKey],
         work: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        // Without this, a stream of such requests would keep buyers out for good.
+        // If none of the records is resident (sold from Redis), just do the work, without marking them in Redis. A mark
+        // keeps orders for its record waiting, so a steady stream of calls that set marks would block those orders
+        // forever.
         if self.resident_rows(keys).await?.is_empty() {
             return work.await;
         }
@@ -89,7 +93,7 @@ impl Resident {
             outcome = marked_work => outcome,
             never = self.renew_marks(keys) => match never {},
         };
-        // If Redis does not answer, the marks expire.
+        // Ignore a failure to remove the marks, because they expire by themselves.
         let _ = self.redis.unmark(keys, &ended).await;
         outcome
     }
@@ -97,7 +101,8 @@ impl Resident {
     async fn renew_marks(&self, keys: &[StockKey]) -> Infallible {
         loop {
             tokio::time::sleep(RENEWAL).await;
-            // If a buyer gets in, the database refuses the work, and the request is tried again.
+            // Ignore a failed renewal. The mark may expire, and an order may move the record back into Redis. That is
+            // safe: the database rejects the caller's change to such a record, and the request is retried.
             let _ = self.redis.mark(keys).await;
         }
     }
@@ -113,14 +118,17 @@ impl Resident {
             return Ok(HashMap::new());
         }
         let keys: Vec<_> = rows.iter().map(|row| row.record.key).collect();
-        // NOTE: this must follow the read. Another request may have removed the first mark, and an epoch that the rows
-        // lose must take no more orders.
+        // NOTE: mark the records in Redis again after reading the rows, which stops new orders for them. The caller has
+        // marked them already, but another request may have removed that mark. Redis must accept no order while the
+        // database takes a record back.
         let epochs = self.redis.mark(&keys).await?;
         for key in &keys {
             self.residences.epochs.invalidate(key);
         }
         let in_redis = |row: &StockRow| epochs.get(&row.record.key).copied();
-        // A count of pending units is right only in the epoch of the row.
+        // Wait until the orders in Redis are written to the database. An epoch identifies one load of a record into
+        // Redis. If Redis and the rows have the same epochs, Redis knows which of these records have unwritten orders,
+        // so wait only for them. Otherwise wait for the orders of all records (`&[]`).
         if rows.iter().all(|row| in_redis(row) == row.resident_epoch) {
             self.sync.written(&keys, WRITE_BACK).await?;
         } else {

@@ -1,4 +1,4 @@
-//! Carries out requests: in Redis if they only lock, otherwise in the database.
+//! Applies requests: in Redis if they only lock, otherwise in the database.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::{Answer, Rejection};
 use crate::engine::{Failure, Job, Verdict};
+use crate::error_chain::chain;
 use crate::repository::StockRepository as _;
 use crate::repository::error::RepositoryError;
 use crate::store::conflict::Cause;
@@ -22,13 +23,13 @@ use crate::store::{Store, StoreError};
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// How long an order that finds too few units waits until pending orders are written.
-const REFUSAL: Duration = Duration::from_secs(1);
+const REJECTION_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a new order waits for the search of the log. Redis takes orders without the database, too.
 const SEARCH: Duration = Duration::from_secs(2);
 
 impl Resident {
-    /// Carries out a request, and tries again after temporary errors.
+    /// Applies a request, and tries again after temporary errors.
     pub(super) async fn run_with_retries(&self, request: &Request) -> Verdict {
         request.check()?;
         let until = Instant::now() + self.patience;
@@ -46,7 +47,8 @@ impl Resident {
                 RepositoryError::ResidentUnavailable { .. } | RepositoryError::Rejected(_) => true,
                 error => matches!(error, RepositoryError::Store(StoreError::Conflict(_))),
             };
-            // If an answer was lost, only a later decision shows the outcome of the order.
+            // If a response from Redis was lost, Redis may have placed the order. So remember that error in `lost`, and
+            // retry until the deadline, whatever errors follow. Only a success or a rejection shows what happened.
             match error {
                 error @ RepositoryError::ResidentUnknown { .. } => lost = Some(error),
                 error if lost.is_none() && (!passes || Instant::now() >= until) => {
@@ -65,7 +67,8 @@ impl Resident {
 
     async fn attempt(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
-        // No order can have the id of an expiry.
+        // A request that runs in the database first claims its id in Redis, so that no order can use the same id
+        // meanwhile. A request that unlocks an expired hold skips the claim, because no order can have its id.
         let is_expiry = request
             .changes
             .iter()
@@ -75,16 +78,18 @@ impl Resident {
             Route::Database if is_expiry => self.change(request).await,
             Route::Database => self.with_claim(id, self.change(request)).await,
             Route::Released => self.with_claim(id, self.change_released(request)).await,
-            Route::Logged => self.answer_from_log(request).await,
+            Route::Logged => self.replay_from_log(request).await,
         }
     }
 
-    /// Carries out a request in the database, while no order can take its id.
+    /// Applies a request in the database, while no order can take its id.
     async fn with_claim(&self, id: &RequestId, work: impl Future<Output = Verdict>) -> Verdict {
         let claim = loop {
             match self.redis.claim(id).await? {
                 Some(claim) => break claim,
-                // The order came first. Once it is written, the log refuses this request.
+                // The claim failed, because an order that waits in Redis has the same id. Wait until that order is
+                // written to the database, and claim again. The database then finds the id in its log, and rejects this
+                // request.
                 None => self.settle(self.patience).await?,
             }
         };
@@ -93,7 +98,7 @@ impl Resident {
         if let Err(failure) = &outcome
             && !may_be_logged.contains(&failure.clone().into_error().code())
         {
-            // If Redis does not answer, the claim ends by itself.
+            // Ignore a failure to give the id back, because the claim expires by itself.
             let _ = self.redis.unclaim(id, claim).await;
         }
         outcome
@@ -101,7 +106,9 @@ impl Resident {
 
     /// Places an order in Redis.
     async fn order(&self, request: &Request) -> Verdict {
-        // A refusal needs the log only afterwards. So the buyers of a sold-out record first ask whether it still is.
+        // If a record was recently sold out, first ask Redis whether it still is. The empty text makes `take` check the
+        // stock without placing the order. This saves a database query for each buyer of a sold-out record: `reject`
+        // checks whether the request is a retry, so the same check below is skipped.
         if request
             .changes
             .iter()
@@ -111,12 +118,13 @@ impl Resident {
             if let Taken::Short(rows) = self.take(request, &shares, String::new()).await?
                 && !self.refresh(&shares, &rows).await?
             {
-                return self.refuse(request, &rows).await;
+                return self.reject(request, &rows).await;
             }
         }
-        // The log also has ids that Redis has lost, and those of other repositories.
+        // Before placing the order, look up its id in the database's log to see whether it is a retry. Redis checks ids
+        // too, but it may have lost some, and it never sees requests that bypass it.
         if let Ok(Ok(true)) = tokio::time::timeout(SEARCH, self.is_logged(request)).await {
-            return self.answer_from_log(request).await;
+            return self.replay_from_log(request).await;
         }
         let shares = self.shares(request).await?;
         let mut taken = self.take(request, &shares, order::text(request)).await?;
@@ -136,8 +144,8 @@ impl Resident {
                 }
                 .into())
             }
-            Taken::Short(rows) => self.refuse(request, &rows).await,
-            Taken::Known => self.first_answer(request).await,
+            Taken::Short(rows) => self.reject(request, &rows).await,
+            Taken::Known => self.first_response(request).await,
             Taken::Unusable => {
                 shares
                     .iter()
@@ -169,10 +177,10 @@ impl Resident {
         self.orders.ask(NewOrder { id, text, shares }, size).await
     }
 
-    /// Refuses an order for which these rows have too few units, unless this very order has them.
-    async fn refuse(&self, request: &Request, rows: &[CachedRow]) -> Verdict {
+    /// Rejects an order for which these rows have too few units, unless this very order has them.
+    async fn reject(&self, request: &Request, rows: &[CachedRow]) -> Verdict {
         if self.is_logged(request).await? {
-            return self.answer_from_log(request).await;
+            return self.replay_from_log(request).await;
         }
         records_after(request, rows).and(Err(again().into()))
     }
@@ -186,8 +194,10 @@ impl Resident {
         let short: Vec<_> = shares.iter().zip(rows).filter(has_too_few).collect();
         let mut keys: Vec<_> = short.iter().map(|(share, _)| share.key).collect();
         if short.iter().any(|(_, row)| row.pending > 0) {
-            // For a moment, a new row may contain orders that still count as pending.
-            return Ok(self.sync.written(&keys, REFUSAL).await.is_ok());
+            // A record seems to have too few units, and has pending orders that Redis has not yet seen written. Such an
+            // order can be subtracted twice for a moment: in the row from the database, and in `pending`. So wait until
+            // these orders are written, and let the caller try again.
+            return Ok(self.sync.written(&keys, REJECTION_WAIT).await.is_ok());
         }
         keys.retain(|key| self.residences.may_refresh(*key));
         if keys.is_empty() {
@@ -200,16 +210,17 @@ impl Resident {
         Ok(true)
     }
 
-    /// The answer to an order whose id Redis knows. Frees the id if its request was refused.
-    async fn first_answer(&self, request: &Request) -> Verdict {
+    /// The response to an order whose id Redis knows. Frees the id if its request was rejected.
+    async fn first_response(&self, request: &Request) -> Verdict {
         let id = &request.request_id;
-        // NOTE: Redis must be asked before the log, or a request that commits in between is missed.
+        // NOTE: ask Redis about the id before searching the database's log. An order moves from Redis to the log. If
+        // the log were read first, an order that moves between the two reads would be found in neither place.
         let id_use = self.redis.id_use(id).await?;
         if id_use == IdUse::Waiting {
             self.settle(self.patience).await?;
         }
         if self.is_logged(request).await? {
-            return self.answer_from_log(request).await;
+            return self.replay_from_log(request).await;
         }
         if let IdUse::Idle { score } = id_use {
             self.redis.forget(id, score).await?;
@@ -221,8 +232,8 @@ impl Resident {
         self.log.ask(request.request_id.clone(), 1).await
     }
 
-    /// The first answer to a request that the log has, or a conflict. Changes no resident record.
-    async fn answer_from_log(&self, request: &Request) -> Verdict {
+    /// The first response to a request that the log has, or a conflict. Changes no resident record.
+    async fn replay_from_log(&self, request: &Request) -> Verdict {
         let request = Request {
             resident_access: ResidentAccess::InEpochs(Vec::new()),
             ..request.clone()
@@ -241,9 +252,10 @@ impl Resident {
             }))
             .await?;
         if let Err(error) = self.redis.sync(&answer.records, &[]).await {
-            // Redis reads the row again when it has too few units.
+            // The change is committed, and only the copy in Redis is outdated. So just log the failure. The copy is
+            // refreshed from the database when it has too few units for an order.
             tracing::warn!(
-                error = &error as &dyn std::error::Error,
+                error = %chain(&error),
                 "Redis does not have the newest rows"
             );
         }
@@ -254,7 +266,7 @@ impl Resident {
     async fn change_released(&self, request: &Request) -> Verdict {
         let keys = request.keys();
         let change = async { self.writer.run(Job::new(request.clone())).await };
-        // In a box, because this future is large, and every request would have room for it.
+        // Box this large future. Otherwise the future of every request would reserve room for it.
         Box::pin(self.while_released(&keys, change)).await
     }
 }
@@ -289,7 +301,7 @@ fn records_after(request: &Request, rows: &[CachedRow]) -> Result<Vec<StockRecor
     changes.collect()
 }
 
-/// Whether the request was checked and refused. Then no earlier attempt has carried it out either.
+/// Whether the request was checked and rejected. Then no earlier attempt has applied it either.
 pub(super) fn is_decision(error: &RepositoryError) -> bool {
     match error {
         RepositoryError::Rejected(error) => !matches!(error, Rejection::Resident { .. }),

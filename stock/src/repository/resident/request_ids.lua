@@ -45,7 +45,8 @@ end
 function functions.claim(id)
   local before = score_of(id)
   if is_in_stream(id, before) then return false end
-  -- The removal comes first: a full server refuses only the first write of a script.
+  -- A Redis that is out of memory rejects a script only at its first write, and always allows a
+  -- deletion. So delete first, which lets the following write through.
   redis.call('ZREMRANGEBYRANK', IDS, 0, -1 - math.max(500000, redis.call('XLEN', ORDERS)))
   local after = math.max(now() + CLAIM_MS, before + 1)
   redis.call('ZADD', IDS, after, id)

@@ -19,7 +19,7 @@ pub(super) enum IdUse {
     Waiting,
     /// A request that may be running in the database.
     Claimed,
-    /// Nothing. Only the log knows whether an earlier request was carried out.
+    /// Nothing. Only the log knows whether an earlier request was applied.
     Idle { score: u64 },
 }
 
@@ -51,7 +51,7 @@ impl ResidentRedis {
         }))
     }
 
-    /// Takes back the claim of a request that was not carried out.
+    /// Takes back the claim of a request that was not applied.
     pub(super) async fn unclaim(
         &self,
         id: &RequestId,
@@ -67,7 +67,7 @@ impl ResidentRedis {
             .await
     }
 
-    /// Frees the memory of old ids. The log has those whose requests were carried out.
+    /// Frees the memory of old ids. The log has those whose requests were applied.
     pub(super) async fn shed_ids(&self) -> Result<(), RepositoryError> {
         self.call_on_ids("shed").await
     }

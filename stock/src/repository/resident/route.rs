@@ -1,12 +1,13 @@
-//! Decides where a request is carried out: in Redis, or in the database.
+//! Decides where a request is applied: in Redis, or in the database.
 
 use crate::domain::hold::HoldState;
 use crate::domain::hold_row::HoldRow;
+use crate::domain::note::Note;
 use crate::domain::operation::Operation;
-use crate::domain::request::{Change, MAX_ORDER_RECORDS, Request};
+use crate::domain::request::{Change, MAX_ORDER_RECORDS, OrderKind, Request};
 use crate::store::{Store, StoreError};
 
-/// Where a request is carried out.
+/// Where a request is applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Route {
     /// Redis takes the units, and the stream carries the request to the database.
@@ -15,32 +16,30 @@ pub(super) enum Route {
     Database,
     /// In the database, after the residence of its records has ended.
     Released,
-    /// The log has its id, so the database answers it and changes nothing.
+    /// The log has its id, so the database replays it and changes nothing.
     Logged,
 }
 
 impl Route {
     pub(super) async fn of(request: &Request, store: &Store) -> Result<Self, StoreError> {
-        let route = Self::of_changes(request);
-        if route == Self::Redis && request.order.is_some() {
-            return Self::of_whole_lock(request, store).await;
-        }
-        Ok(route)
+        let Some(order) = &request.order else {
+            return Ok(Self::of_changes(request));
+        };
+        Ok(match &order.kind {
+            OrderKind::Lock { customer: None } => match Self::of_changes(request) {
+                Self::Redis => Self::of_whole_lock(request, store).await?,
+                route => route,
+            },
+            OrderKind::Move { lines, .. } if lines.is_empty() && order.note == Note::default() => {
+                Self::Database
+            }
+            _ => Self::Released,
+        })
     }
 
     fn of_changes(request: &Request) -> Self {
-        if request.customer().is_some() || !request.lines().is_empty() || request.supersedes() {
-            return Self::Released;
-        }
-        if let Some(step) = request.step() {
-            let is_noted = step.reason.is_some() || step.reference.is_some();
-            return if is_noted || step.operation == Operation::Lock {
-                Self::Released
-            } else {
-                Self::Database
-            };
-        }
-        // Redis does not know the version of a record that has pending orders, and the stream has no place for notes.
+        // Let Redis decide a change only if it locks units and has neither an expected version nor a note. Redis does
+        // not know a record's next version while orders wait to be written, and its queue of orders stores no notes.
         let fits_the_stream = |change: &Change| {
             change.operation == Operation::Lock
                 && change.version.is_none()
@@ -65,7 +64,8 @@ impl Route {
         if holds.is_empty() {
             return Ok(Self::Redis);
         }
-        // Redis does not know the id of a lock that needed the database.
+        // The order already has holds, so this request may be a retry of the lock that created them. Look up its id in
+        // the database's log, because Redis does not know the id of a lock that was applied in the database.
         let id = std::slice::from_ref(&request.request_id);
         if !store.find_requests(id).await?.is_empty() {
             return Ok(Self::Logged);

@@ -2,8 +2,10 @@
 //!
 //! Orders are written through the normal repository, with their own request ids. So each is written only once, even if
 //! several instances try. The lease only saves work.
+//!
+//! The task may have read an order just before Redis lost it. If the record has a new epoch by then, the task drops the
+//! order, because Redis may have sold its units again.
 
-use std::error::Error;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,6 +22,7 @@ use crate::domain::operation::StockKey;
 use crate::domain::record::StockRecord;
 use crate::domain::request::{Request, RequestId, ResidentAccess};
 use crate::domain::unit_of_work::Rejection;
+use crate::error_chain::chain;
 use crate::failpoint::planted;
 use crate::metrics::Meters;
 use crate::repository::error::RepositoryError;
@@ -133,7 +136,9 @@ impl SyncTask {
             return Ok(());
         };
         if !pending.uncounted.is_empty() {
-            // A count expires with the mark of an instance that has died, but the orders stay.
+            // For the `uncounted` records, Redis lacks the counter of units in unwritten orders. That counter expires
+            // if an instance dies while it moves the record out of Redis, but the orders stay. So assume that such a
+            // record has unwritten orders if its row says that it is still in Redis.
             let rows = self.writer.store().read_many(&pending.uncounted).await?;
             let resident = rows.iter().filter(|row| row.resident_epoch.is_some());
             pending.keys.extend(resident.map(|row| row.record.key));
@@ -159,11 +164,12 @@ impl SyncTask {
             if let Err(error) = &outcome {
                 if !has_failed {
                     tracing::warn!(
-                        error = error as &dyn Error,
+                        error = %chain(error),
                         "cannot move resident orders from Redis to the database"
                     );
                 }
-                // Another instance may reach the database.
+                // Release the lease, so that another instance can write the orders. That instance may still reach the
+                // database.
                 state.release().await;
             }
             has_failed = outcome.is_err();
@@ -197,12 +203,16 @@ impl SyncTask {
         }
         if !self.is_due(waiting, &mut state.waiting_since) && !state.is_draining {
             if !self.lag.is_zero() {
-                // Another instance may be asked for orders sooner.
+                // The orders are not due yet, because the configured `lag` lets them wait in Redis. Meanwhile release
+                // the lease that makes this instance their writer, because another instance may need to write them
+                // sooner.
                 state.release().await;
             }
             return Ok(false);
         }
-        // The lease only saves work, and a full Redis that is also a lock node grants none.
+        // Normally only the instance with the lease writes orders to the database. While Redis is out of memory
+        // (`is_draining`), write without the lease, because a full Redis that also serves the locks cannot grant it.
+        // That is safe: request ids keep an order from being written twice, and the lease only avoids duplicate work.
         let is_writer = state.lock(&self.redlock).await || state.is_draining;
         if !is_writer && !self.is_asked() {
             return Ok(false);
@@ -230,7 +240,7 @@ impl SyncTask {
             || (orders > 0 && (since.elapsed() >= self.lag || orders >= self.redis.most_orders / 2))
     }
 
-    /// Writes orders to the database. Those that it has by now, or has refused, leave the stream.
+    /// Writes orders to the database. Those that it has by now, or has rejected, leave the stream.
     async fn write(&self, orders: &[PlacedOrder]) -> Result<(), RepositoryError> {
         let (mut records, mut settled, mut failure) = (Vec::new(), Vec::new(), None);
         for outcome in join_all(orders.iter().map(|order| self.write_one(order))).await {
@@ -272,7 +282,7 @@ impl SyncTask {
     }
 
     /// Applies an order. If another request has its id by now, the order gets an id made of its
-    /// place. It was answered, so it must keep its units.
+    /// place. It was acknowledged, so it must keep its units.
     async fn apply_under_free_id(
         &self,
         place: Place,
@@ -303,8 +313,11 @@ impl SyncTask {
             Err(RepositoryError::Rejected(Rejection::Resident { .. })) => {}
             outcome => return Ok(outcome?.records),
         }
-        // A record has a new epoch. The stream still has the order if Redis was restored from a backup.
-        // NOTE: the rows must be read before the stream, or an epoch that begins after another loss would be accepted.
+        // The database has rejected the order, because one of its records was loaded into Redis again, under a new
+        // epoch, since the order was placed. If Redis still has the order, as after a restore from a backup, apply it
+        // under the rows' current epochs.
+        // NOTE: read the rows before asking Redis. Otherwise Redis could lose the order and reload the record between
+        // the two reads, and the order would take units that Redis is selling again.
         let rows = self.writer.store().read_many(&request.keys()).await?;
         if self.redis.has_order(place).await? {
             let mut request = request.clone();
@@ -343,7 +356,7 @@ impl State {
     async fn release(&mut self) {
         self.tried_at = None;
         if let Some(lease) = self.lease.take() {
-            // Nodes that do not answer let it expire.
+            // Ignore a failed release, because the lease expires by itself.
             let _ = lease.release().await;
         }
     }

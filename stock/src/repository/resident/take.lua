@@ -39,7 +39,8 @@ local function take(id, text, first, last)
   end
   if is_short then return 'short' end
   if text == '' then return 'unusable' end
-  -- The first write of the call, and so the only one that a server without memory refuses.
+  -- A Redis that is out of memory rejects a script only at its first write. That is this XADD, so
+  -- the script either fails before it has changed anything, or makes all its changes.
   local place = redis.call('XADD', ORDERS, '*', 'request', id, 'order', text, unpack(shares))
   for n = first, last, 2 do
     local record = records[ARGV[n]]

@@ -18,8 +18,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
 use self::feed::{Delivery, Feed};
-use super::answer::ChangeList;
 use super::input::{InQuery, id};
+use super::response::ChangeList;
 use crate::domain::operation::Id;
 use crate::service::app::App;
 use crate::service::problem::Problem;
@@ -79,7 +79,7 @@ async fn read_changes(
     let later = stream::unfold(
         (app, feed, first.next.clone()),
         async |(app, feed, cursor)| {
-            // An error ends the stream. The client reconnects and gets the error as a response.
+            // End the stream on an error. The client then reconnects, and gets the error as a normal response.
             let delivery = feed.next(&app, cursor, LONGEST_WAIT).await.ok()?;
             let cursor = delivery.next.clone();
             (!app.closing.is_cancelled()).then_some((delivery, (app, feed, cursor)))

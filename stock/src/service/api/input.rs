@@ -3,6 +3,7 @@
 mod body;
 mod bounded;
 mod idempotency_key;
+mod sku_query;
 mod url_fields;
 
 use axum::extract::{FromRequestParts, Path, Query};
@@ -14,6 +15,7 @@ use utoipa::IntoParams;
 pub(super) use self::body::{Body, LineCount};
 pub(super) use self::bounded::{Bounded, Listed};
 pub(super) use self::idempotency_key::{IdempotencyKey, SentKeys};
+pub(super) use self::sku_query::{MAX_SKUS, skus_and_others};
 pub(super) use self::url_fields::CheckedInUrl;
 use crate::domain::operation::{Id, StockKey};
 use crate::service::app::App;

@@ -29,26 +29,26 @@ impl Number {
     /// The number as a quantity.
     pub(super) fn quantity(&self) -> Result<Quantity, Problem> {
         let quantity = self.whole().and_then(|units| Quantity::new(units).ok());
-        let refused = || self.refusal("the quantity", MAX_INTEGER);
-        quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, refused()))
+        let rejected = || self.rejection("the quantity", MAX_INTEGER);
+        quantity.ok_or_else(|| Problem::new(Code::INVALID_QUANTITY, rejected()))
     }
 
     /// The number as the units that must stay available.
     pub(super) fn keep(&self) -> Result<Quantity, Problem> {
         let units = self.whole().and_then(|units| Quantity::new(units).ok());
-        units.ok_or_else(|| Problem::invalid(self.refusal("keep", MAX_INTEGER)))
+        units.ok_or_else(|| Problem::invalid(self.rejection("keep", MAX_INTEGER)))
     }
 
     /// The number as an id.
     pub(super) fn id(&self, name: &str) -> Result<Id, Problem> {
         let id = self.whole().and_then(|number| Id::new(number).ok());
-        id.ok_or_else(|| Problem::invalid(self.refusal(name, Id::MAX.get())))
+        id.ok_or_else(|| Problem::invalid(self.rejection(name, Id::MAX.get())))
     }
 
     /// A whole number up to 2^53 − 1.
     pub(super) fn get(&self, name: &str) -> Result<u64, Problem> {
         let number = self.whole().filter(|number| *number <= MAX_INTEGER);
-        number.ok_or_else(|| Problem::invalid(self.refusal(name, MAX_INTEGER)))
+        number.ok_or_else(|| Problem::invalid(self.rejection(name, MAX_INTEGER)))
     }
 
     fn whole(&self) -> Option<u64> {
@@ -58,7 +58,7 @@ impl Number {
         }
     }
 
-    fn refusal(&self, name: &str, most: u64) -> String {
+    fn rejection(&self, name: &str, most: u64) -> String {
         let written = match self {
             Self::Whole(number) => &number.to_string(),
             Self::Other(written) => written,
@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn large_ids_are_exact_or_refused() {
+    fn large_ids_are_exact_or_rejected() {
         for text in ["9223372036854775807", "\"9223372036854775807\""] {
             assert_eq!(number(text).id("it").ok(), Some(Id::MAX));
         }

@@ -8,13 +8,13 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answer::{Changed, Records};
 use super::input::{
     Body, Bounded, CheckedInUrl, IdempotencyKey, InPath, LineCount, Listed, RecordPath, SentKeys,
 };
 use super::lines::{NamedSkus, each_line, record_name};
 use super::numbers::{IdInput, Number, OrderIdInput};
 use super::operation::Operation;
+use super::response::{Changed, Records};
 use crate::domain::note::{Reason, Reference};
 use crate::domain::operation::StockKey;
 use crate::domain::request::{Change, ExpiresIn, MAX_CHANGES, OrderId, Request, RequestId};
@@ -214,11 +214,11 @@ async fn change_record(
     let orders = orders_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await.map_err(Error::without_line) };
-    let answer = app.carry_out(permit, id, work).await?;
-    let (headers, answer) = respond(&app, answer, orders, &NamedSkus::default()).await?;
+    let answer = app.apply(permit, id, work).await?;
+    let (headers, records) = respond(&app, answer, orders, &NamedSkus::default()).await?;
     Ok((
         headers,
-        Json(Changed::new(answer).ok_or_else(Problem::internal)?),
+        Json(Changed::new(records).ok_or_else(Problem::internal)?),
     ))
 }
 
@@ -253,11 +253,11 @@ async fn change_records(
     let orders = orders_of(&request);
     let inventory = app.inventory.clone();
     let work = async move { inventory.apply(request).await };
-    let answer = app.carry_out(permit, id, work).await;
+    let answer = app.apply(permit, id, work).await;
     let answer = answer.map_err(|problem| skus.name_in(problem, &keys))?;
     skus.look_up(&app, skus.variant_ids()).await;
-    let (headers, answer) = respond(&app, answer, orders, &skus).await?;
-    Ok((headers, Json(answer)))
+    let (headers, records) = respond(&app, answer, orders, &skus).await?;
+    Ok((headers, Json(records)))
 }
 
 /// Get the response to an earlier request
@@ -293,7 +293,7 @@ pub(super) async fn respond(
     skus: &NamedSkus,
 ) -> Result<(HeaderMap, Records), Problem> {
     let mut headers = HeaderMap::new();
-    // Ids are visible ASCII.
+    // The conversion always succeeds, because request ids are visible ASCII.
     if let Ok(id) = HeaderValue::from_str(answer.request_id.as_str()) {
         headers.insert(REQUEST, id);
     }
@@ -308,7 +308,8 @@ pub(super) async fn respond(
             .filter_map(|(record, order)| Some((record.id, order?)))
             .collect();
         let present = app.read(Box::pin(app.inventory.present_holds(wanted)));
-        // Other errors would say that nothing has changed.
+        // The change is already committed, and only the read above can still fail. Report that failure as an unknown
+        // outcome, which tells the client to retry. Any other error would tell it that nothing has changed.
         let detail = "the change was made, but its holds cannot be read; repeat the request";
         let unknown = |_| Problem::unknown(&answer.request_id, detail);
         holds = Some(present.await.map_err(unknown)?);

@@ -13,10 +13,10 @@ use utoipa_axum::routes;
 
 use self::bodies::{Lines, OrderCancellation, OrderExtension, OrderLock, OrderMove, OrderReturn};
 use self::responses::{ExpiredLine, OrderBody, OrderRecords};
-use super::answer::Records;
 use super::input::{self, Body, IdempotencyKey, InPath, InQuery, SentKeys};
 use super::lines::NamedSkus;
 use super::operations::respond;
+use super::response::Records;
 use crate::domain::operation::Id;
 use crate::domain::order::OrderRequest;
 use crate::domain::unit_of_work::Done;
@@ -25,7 +25,7 @@ use crate::service::app::{App, WritePermit};
 use crate::service::problem::{Code, Problem};
 use crate::store::{MAX_PAGE, PageSize};
 
-type Answered = Result<(HeaderMap, Json<OrderRecords>), Problem>;
+type OrderResponse = Result<(HeaderMap, Json<OrderRecords>), Problem>;
 
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
@@ -106,11 +106,11 @@ async fn lock_order(
     InPath(path): InPath<OrderPath>,
     sent: SentKeys,
     Body(body, permit): Body<OrderLock>,
-) -> Answered {
+) -> OrderResponse {
     let call = body.call(&app.inventory.order(path.order_id))?;
     let call = body.with_options(call, &sent)?;
     let request = app.in_time(call.request()).await;
-    answer_order(&app, permit, request, body.lines()).await
+    respond_to_order(&app, permit, request, body.lines()).await
 }
 
 /// Makes the handler of a verb that moves the holds of an order.
@@ -130,12 +130,12 @@ macro_rules! verb {
             InPath(path): InPath<OrderPath>,
             sent: SentKeys,
             Body(body, permit): Body<$body>,
-        ) -> Answered {
+        ) -> OrderResponse {
             let call: for<'a> fn(&$body, &Order<'a>) -> Result<Call<'a, MoveOrder>, Problem> = $call;
             let call = call(&body, &app.inventory.order(path.order_id))?;
             let call = body.with_options(call, &sent)?;
             let request = app.in_time(call.request()).await;
-            answer_order(&app, permit, request, body.lines()).await
+            respond_to_order(&app, permit, request, body.lines()).await
         }
     };
 }
@@ -205,12 +205,12 @@ verb! {
 }
 
 /// Runs a request that was made of these lines. Its response and its error have the SKUs of their records.
-async fn answer_order(
+async fn respond_to_order(
     app: &App,
     permit: WritePermit,
     request: Result<OrderRequest, Problem>,
     lines: Lines<'_>,
-) -> Answered {
+) -> OrderResponse {
     let request = request.map_err(|problem| lines.name_sku_in(problem))?;
     let keys = request.line_keys();
     let mut skus = NamedSkus::new(lines.skus(), &keys);
@@ -218,7 +218,7 @@ async fn answer_order(
     let orders = std::iter::repeat(Some(request.order_id.clone()));
     let inventory = app.inventory.clone();
     let work = async move { inventory.run_order(request).await };
-    let Done { answer, lost_lines } = match app.carry_out(permit, id, work).await {
+    let Done { answer, lost_lines } = match app.apply(permit, id, work).await {
         Ok(done) => done,
         Err(problem) => return Err(skus.name_any_in(app, problem, &keys).await),
     };

@@ -54,7 +54,7 @@ async fn watch(
         async move {
             if !is_first {
                 tokio::select! {
-                    // The last snapshot is sent, too.
+                    // Prefer a new snapshot to the shutdown, so that the client gets the last snapshot too.
                     biased;
                     changed = snapshots.changed() => changed.ok()?,
                     () = app.closing.cancelled() => return None,
@@ -62,7 +62,7 @@ async fn watch(
             }
             let snapshot = snapshots.borrow_and_update().clone();
             let snapshot = app.room.complete(&snapshot, &app.inventory).await;
-            // Numbers and texts can always be serialised.
+            // The conversion always succeeds, because a snapshot has only numbers and texts.
             let event = Event::default().event("room").json_data(snapshot).ok()?;
             Some((Ok(event), (snapshots, false)))
         }

@@ -1,17 +1,18 @@
 //! Reads and lists records, their change log, and holds.
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::{HeaderName, HeaderValue, Uri};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use url::form_urlencoded;
 use utoipa::IntoParams;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::answer::{HoldItem, List, LogItem};
-use super::input::{InPath, InQuery, PageQuery, RecordPath, id, ids, limit};
+use super::input::{
+    InPath, InQuery, MAX_SKUS, PageQuery, RecordPath, id, ids, limit, skus_and_others,
+};
+use super::response::{HoldItem, List, LogItem};
 use crate::domain::operation::Id;
 use crate::inventory::Selection;
 use crate::service::app::App;
@@ -22,13 +23,11 @@ use crate::store::PageSize;
 /// The header with the cache level that had the record.
 const CACHE: HeaderName = HeaderName::from_static("x-cache");
 
-/// Most SKUs in the parameters of a list.
-const MAX_SKUS: usize = 100;
-
 pub(super) fn router() -> OpenApiRouter<App> {
     OpenApiRouter::new()
         .routes(routes!(read_record, super::creation::put_record))
         .routes(routes!(list_records, super::creation::create_records))
+        .routes(routes!(super::levels::read_levels))
         .routes(routes!(super::skus::rename_sku))
         .routes(routes!(list_logs))
         .routes(routes!(list_open_holds))
@@ -97,20 +96,7 @@ pub(super) struct ListQuery {
 impl ListQuery {
     /// Parses the parameters. Only `sku` may be repeated.
     fn of(uri: &Uri) -> Result<Self, Problem> {
-        let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-        let (skus, others): (Vec<_>, Vec<_>) = pairs.partition(|(name, _)| name == "sku");
-        if skus.len() > MAX_SKUS {
-            let detail = format!("sku: {} values; expected 1 to {MAX_SKUS}", skus.len());
-            return Err(Problem::invalid(detail));
-        }
-        let others = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs(others)
-            .finish();
-        let others = Uri::try_from(format!("/?{others}"));
-        let others = others.map_err(|error| Problem::invalid(error.to_string()))?;
-        let query = Query::<Self>::try_from_uri(&others);
-        let Query(query) = query.map_err(|error| Problem::invalid(error.body_text()))?;
-        let skus: Vec<_> = skus.into_iter().map(|(_, sku)| sku.into_owned()).collect();
+        let (skus, query) = skus_and_others(uri, 0..=MAX_SKUS)?;
         Ok(Self {
             sku: Some(skus).filter(|skus| !skus.is_empty()),
             ..query

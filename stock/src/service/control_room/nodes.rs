@@ -78,11 +78,11 @@ impl NodeChecks {
     pub(super) async fn check(&mut self, local: &[LocalNode]) {
         let runs = |index| local.get(index).is_some_and(LocalNode::is_up);
         let nodes = self.nodes.iter().enumerate();
-        let answers =
+        let responses =
             join_all(nodes.map(|(index, node)| round_trip(&node.client, runs(index)))).await;
-        let results = answers.into_iter().zip(self.redlock.node_status());
-        for (node, (answer, (_, barred))) in self.nodes.iter_mut().zip(results) {
-            node.update(answer, barred);
+        let results = responses.into_iter().zip(self.redlock.node_status());
+        for (node, (response, (_, barred))) in self.nodes.iter_mut().zip(results) {
+            node.update(response, barred);
         }
     }
 
@@ -98,7 +98,8 @@ async fn round_trip(client: &Redlock, runs: bool) -> Result<Duration, Silence> {
         state: "hung",
         detail: format!("no answer within {} ms", millis(HUNG_AFTER)),
     };
-    // An inspection waits longer while a connection is opened. That would delay the results of all other nodes.
+    // Put a timeout around `inspect`, because its own timeout is longer while it opens a connection. One hanging node
+    // would otherwise delay the results of all other nodes.
     let Ok(inspection) = tokio::time::timeout(HUNG_AFTER, client.inspect(INSPECTED)).await else {
         return Err(hung());
     };
@@ -129,9 +130,9 @@ impl CheckedNode {
         }
     }
 
-    fn update(&mut self, answer: Result<Duration, Silence>, barred: Option<Cause>) {
-        let took = answer.as_ref().ok().map(Duration::as_secs_f64);
-        let (state, detail) = match (answer, barred) {
+    fn update(&mut self, response: Result<Duration, Silence>, barred: Option<Cause>) {
+        let took = response.as_ref().ok().map(Duration::as_secs_f64);
+        let (state, detail) = match (response, barred) {
             (Err(Silence { state, detail }), _) => (state, Some(detail)),
             (Ok(_), Some(cause)) => ("not_voting", Some(cause.to_string())),
             (Ok(_), None) => ("up", None),

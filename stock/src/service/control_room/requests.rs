@@ -56,7 +56,7 @@ impl Requests {
             Err(_) => &self.refused,
         };
         outcome.increment(1);
-        // The records of a repeated response may be old.
+        // Skip the records of a retry, because they come from the first response and may be old.
         let new = answer.iter().filter(|answer| !answer.replayed);
         new.flat_map(|answer| &answer.records)
             .for_each(|record| self.count_use(record));

@@ -17,11 +17,11 @@ use crate::service::pages;
 use crate::service::problem::{Code, Problem};
 use crate::settings::{Scope, Settings, Token};
 
-/// Health checks. They are always answered: load balancers send no Host header, or any name, and the answers are no
+/// Health checks. They always get a response: load balancers send no Host header, or any name, and the responses are no
 /// secret.
 pub(in crate::service) const HEALTH: [&str; 2] = ["/healthz", "/readyz"];
 
-/// Marks a request beyond `STOCK_CLIENTS`. It is refused, unless it is a health check.
+/// Marks a request beyond `STOCK_CLIENTS`. It is rejected, unless it is a health check.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service) struct Spare;
 
@@ -42,7 +42,7 @@ impl Guard {
         }
     }
 
-    /// Lets a request pass with the scope of its token, or refuses it with the reason.
+    /// Lets a request pass with the scope of its token, or rejects it with the reason.
     pub(in crate::service) fn admit(&self, request: &mut Request) -> Result<(), Problem> {
         if let Some(scope) = check(self, request)? {
             request.extensions_mut().insert(scope);
@@ -51,7 +51,7 @@ impl Guard {
     }
 }
 
-/// Lets pages of these origins read answers.
+/// Lets pages of these origins read responses.
 pub(in crate::service) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
     let ours = [
         "idempotency-key",
@@ -60,7 +60,7 @@ pub(in crate::service) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
         "stock-replayed",
         "x-cache",
     ];
-    let [id, name, answered_id, replayed, cache] = ours.map(HeaderName::from_static);
+    let [id, name, id_in_response, replayed, cache] = ours.map(HeaderName::from_static);
     CorsLayer::new()
         .allow_origin(origins.to_vec())
         .allow_methods([Method::GET, Method::PUT, Method::POST])
@@ -70,8 +70,9 @@ pub(in crate::service) fn cross_origin(origins: &[HeaderValue]) -> CorsLayer {
             id,
             name.clone(),
             HeaderName::from_static("last-event-id"),
+            HeaderName::from_static("traceparent"),
         ])
-        .expose_headers([RETRY_AFTER, name, answered_id, replayed, cache])
+        .expose_headers([RETRY_AFTER, name, id_in_response, replayed, cache])
 }
 
 /// Returns the scope of the token, if the request needs one.
@@ -83,7 +84,8 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
     if request.extensions().get::<Spare>().is_some() {
         return Err(Problem::overloaded());
     }
-    // Other instances use any host name, and these routes check their credentials themselves.
+    // Skip all checks for the routes between instances. Other instances may use any host name, and these routes check
+    // credentials themselves.
     if path.starts_with(forwarding::PREFIX) {
         return Ok(None);
     }
@@ -97,12 +99,16 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
             "requests from other websites are refused; add trusted origins to STOCK_ORIGINS";
         return Err(Problem::new(Code::ORIGIN_NOT_ALLOWED, detail));
     }
-    // Pages ask for the token before they read any data.
+    // Serve the web pages without a token. They contain no data, and ask the user for a token before they read any.
     if guard.tokens.is_empty() || pages::contains(path) {
         return Ok(None);
     }
-    let Some(scope) = scope_of(&guard.tokens, request.headers()) else {
+    let Some(token) = bearer_token(request.headers()) else {
         let detail = "the header `Authorization: Bearer …` with the token is needed";
+        return Err(Problem::new(Code::UNAUTHORIZED, detail));
+    };
+    let Some(scope) = scope_of(&guard.tokens, token) else {
+        let detail = "the token is wrong or outdated: this instance has it neither in STOCK_TOKENS nor as STOCK_API_TOKEN";
         return Err(Problem::new(Code::UNAUTHORIZED, detail));
     };
     scope::check_route(scope, request)?;
@@ -111,7 +117,7 @@ fn check(guard: &Guard, request: &Request) -> Result<Option<Scope>, Problem> {
 
 /// The host and port of the request, in lower case: from the Host header, or from the address in HTTP/2.
 fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
-    let refused = || {
+    let rejected = || {
         Problem::new(
             Code::MISDIRECTED_REQUEST,
             "exactly one Host header is needed",
@@ -119,8 +125,8 @@ fn authority(uri: &Uri, headers: &HeaderMap) -> Result<String, Problem> {
     };
     let mut hosts = headers.get_all(HOST).iter();
     let host = match (uri.authority(), hosts.next(), hosts.next()) {
-        (_, Some(_), Some(_)) | (None, None, _) => return Err(refused()),
-        (None, Some(host), None) => host.to_str().map_err(|_| refused())?,
+        (_, Some(_), Some(_)) | (None, None, _) => return Err(rejected()),
+        (None, Some(host), None) => host.to_str().map_err(|_| rejected())?,
         (Some(authority), _, _) => authority.as_str(),
     };
     Ok(host.to_ascii_lowercase())
@@ -135,7 +141,7 @@ fn is_ours(guard: &Guard, authority: &str) -> bool {
         .strip_prefix('[')
         .and_then(|name| name.strip_suffix(']'))
         .unwrap_or(name);
-    // An attacker cannot redirect an IP address, unlike a name.
+    // Accept any IP address as the host, because DNS rebinding works only with a name.
     let is_address = address.parse::<std::net::IpAddr>().is_ok();
     let is_any_allowed = !guard.tokens.is_empty() && guard.hosts.is_empty();
     is_any_allowed
@@ -158,13 +164,15 @@ fn is_known_origin(guard: &Guard, headers: &HeaderMap, authority: &str) -> bool 
         && origins.next().is_none()
 }
 
-/// The scope of the token in a request. The time of the comparison reveals only the lengths of the tokens.
-fn scope_of(tokens: &[Token], headers: &HeaderMap) -> Option<Scope> {
+/// The token that a request has.
+fn bearer_token(headers: &HeaderMap) -> Option<&[u8]> {
     let (scheme, given) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    if !scheme.eq_ignore_ascii_case("bearer") {
-        return None;
-    }
-    let given = given.trim().as_bytes();
+    let is_bearer = scheme.eq_ignore_ascii_case("bearer");
+    is_bearer.then(|| given.trim().as_bytes())
+}
+
+/// The scope of a token. The time of the comparison reveals only the lengths of the tokens.
+fn scope_of(tokens: &[Token], given: &[u8]) -> Option<Scope> {
     let is_given = |token: &&Token| given.ct_eq(token.secret.reveal().as_bytes()).into();
     tokens.iter().find(is_given).map(|token| token.scope)
 }
@@ -190,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn only_our_own_names_are_answered() {
+    fn only_our_own_names_are_served() {
         let mut settings = Settings::from_variables(&[]).unwrap();
         for host in [
             "localhost",
@@ -238,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_of_other_sites_are_not_answered() {
+    fn pages_of_other_sites_are_not_served() {
         let settings =
             Settings::from_variables(&[("STOCK_ORIGINS", "https://Shop.example, http://a:1")])
                 .unwrap();

@@ -42,7 +42,7 @@ const LOG_TARGET: &str = "stock::service::layers";
 pub(in crate::service) struct Front {
     app: App,
     guard: Guard,
-    /// Set if pages of other origins may read answers.
+    /// Set if pages of other origins may read responses.
     cross_origin: Option<CorsLayer>,
     memory: BodyMemory,
     meters: Meters,
@@ -62,12 +62,14 @@ impl Front {
         }
     }
 
-    /// Lets the handler answer, if the request may pass. Every error becomes a problem.
+    /// Lets the handler respond, if the request may pass. Every error becomes a problem.
     async fn admit(&self, mut request: Request, next: Next) -> Response {
         if let Err(problem) = self.guard.admit(&mut request) {
             return problem.into_response();
         }
-        // Reads of the change feed wait on purpose, and the sender of a forwarded request logs it.
+        // Time only the write requests of clients, for the log of slow requests. Reads are left out, because a long
+        // poll for changes is slow on purpose. Requests forwarded by another instance are left out, because that
+        // instance logs them.
         let is_timed = !request.method().is_safe() && is_of_client(&request);
         let stopwatch = is_timed.then(|| self.slow_requests.time(Span::current()));
         let waits = stopwatch.as_ref().map(|it| it.waits.clone());
@@ -89,9 +91,9 @@ impl Front {
     }
 }
 
-/// Answers a request to the open service.
+/// Responds to a request to the open service.
 ///
-/// If the rest of its body does not arrive in time, or the service is about to end, the answer says that the connection
+/// If the rest of its body does not arrive in time, or the service is about to end, the response says that the connection
 /// is closed. So a load balancer does not reuse it. Other instances keep theirs, and hear that this one is no writer.
 pub(in crate::service) async fn serve(
     State(front): State<Arc<Front>>,
@@ -124,7 +126,7 @@ fn is_of_client(request: &Request) -> bool {
     !request.uri().path().starts_with(forwarding::PREFIX)
 }
 
-/// Answers a request that comes before the service is open.
+/// Responds to a request that comes before the service is open.
 pub(in crate::service) async fn serve_early(request: Request, next: Next) -> Response {
     let meters = Meters::new();
     let log = RequestLog::begin(&request, &meters);
@@ -133,7 +135,7 @@ pub(in crate::service) async fn serve_early(request: Request, next: Next) -> Res
     response
 }
 
-/// What the log, the metrics and the headers of the answer need of a request.
+/// What the log, the metrics and the headers of the response need of a request.
 struct RequestLog {
     id: HeaderValue,
     span: Span,
@@ -154,6 +156,7 @@ impl RequestLog {
             target: LOG_TARGET,
             "request",
             id = id.to_str().unwrap_or_default(),
+            trace_id = headers::trace_id(request.headers()),
             %method,
             path,
             status = field::Empty,
@@ -175,14 +178,14 @@ impl RequestLog {
         let took = self.begun.elapsed();
         let code = response.extensions().get::<Code>();
         let code = code.map(|code| code.name);
-        // A span formats its fields even if no line is written.
+        // Record the fields only if the line will be logged, because a span formats its fields at once.
         if tracing::enabled!(target: LOG_TARGET, Level::INFO) {
             self.span.record("status", status).record("code", code);
             let _entered = self.span.enter();
             tracing::info!(target: LOG_TARGET, micros = took.as_micros(), "answered");
         }
         let route = self.route.as_ref().map(MatchedPath::as_str);
-        meters.answered(&self.method, route, status, code, took);
+        meters.count_response(&self.method, route, status, code, took);
         headers::complete(response.headers_mut(), self.id, self.is_docs);
     }
 }

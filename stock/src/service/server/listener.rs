@@ -24,12 +24,13 @@ use self::connection::Connection;
 pub(in crate::service) use self::open_files::clients_that_fit;
 use self::slots::Slots;
 use super::routes::Routes;
+use crate::error_chain::chain;
 use crate::settings::{Settings, TlsFiles};
 
 /// How many connections may wait to be accepted. A client that finds the queue full loses a second.
 const BACKLOG: u32 = 1024;
 
-/// The pause after the system refused a connection.
+/// The pause after the system failed to accept a connection.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The socket of the service and its connections. Dropping it closes the socket, and cuts the connections off.
@@ -68,7 +69,7 @@ impl Listener {
     pub(in crate::service) async fn accept(&mut self) -> Infallible {
         loop {
             if let Err(error) = self.accept_one().await {
-                tracing::warn!(%error, "a connection cannot be accepted");
+                tracing::warn!(error = %chain(&error), "a connection cannot be accepted");
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
@@ -118,7 +119,7 @@ pub(in crate::service) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
-    // A restart does not wait until the system has forgotten the old connections.
+    // Reuse the address, so that a restart need not wait until the old connections have left TIME_WAIT.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

@@ -1,6 +1,6 @@
 //! The router behind the listener. It is exchanged once, when the instance is open.
 //!
-//! The start takes as long as the migrations. Meanwhile probes are answered, and other requests wait for the service.
+//! The start takes as long as the migrations. Meanwhile probes are served, and other requests wait for the service.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub(in crate::service) struct Routes {
 impl Routes {
     pub(super) fn new() -> Self {
         let started = Arc::new(SetOnce::new());
-        let starting = Router::new().fallback(answer_during_start);
+        let starting = Router::new().fallback(respond_during_start);
         Self {
             starting: starting.with_state(started.clone()),
             started,
@@ -41,18 +41,18 @@ impl Routes {
         self.started.get().unwrap_or(&self.starting).clone()
     }
 
-    /// Lets this router answer the requests that wait, and all later ones. Only the first call has an effect.
+    /// Lets this router serve the requests that wait, and all later ones. Only the first call has an effect.
     pub(in crate::service) fn open(&self, router: Router) {
         let _ = self.started.set(router);
     }
 
-    /// Refuses the requests that wait, because the start has failed.
-    pub(in crate::service) fn refuse(&self) {
+    /// Rejects the requests that wait, because the start has failed.
+    pub(in crate::service) fn reject(&self) {
         self.open(not_ready());
     }
 }
 
-async fn answer_during_start(
+async fn respond_during_start(
     State(started): State<Arc<SetOnce<Router>>>,
     request: Request,
 ) -> Response {
@@ -65,7 +65,8 @@ async fn answer_during_start(
         started.wait().await.clone()
     };
     let Ok(mut response) = router.oneshot(request).await;
-    // A load balancer must not keep a connection to an instance that may never start.
+    // This request arrived while the instance was still starting, and the start may fail. Close the connection after
+    // the response, so that a load balancer does not keep sending requests over it.
     if is_http1 {
         let close = HeaderValue::from_static("close");
         response.headers_mut().insert(CONNECTION, close);

@@ -8,7 +8,11 @@ use crate::service::problem::Problem;
 use crate::settings::Scope;
 
 /// The routes that `read` and `order` may get.
-const RECORDS: [&str; 2] = ["/v1/stocks", "/v1/stocks/{variant_id}/{warehouse_id}"];
+const RECORDS: [&str; 3] = [
+    "/v1/levels",
+    "/v1/stocks",
+    "/v1/stocks/{variant_id}/{warehouse_id}",
+];
 
 /// The routes that `order` may get, too.
 const ORDERS: [&str; 4] = [
@@ -18,7 +22,7 @@ const ORDERS: [&str; 4] = [
     "/v1/requests/{request_id}",
 ];
 
-/// The operations that `order` may carry out.
+/// The operations that `order` may apply.
 const ORDER_OPERATIONS: [&str; 6] = ["lock", "unlock", "reserve", "release", "deduct", "extend"];
 
 /// Checks the method and the route of a request. [`check_lines`] checks its body.

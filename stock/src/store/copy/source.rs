@@ -11,6 +11,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions as _, Connection as _, Executor as _};
 use super::BATCH;
 use super::rows::Cells;
 use super::tables::Table;
+use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::row::Row;
@@ -47,7 +48,8 @@ impl Source {
     pub(super) async fn open(file: &Path) -> anyhow::Result<Self> {
         ensure!(file.is_file(), "there is no file {}", file.display());
         ensure_unused(file).await?;
-        // The driver's thread fills the buffer while the server writes the previous batch.
+        // Buffer a whole batch of rows, so that the driver's thread reads the next batch while the server writes the
+        // previous one.
         let options = SqliteConnectOptions::new()
             .filename(file)
             .read_only(true)
@@ -134,9 +136,10 @@ async fn ensure_unused(file: &Path) -> anyhow::Result<()> {
             "the source is in use; stop all instances and other programs on it first. \
              For a rehearsal, copy a file that `stock backup` has written"
         ),
-        // The lock needs the right to write the file, and the copy does not.
+        // The check for other users of the file could not run. Only warn, because the check needs write permission on
+        // the file, and copying a read-only file must work.
         Err(error) => {
-            tracing::warn!(%error, "cannot tell whether an instance still serves the source");
+            tracing::warn!(error = %chain(&error), "cannot tell whether an instance still serves the source");
         }
     }
     Ok(())

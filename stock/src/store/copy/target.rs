@@ -1,7 +1,7 @@
 //! The database that a copy is written to, and the mark of an unfinished copy.
 //!
-//! The mark is a row among the migrations, so releases refuse to start too. It names the run that owns it. Each write
-//! first checks that under the row's lock, so a run that was taken over changes nothing any more.
+//! The mark is a row among the migrations, so released versions do not start on it either. It names the run that owns
+//! it. Each write first checks that under the row's lock, so a run that was taken over changes nothing any more.
 
 use anyhow::{Context as _, ensure};
 
@@ -49,7 +49,9 @@ impl<'a> Target<'a> {
     pub(super) async fn undo(&self, tables: &[Table]) -> anyhow::Result<()> {
         for table in tables {
             let delete = kept(format!("DELETE FROM `{}` LIMIT {BATCH}", table.name));
-            // An older version, which had fewer tables, may have begun the copy.
+            // Delete in batches until the table is empty, and check before the first delete too. The table may be
+            // missing if an older version of this program began the copy. `has_rows` returns false for a missing table,
+            // whereas DELETE would fail.
             while self.has_rows(table).await? {
                 self.write(&[Statement::new(delete, [])]).await?;
             }
@@ -113,7 +115,8 @@ impl<'a> Target<'a> {
             !marks.is_empty(),
             "another `stock copy` has taken the target over"
         );
-        // One at a time: the server ends a session that stays silent while long texts are encoded.
+        // Send one statement at a time. Encoding all of them first can take so long that the server ends the silent
+        // session.
         for statement in statements.chunks(1) {
             transaction.session.run(statement).await?;
         }

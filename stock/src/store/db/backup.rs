@@ -45,7 +45,7 @@ pub(crate) async fn write(database: &Path, file: &Path) -> anyhow::Result<i64> {
 
 /// Replaces a database, which may be damaged or missing. Fails if another process has it open.
 pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Restored> {
-    // A symbolic link stays one.
+    // Resolve symlinks, so that the restore replaces the target and not the link.
     let database = fs::canonicalize(database).or_else(|_| std::path::absolute(database))?;
     ensure!(!database.is_dir(), "the database is a folder");
     let copy = copy_beside(file, &database).await?;
@@ -55,7 +55,9 @@ pub(crate) async fn restore(file: &Path, database: &Path) -> anyhow::Result<Rest
             .context("cannot give the file the owner and mode of the database")?;
         close_log(&database).await?;
     } else if let Some(folder) = database.parent() {
-        // Only root can give a file away, and only root's file would lock the service out.
+        // There is no old database whose owner the restored file could inherit, so use the folder's owner. Otherwise a
+        // restore by root would leave a file that the service cannot open. Ignore a failure, which is expected for
+        // other users: only root may change an owner.
         let _ = inherit_owner(&copy, folder);
     }
     let replaced = set_aside(&database).context("cannot keep the replaced database")?;
@@ -102,7 +104,7 @@ async fn count_records(connection: &mut SqliteConnection) -> anyhow::Result<i64>
     }
 }
 
-/// Moves the commits of the log into the database. SQLite refuses that while another process has the database open.
+/// Moves the commits of the log into the database. SQLite rejects that while another process has the database open.
 async fn close_log(database: &Path) -> anyhow::Result<()> {
     let closed = async {
         let mut connection = options(database).connect().await?;
@@ -112,7 +114,7 @@ async fn close_log(database: &Path) -> anyhow::Result<()> {
     };
     match closed.await.map_err(StoreError::from) {
         Err(StoreError::Conflict(_)) => bail!("the database is in use; stop all instances first"),
-        // The database is damaged, which is a reason to restore it.
+        // Continue if the database is damaged, because that is a usual reason to restore it.
         Ok(_) | Err(StoreError::Other(_)) => Ok(()),
         Err(error) => Err(error.into()),
     }
@@ -128,7 +130,7 @@ fn set_aside(database: &Path) -> io::Result<Option<PathBuf>> {
     }
     let kept = name(number);
     let exists = database.exists();
-    // Some file systems have no hard links.
+    // Fall back to a copy, because some file systems have no hard links.
     if exists && fs::hard_link(database, &kept).is_err() {
         fs::copy(database, &kept)?;
     }

@@ -24,7 +24,7 @@ fn push(text: &mut String, value: &Value<'_>) {
     match value {
         Value::Number(Some(number)) => text.push_str(itoa::Buffer::new().format(*number)),
         Value::Text(Some(value)) => {
-            // MySQL reads no JSON from a binary string.
+            // Mark the hex literal as UTF-8 text, because MySQL reads no JSON from a binary string.
             text.push_str("_utf8mb4 X'");
             for byte in value.bytes() {
                 text.push(char::from(DIGITS[usize::from(byte >> 4)]));

@@ -135,7 +135,7 @@ pub(super) async fn open(
     }))
 }
 
-/// Refuses a server that cannot work, and warns of one that is not supported.
+/// Rejects a server that cannot work, and warns of one that is not supported.
 async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError> {
     let topology = within(DATABASE_TIMEOUT, Topology::of(connection)).await?;
     server::check_version(&topology.version)?;
@@ -148,7 +148,7 @@ async fn check_server(connection: &mut MySqlConnection) -> Result<(), StoreError
 /// Brings the tables up to date. Other instances wait.
 pub(in crate::store) async fn migrate(server: &Server) -> Result<(), StoreError> {
     let connections = server.connections(&server.chosen.borrow())?;
-    // The lock ends with this connection.
+    // Use a connection outside the pool, because closing it releases the migration lock.
     let mut connection = connections.separate().await?;
     let outcome = migrate::run(&mut connection).await;
     let closed = connection.close().await;
@@ -191,8 +191,9 @@ pub(in crate::store) async fn expiry_lock(
     let mut connection = connect(&pool.connect_options()).await?;
     let asked = sqlx::query_scalar::<_, Option<i64>>(EXPIRY_LOCK).fetch_one(&mut connection);
     let granted = match within(DATABASE_TIMEOUT, asked).await {
-        // The lock only saves work, so every instance takes it.
-        Err(error) if topology::refuses_named_locks(&error) => Some(1),
+        // Some clusters do not support named locks (`GET_LOCK`). Continue there as if the lock were granted. That is
+        // safe, because the lock only keeps several instances from doing the same work.
+        Err(error) if topology::rejects_named_locks(&error) => Some(1),
         granted => granted?,
     };
     let lock = DatabaseLock(Some(connection));
@@ -203,6 +204,6 @@ pub(in crate::store) async fn expiry_lock(
     Ok(None)
 }
 
-// These tests need a server, and private items.
+// These tests live inside the crate because they use private items. They need a database server.
 #[cfg(all(test, feature = "server-tests"))]
 mod servers;

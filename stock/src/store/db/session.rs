@@ -68,7 +68,7 @@ impl Session {
     /// Begins a transaction that is going to write.
     ///
     /// SQLite may end a transaction by itself, for example when the disk is full. The driver counts transactions that it
-    /// begins, and would refuse all later ones. So they begin and end as plain statements.
+    /// begins, and would reject all later ones. So they begin and end as plain statements.
     pub(in crate::store) async fn begin(mut self) -> Result<Self, StoreError> {
         self.is_transaction = true;
         if let Driver::Sqlite(connection) = &mut self.driver {
@@ -79,7 +79,7 @@ impl Session {
 
     /// Runs statements in their order, up to the first that fails. In a transaction they share a round trip.
     ///
-    /// The first statement of a session must be safe to repeat: it is sent again if the server has closed the connection.
+    /// The first statement of a session must be safe to retry: it is sent again if the server has closed the connection.
     pub(in crate::store) async fn run(
         &mut self,
         statements: &[Statement<'_>],
@@ -87,11 +87,11 @@ impl Session {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
-        let responses = unless(self.abandoned(), self.send_or_repeat(statements)).await;
+        let responses = unless(self.abandoned(), self.send_with_retry(statements)).await;
         responses.inspect_err(|error| self.note(error))
     }
 
-    async fn send_or_repeat(
+    async fn send_with_retry(
         &mut self,
         statements: &[Statement<'_>],
     ) -> Result<Vec<Response>, StoreError> {
@@ -172,6 +172,17 @@ impl Session {
         found.inspect_err(|error| self.note(error))
     }
 
+    /// All rows that a statement finds on MySQL or MariaDB, also uncommitted rows. Only outside of a transaction.
+    pub(in crate::store) async fn all_uncommitted(
+        &mut self,
+        statement: &Statement<'_>,
+    ) -> Result<Vec<Row>, StoreError> {
+        // Lower the isolation level without restoring it, because it applies only to the next statement.
+        let level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
+        self.text(format!("{level};{}", literals::filled(statement)))
+            .await
+    }
+
     /// Ends the transaction that [`begin`](Self::begin) began.
     pub(in crate::store) async fn commit(self) -> Result<(), StoreError> {
         self.commit_after(&[]).await
@@ -202,7 +213,7 @@ impl Session {
         let abandoned = self.abandoned();
         let ended = async {
             match &mut self.driver {
-                // The server has not heard of it.
+                // Send nothing if the transaction has run no statement, because the server does not know of it yet.
                 Driver::MySql(..) if !self.is_used => {}
                 Driver::MySql(connection, _) => {
                     within(limit, connection.execute(text)).await?;
@@ -223,7 +234,8 @@ impl Session {
     pub(in crate::store) fn back(mut self) {
         self.is_reusable = true;
         if let Driver::MySql(connection, _) = &mut self.driver {
-            // The driver pings the connection first. Without a limit, a silent one would keep its place for good.
+            // sqlx pings a connection when it goes back to the pool, and that ping has no timeout. Add one, because a
+            // connection that does not respond would otherwise occupy its place in the pool forever.
             tokio::spawn(tokio::time::timeout(
                 PING_TIMEOUT,
                 connection.return_to_pool(),
@@ -241,7 +253,7 @@ impl Session {
 
     fn note(&self, error: &StoreError) {
         if let Driver::MySql(_, server) = &self.driver {
-            server.refusals.note(error);
+            server.rejections.note(error);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-/// Clones share their reports.
+/// Notifies subscribers when the database may have lost commits. All clones notify the same subscribers.
 #[derive(Debug, Clone, Default)]
 pub(in crate::store) struct Setbacks {
     reports: watch::Sender<()>,

@@ -33,15 +33,15 @@ pub(in crate::store) async fn open(url: &SqliteUrl) -> Result<[SqlitePool; 2], S
         .create_if_missing(true)
         .busy_timeout(BUSY_TIMEOUT)
         .journal_mode(SqliteJournalMode::Wal)
-        // Without it, commits since the last checkpoint are lost with the power.
+        // Sync at every commit. Otherwise a power failure loses the commits since the last checkpoint.
         .synchronous(SqliteSynchronous::Full)
-        // On macOS, a plain fsync leaves the data in the cache of the disk.
+        // Use a full fsync on macOS, where a plain fsync leaves the data in the disk's cache.
         .pragma("fullfsync", "ON");
     let options = match url.max_pages {
         Some(pages) => options.pragma("max_page_count", pages.to_string()),
         None => options,
     };
-    // The writer comes first, because it makes the file and turns WAL on.
+    // Open the writer before the readers, because it creates the file and turns WAL on.
     let writer = writer(&options).await?;
     let readers = SqlitePoolOptions::new()
         .acquire_timeout(ACQUIRE_TIMEOUT)
@@ -88,7 +88,7 @@ mod tests {
 
     /// Durability depends on these settings. They must hold for every connection that writes, also for later ones.
     #[tokio::test]
-    async fn commits_are_on_the_disk_when_they_are_answered() {
+    async fn commits_are_on_the_disk_when_they_are_acknowledged() {
         let folder = tempfile::TempDir::new().unwrap();
         let url = SqliteUrl::new(folder.path().join("stock.db"));
         let [writer, _] = open(&url).await.unwrap();

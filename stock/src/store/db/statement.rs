@@ -160,7 +160,7 @@ impl<'a> Statement<'a> {
         rows: impl IntoIterator<Item = R>,
     ) -> Self {
         let rows: Vec<_> = rows.into_iter().collect();
-        // Numbers and texts always become JSON.
+        // The default is never used, because numbers and texts always serialize.
         let json = serde_json::to_string(&rows).unwrap_or_default();
         debug_assert!(!json.contains('\\'), "a text is no `Hex`: {json}");
         self.values.push(Value::Text(Some(json.into())));

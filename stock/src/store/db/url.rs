@@ -66,8 +66,9 @@ pub struct MySqlUrl {
     shown: String,
 }
 
-// Released programs may pass a URL through `catch_unwind`. The compiler cannot derive that, because the driver's options
-// cache a TLS connector. That cache is set only once, so a panic cannot leave it half written.
+// Declare the URL unwind-safe, because released programs may pass it through `catch_unwind`. The compiler cannot derive
+// that, because the driver's options cache a TLS connector. That cache is set only once, so a panic cannot leave it
+// half written.
 impl std::panic::UnwindSafe for MySqlUrl {}
 impl std::panic::RefUnwindSafe for MySqlUrl {}
 
@@ -159,7 +160,9 @@ pub fn mask(text: &str) -> String {
         |text: &str| text.split(['?', '#']).next().unwrap_or_default().to_owned();
     let Some((secret, place)) = rest.rsplit_once('@') else {
         let place = without_parameters(rest);
-        // In a URL only a host in brackets has colons.
+        // The text has no `@`, but may still contain a password, as in `mysql://user:secret`. So split a URL at its
+        // first colon, and hide the rest below unless it is a port. An IPv6 host in brackets has colons of its own, so
+        // split that at the last colon.
         let is_url = !scheme.is_empty() && !place.starts_with('[');
         let after_host = if is_url {
             place.split_once(':')
@@ -176,7 +179,7 @@ pub fn mask(text: &str) -> String {
         };
     };
     if secret.contains('?') && secret.contains('=') {
-        // The `@` may belong to a parameter.
+        // Hide everything after the scheme, because the `@` may be inside a parameter such as a password.
         return format!("{scheme}***");
     }
     let user = match secret.split_once(':') {
@@ -212,7 +215,8 @@ fn is_port(text: &str) -> bool {
 }
 
 fn mysql(text: &str) -> Result<MySqlUrl, String> {
-    // The parser would take a part of the password for the host, and name it in its error.
+    // Check for unescaped characters in the password first. The URL parser would take a part of such a password for the
+    // host, and show it in its error.
     let (scheme, rest) = text.split_once("://").ok_or("`://` is missing")?;
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
     let (server, rest) = rest.split_at(end);
@@ -240,18 +244,18 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
     }
     for (name, _) in url.query_pairs() {
         if !MYSQL_PARAMETERS.split(", ").any(|known| known == name) {
-            // It may be a part of the password.
+            // Hide a name that contains `@`, because it may be a part of the password.
             let shown = if name.contains('@') { "" } else { &*name };
             return Err(format!(
                 "the parameter `{shown}` is unknown (supported: {MYSQL_PARAMETERS})"
             ));
         }
     }
-    // The driver's own message may contain the value.
+    // Replace the driver's error message, because it may contain a secret from the URL.
     let options: MySqlConnectOptions = with_first_host
         .parse()
         .map_err(|_| String::from("a part of it cannot be read"))?;
-    // Statements contain rows by the hundred, which do not belong in a log.
+    // Turn off the driver's statement log, because statements contain hundreds of rows.
     Ok(MySqlUrl {
         options: Box::new(options.disable_statement_logging()),
         other_hosts,
@@ -260,7 +264,8 @@ fn mysql(text: &str) -> Result<MySqlUrl, String> {
 }
 
 fn sqlite(rest: &str) -> Result<SqliteUrl, String> {
-    // It would be a part of the file's name, so a second, empty database would be made.
+    // Reject control characters. They would become part of the file's name, so SQLite would create a second, empty
+    // database.
     match rest.chars().find(|character| character.is_control()) {
         Some('\r') => return Err("it has a carriage return (\\r), as lines from Windows do".into()),
         Some(other) => return Err(format!("it has the control character {other:?}")),

@@ -14,9 +14,9 @@ fn sqlite(code: u32, message: &str) -> Code {
     sorted(sort_sqlite(code, message)).code()
 }
 
-/// Each of these answers means "try again" or "not now", so the client gets a 503 with `Retry-After`.
+/// Each of these responses means "try again" or "not now", so the client gets a 503 with `Retry-After`.
 #[test]
-fn answers_that_mean_try_again_are_no_errors_of_the_service() {
+fn responses_that_mean_try_again_are_no_errors_of_the_service() {
     for (number, message, code) in [
         (
             1969,
@@ -125,7 +125,7 @@ fn answers_that_mean_try_again_are_no_errors_of_the_service() {
 
 /// Each of these errors would occur again.
 #[test]
-fn answers_that_mean_never_are_told_apart() {
+fn responses_that_mean_never_are_told_apart() {
     for (number, message, code) in [
         (
             1290,
@@ -191,8 +191,8 @@ fn answers_that_mean_never_are_told_apart() {
 }
 
 #[test]
-fn answers_of_sqlite_are_sorted() {
-    // 517 is BUSY_SNAPSHOT, an extended BUSY. 778 is IOERR_WRITE, an extended IOERR.
+fn responses_of_sqlite_are_sorted() {
+    // Include two extended codes: 517 is SQLITE_BUSY_SNAPSHOT, and 778 is SQLITE_IOERR_WRITE.
     for (code, message, expected) in [
         (517, "", "store_conflict"),
         (15, "locking protocol", "store_conflict"),

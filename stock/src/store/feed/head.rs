@@ -1,6 +1,21 @@
 //! Moves the head of the feed on MySQL and MariaDB. All instances share it, in a row of `stock_feed`.
 //!
 //! What a head says stays true. So any instance may store its head over that of another one, without a lock.
+//!
+//! A gap closes only if no transaction can fill it. That takes three steps, and none of them needs a clock:
+//!
+//! 1. An entry above the gap is committed. The server counts upwards, so the gap's numbers are taken, or never will be.
+//! 2. Every `INSERT` into the log that was running then has ended (`writers`). So each number of a transaction that can
+//!    still commit has its row.
+//! 3. After that, a read with `READ UNCOMMITTED` finds no row in the gap.
+//!
+//! The head has at most `MAX_GAPS` gaps, so that a cursor fits into a URL. Changes behind them wait.
+//!
+//! Storing the head is a commit, which makes the head's entries durable. So an instance hands out a head only after it
+//! has stored that head itself, on the connection that read it. A read-only server is the exception.
+//!
+//! Each instance moves the head once a second, so a first cursor needs to read only a second's entries. While consumers
+//! wait, the instance moves it more often, once for all of them.
 
 use super::stored::{MAX_GAPS, numbers_in};
 use super::{ChangeCursor, Head, pruned, writers};
@@ -16,7 +31,7 @@ const PAGE: usize = 2_000;
 /// If the head is further behind, it passes over entries that are older than a minute without reading them.
 const MAX_BACKLOG: u64 = 100_000;
 
-/// How often the head is stored before a conflict is reported. Nodes of a cluster refuse one of two simultaneous writes.
+/// How often the head is stored before a conflict is reported. Nodes of a cluster reject one of two simultaneous writes.
 const ATTEMPTS: u32 = 3;
 
 const READ: Sql = Sql::same(
@@ -99,7 +114,9 @@ async fn unused(
     let written = if let Some(written) = *written {
         written
     } else {
-        // Most gaps belong to open transactions. Then there is nothing to wait for.
+        // A gap is a range of log ids without a committed row. Most gaps belong to open transactions that have already
+        // inserted their rows, so rule those out first. If no gap remains, return at once, without waiting for running
+        // inserts to end.
         let empty = without_rows(session, &gaps).await?;
         let Some(first) = empty.ranges().first() else {
             return Ok(empty);
@@ -137,7 +154,7 @@ async fn without_rows(
     if gaps.is_empty() {
         return Ok(ChangeCursor::default());
     }
-    // The level holds for the next statement only.
+    // Lower the isolation level without restoring it, because it applies only to the next statement.
     let text = format!(
         "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED; {}",
         select(gaps)

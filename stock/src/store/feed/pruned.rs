@@ -62,7 +62,8 @@ pub(super) async fn numbers(
             session.execute(Statement::new(&LOCK, [])).await?;
             account.write(session).await
         };
-        // If it is not stored, the next call checks again.
+        // `check` has updated the list of pruned log ids, so try to save it. Ignore a read-only server or a conflict,
+        // because the next call can compute the same update again.
         match stored.await {
             Ok(()) | Err(StoreError::ReadOnly(_) | StoreError::Conflict(_)) => {}
             Err(error) => return Err(error),
@@ -92,19 +93,25 @@ impl Account {
         deleted: u64,
     ) -> Result<(), StoreError> {
         self.pruned = self.pruned.union(&ChangeCursor::of(numbers));
-        // Old unused numbers count as pruned, which keeps the row short.
+        // The pruned log ids are stored as ranges, and each id that was never used leaves a gap between two ranges.
+        // Keep only the newest `MAX_GAPS` gaps, and count the older ones as pruned, so that the stored list stays
+        // short.
         if let Some(gap) = self.pruned.gaps().ranges().iter().nth_back(MAX_GAPS) {
             self.pruned = self.pruned.union(&head.up_to(gap.end - 1));
         }
         self.removed += deleted;
-        // An older version that prunes at the same time takes the oldest entry too. If it comes second, it waits.
+        // An older version of this program may prune at the same time, and does not record what it deletes. So mark the
+        // ids below the remaining log as accounted for (`checked`) only if this transaction has deleted all of
+        // `numbers` itself, starting at the oldest entry. The older version starts at that entry too: if it came first,
+        // this condition is false, and if it comes second, it waits for this transaction's row lock.
         let is_undisturbed =
             numbers.first() == self.oldest.as_ref() && deleted == numbers.len() as u64;
         if is_undisturbed {
             let rest = Self::read(session).await?;
             self.checked = self.checked.union(&rest.below_oldest(head));
             if rest.oldest.is_none() && head.gaps().is_empty() {
-                // What older versions have pruned is in `pruned` by now.
+                // The log is now empty. Older versions of this program delete entries without counting them in
+                // `removed`, so add those entries to the count. Their ids are in `pruned` by now.
                 let unaccounted = unaccounted(session).await?;
                 self.removed = rest.removed.saturating_add_signed(unaccounted);
             }

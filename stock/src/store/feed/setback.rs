@@ -2,6 +2,10 @@
 //!
 //! The log would then use numbers again that cursors already have. So it numbers on far above them, and a skipped number
 //! counts as pruned. No earlier cursor has that number, so each gets 410.
+//!
+//! To notice that, a process checks the newest entry that it has seen before it moves the head. The entry must be
+//! unchanged, or pruned. Otherwise the caches are cleared too. They are also cleared when a connection reaches another
+//! server, because they can know commits that the head does not have yet.
 
 use super::pruned::Account;
 use super::{ChangeCursor, Head, sqlite_head};
@@ -79,10 +83,13 @@ impl Store {
     pub(super) async fn checked_head(&self, session: &mut Session) -> Result<Head, StoreError> {
         let mut seen = self.seen.lock().await;
         let mut head = self.stored_head(session).await?;
-        // NOTE: this must come after the head, so that the head has no newer entry.
+        // NOTE: read the newest log entry after `head`, which says how far consumers may read the log. In the other
+        // order, `head` could include entries after `newest`, and the next call would not notice if they were lost.
         let mut newest = find(session, Statement::new(&NEWEST, [])).await?;
         if seen.is_lost(self, session, &head, newest).await? {
-            // A replica that only lags refuses this, and is checked again.
+            // Log entries that this process has seen are gone, for example after a restore. Make the log's ids jump far
+            // ahead, so that no id is used twice. Do that before reporting the loss: on a replica that merely lags,
+            // this write fails, so there is no false alarm.
             self.skip_numbers(Some(seen.number)).await?;
             tracing::error!(
                 "the database has gone back in time, and has lost changes: the caches are cleared, and consumers of the \
@@ -113,7 +120,9 @@ impl Store {
         if seen.is_some_and(|seen| noted >= seen + STRIDE / 2) {
             return session.rollback().await;
         }
-        // The clock also leads past the numbers of an earlier restore from the same backup.
+        // Raise the log's next id far above all known ids, and at least to the current time in microseconds. The time
+        // matters if the same backup is restored twice: the backup does not know the ids that were used after the first
+        // restore, but the clock has passed them.
         let known = self.stored_head(&mut session).await?.newest;
         let skipped = facts::now_in_micros().max(known.max(seen.unwrap_or(0)) + STRIDE);
         let request_id = format!("skipped {skipped}");
@@ -128,6 +137,19 @@ impl Store {
             session.execute(facts::write("skipped", skipped)).await?;
         }
         session.commit().await
+    }
+}
+
+impl Head {
+    /// Whether a cursor is from before a loss of changes. After a restore, the log jumps to one very large number,
+    /// and marks it as pruned. Ordinary pruning marks the numbers right after the cursor. So a single, distant pruned
+    /// number means a restore.
+    pub(crate) fn has_gone_back_since(&self, cursor: &ChangeCursor) -> bool {
+        let missed = self.pruned.without(cursor);
+        missed.ranges().first().is_some_and(|first| {
+            let is_single = first.end == first.start + 1;
+            is_single && first.start >= STRIDE && first.start > cursor.newest() + 1
+        })
     }
 }
 
@@ -154,7 +176,8 @@ impl Seen {
         if !session.all(record).await?.is_empty() {
             return Ok(false);
         }
-        // The entry may have been pruned since the head was read.
+        // The entry that this process saw earlier is no longer in the log. It counts as lost unless it was pruned on
+        // purpose. Read the pruned ids again, because the pruning may have happened after the caller read them.
         let pruned = store.stored_head(session).await?.pruned;
         Ok(!pruned.contains(entry.id))
     }

@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use crate::error_chain::chain;
 use crate::store::StoreError;
 use crate::store::db::session::Session;
 use crate::store::db::statement::{Sql, Statement};
@@ -56,14 +57,15 @@ pub(super) async fn written_up_to(
     newest: u64,
 ) -> Result<u64, StoreError> {
     match role(session).await? {
-        // Instances on the primary close the gaps, in the stored head.
+        // A replica cannot see which inserts still run on the primary, so return 0, which promises nothing. Instances
+        // that use the primary find out which log ids stay unused, and store that in the database.
         Role::ReadOnly => Ok(0),
         Role::ClusterNode => minute_old(session, first, newest).await,
         Role::Primary => match inserts_have_ended(session).await {
             Ok(true) => Ok(newest),
             Ok(false) => Ok(0),
             Err(error @ (StoreError::Other(_) | StoreError::MissingTable(_))) => {
-                tracing::debug!(%error, "cannot read the process list");
+                tracing::debug!(error = %chain(&error), "cannot read the process list");
                 minute_old(session, first, newest).await
             }
             Err(error) => Err(error),

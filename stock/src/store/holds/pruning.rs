@@ -68,7 +68,7 @@ impl Store {
                 kept.extend(in_use.into_iter().flatten());
                 orders.retain(|order_id| !kept.contains(*order_id));
                 match self.delete_orders(&orders, before).await {
-                    // A request is using one of the orders. They are left to the next pass.
+                    // Leave these orders to the next pass, because a request is using one of them.
                     Err(StoreError::Conflict(_)) => {}
                     deleted => removed += deleted?,
                 }
@@ -93,7 +93,8 @@ impl Store {
             return Ok(0);
         }
         let mut transaction = self.begin().await?;
-        // NOTE: the customers' rows must come first. A request locks them before it writes holds.
+        // NOTE: delete the customer rows before the holds. A request locks them in that order too, so the two cannot
+        // deadlock.
         let customers = customers::delete(orders.iter().copied());
         transaction.session.execute(customers).await?;
         let delete = Statement::new(&DELETE_CLOSED_HOLDS, [])

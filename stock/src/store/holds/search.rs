@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::rows::hold_row;
 use crate::domain::hold_row::HoldRow;
 use crate::domain::operation::Id;
-use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, Request};
+use crate::domain::request::{MAX_ORDER_RECORDS, OrderId, OrderKind, Request};
 use crate::store::db::statement::{Hex, Sql, Statement, micros, unhex};
 use crate::store::{Store, StoreError};
 
@@ -106,19 +106,22 @@ impl<'a> HoldSearch<'a> {
     pub(in crate::store) fn of_large_orders(&self) -> Vec<Statement<'a>> {
         let mut variants = BTreeSet::<(&OrderId, Id)>::new();
         let mut whole = BTreeSet::new();
-        let mut superseded = BTreeSet::new();
+        let mut replaced_or_cancelled = BTreeSet::new();
         for request in self.requests.iter().filter(|_| !self.large.is_empty()) {
             let changes = request.changes.iter();
             variants.extend(changes.filter_map(|it| Some((it.hold_of()?, it.key.variant_id))));
             if let Some(order) = &request.order {
                 variants.extend(
                     order
-                        .lines
+                        .kind
+                        .lines()
                         .iter()
                         .map(|it| (&order.order_id, it.variant_id)),
                 );
                 whole.insert(&order.order_id);
-                superseded.extend(order.supersedes.then_some(&order.order_id));
+                if let OrderKind::Replace { .. } | OrderKind::Cancel = order.kind {
+                    replaced_or_cancelled.insert(&order.order_id);
+                }
             }
         }
         let mut statements = Vec::new();
@@ -126,7 +129,7 @@ impl<'a> HoldSearch<'a> {
             let of_order = |sql| Statement::new(sql, [order_id.as_str().into()]);
             statements.extend([&SAMPLE, &OPEN, &LAPSED].map(of_order));
             statements.extend(
-                superseded
+                replaced_or_cancelled
                     .contains(order_id)
                     .then(|| of_order(&WITH_LOSSES)),
             );
@@ -151,7 +154,9 @@ impl<'a> HoldSearch<'a> {
         for row in found {
             *counts.entry(&row.hold.order_id).or_default() += 1;
         }
-        // A basket needs only the holds of its variants.
+        // The query has found too many holds. So move some orders to `large`, for which the next search reads only the
+        // holds that the requests can change. Move an order if it has more than `LARGE` holds, or if its requests name
+        // single variants and so do not need its other holds.
         let whole = self.requests.iter().filter_map(|it| it.order.as_ref());
         let whole: BTreeSet<_> = whole.map(|order| &order.order_id).collect();
         let is_large = |id: &&OrderId| !whole.contains(id) || counts.get(id) > Some(&LARGE);

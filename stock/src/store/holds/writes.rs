@@ -8,10 +8,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::hold::{Expiry, Hold};
+use crate::domain::hold::Expiry;
 use crate::domain::hold_row::{HoldRow, Totals};
 use crate::store::db::statement::{Hex, Sql, Statement, Value, unhex};
-use crate::store::{StoreError, Transaction};
 
 /// The time of a write on SQLite.
 macro_rules! now {
@@ -95,7 +94,7 @@ const ALIGN: Sql = Sql {
         STRAIGHT_JOIN stock_holds AS h FORCE INDEX (stock_holds_order)
             ON h.stock_id = n.s AND h.order_id = ", unhex!(ascii, "n.o"), "
         SET h.expires_at = UTC_TIMESTAMP(6) + INTERVAL n.expires_in SECOND"),
-    // With `UPDATE … FROM`, SQLite would scan all holds.
+    // Use a subquery, because SQLite would scan all holds for `UPDATE … FROM`.
     sqlite: concat!("WITH n AS MATERIALIZED (
             SELECT h.id AS hold, k.value ->> 2 AS seconds FROM json_each(?) AS k CROSS JOIN stock_holds AS h
                 ON h.stock_id = k.value ->> 1 AND h.order_id = ", unhex!(sqlite, "k.value ->> 0"), ")
@@ -103,15 +102,6 @@ const ALIGN: Sql = Sql {
         SET expires_at = strftime('%Y-%m-%d %H:%M:%f', 'now', (SELECT seconds FROM n WHERE hold = id) || ' seconds')
         WHERE id IN (SELECT hold FROM n)"),
 };
-
-impl Transaction {
-    /// Inserts the holds without an id, and updates the others. Their totals, such as shipped units, are unknown
-    /// afterwards.
-    pub async fn write_holds(&mut self, holds: &[Hold]) -> Result<(), StoreError> {
-        let rows: Vec<_> = holds.iter().cloned().map(HoldRow::from).collect();
-        self.execute_all(write(&rows)).await
-    }
-}
 
 /// The statements that write these holds.
 pub(in crate::store) fn write(rows: &[HoldRow]) -> Vec<Statement<'static>> {

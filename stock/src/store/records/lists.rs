@@ -132,7 +132,9 @@ impl Store {
     ) -> Result<Page<WithSku<StockRecord>>, StoreError> {
         let mut after = after.unwrap_or(0);
         let examined = match search.filter {
-            // Every record matches.
+            // A search for low stock normally scans `EXAMINED` records per query, because matches may be rare. If
+            // `units` exceeds every possible stock, all records match and the page fills at once, so the scan needs no
+            // limit.
             Filter::AvailableBelow(units) if *units > MAX_INTEGER => u64::MAX,
             Filter::AvailableBelow(_) => EXAMINED,
             _ => {
@@ -207,7 +209,7 @@ fn statement(search: &Search<'_>) -> Statement<'static> {
 }
 
 fn of_variants(variant_ids: &[Id], warehouse_id: Option<Id>) -> Statement<'static> {
-    // A variant that is named twice is listed once.
+    // Remove duplicates, so that a variant that is named twice is listed once.
     let mut ids: Vec<_> = variant_ids.iter().map(|id| [id.get()]).collect();
     ids.sort_unstable();
     ids.dedup();

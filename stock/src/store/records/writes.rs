@@ -122,7 +122,8 @@ fn of_write(write: &RowWrite) -> [Value<'static>; 13] {
         held.locked.into(),
         held.reserved.into(),
         resident_epoch.into(),
-        // Not used any more, but the table wants both or none.
+        // Set the unused column `resident_sequence` together with the epoch, because a constraint requires both or
+        // neither.
         resident_epoch.map(|_| 0).into(),
         record.id.into(),
         write.version.into(),

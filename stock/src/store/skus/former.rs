@@ -47,15 +47,16 @@ impl Transaction {
         self.execute_all([
             rename.bind(variant_id).must_write(1),
             Statement::new(&INSERT, [from.into(), variant_id.into()]),
-            // The variant may get one of its own former SKUs back.
+            // Remove the new SKU from the list of SKUs that the variant had earlier. It is in that list if a rename is
+            // undone, as in A to B to A.
             Statement::new(&DELETE, [to.as_str().into(), variant_id.into()]),
         ])
         .await?;
-        self.refuse_former_skus(&[to]).await
+        self.reject_former_skus(&[to]).await
     }
 
     /// [`StoreError::Conflict`] if one of these SKUs, which this transaction has just written, is a former one.
-    pub(in crate::store) async fn refuse_former_skus(
+    pub(in crate::store) async fn reject_former_skus(
         &mut self,
         skus: &[&Sku],
     ) -> Result<(), StoreError> {

@@ -6,8 +6,9 @@ use macro_rules_attribute::apply;
 use testkit::SqlDatabase;
 
 use super::into_every_server;
-use super::shop::{Shop, assert_fails, column, place, stop};
-use crate::support::command::{Program, run};
+use super::shop::{LONG, Shop, assert_fails, column, place, stop};
+use crate::support::command::run;
+use crate::support::program::Service;
 
 async fn assert_cannot_be_served(shop: &Shop, target: &SqlDatabase) {
     let url = target.url();
@@ -23,8 +24,7 @@ async fn assert_cannot_be_served(shop: &Shop, target: &SqlDatabase) {
 async fn a_copy_that_was_cut_off_cannot_be_served_and_can_be_run_again(target: SqlDatabase) {
     let shop = Shop::closed().await;
     for moment in ["product_stocks:", "comparing"] {
-        let mut copy = shop.copy_until(&target, moment).await;
-        copy.kill().await.unwrap();
+        shop.copy_until(&target, moment).await.kill();
         assert_cannot_be_served(&shop, &target).await;
     }
     let said = shop.copy(&target).await;
@@ -37,10 +37,10 @@ async fn a_copy_fails_if_the_source_changes(target: SqlDatabase) {
     let shop = Shop::closed().await;
     for (order, moment) in [("early", "product_stock_logs:"), ("late", "comparing")] {
         let copy = shop.copy_until(&target, moment).await;
-        let old = Program::start(&shop.0, &[]).await;
+        let old = Service::start_in(&shop.0, &[]).await;
         place(&old.client, order).await;
         stop(old).await;
-        let output = copy.wait_with_output().await.unwrap();
+        let output = copy.output(LONG).await.unwrap();
         assert_fails(&output, "the source has changed");
         assert_cannot_be_served(&shop, &target).await;
     }
@@ -55,7 +55,7 @@ async fn a_copy_fails_if_one_value_of_the_target_differs(target: SqlDatabase) {
     let copy = shop.copy_until(&target, "comparing").await;
     let change = "UPDATE stock_skus SET sku = 'Tee-m' WHERE sku = 'tee-m'";
     target.query(change).await.unwrap();
-    let output = copy.wait_with_output().await.unwrap();
+    let output = copy.output(LONG).await.unwrap();
     assert_fails(&output, "stock_skus: the 8 rows of the target differ");
     assert_cannot_be_served(&shop, &target).await;
 }
@@ -79,12 +79,11 @@ async fn a_target_with_records_is_refused_and_one_without_is_not(target: SqlData
 #[apply(into_every_server)]
 async fn a_copy_that_was_taken_over_writes_nothing_more(target: SqlDatabase) {
     let shop = Shop::closed().await;
-    let cut_off = shop.copy_until(&target, "comparing").await.kill().await;
-    cut_off.unwrap();
+    shop.copy_until(&target, "comparing").await.kill();
     let slow = shop.copy_until(&target, "deleting the rows").await;
     // The slow copy has its file open, so this one needs another.
     Shop::closed().await.copy(&target).await;
-    let output = slow.wait_with_output().await.unwrap();
+    let output = slow.output(LONG).await.unwrap();
     assert_fails(&output, "another `stock copy`");
     let entries = "SELECT COUNT(*) FROM product_stock_logs";
     assert_eq!(column(&target, entries).await, ["8"]);
@@ -114,7 +113,7 @@ mod servers {
         let copy = shop.copy_until(&target, "comparing").await;
         let url = format!("sqlite:{}/stock.db", shop.0.path().display());
         let _idle = crate::support::backends::open(&url).await.unwrap();
-        let output = copy.wait_with_output().await.unwrap();
+        let output = copy.output(LONG).await.unwrap();
         assert_fails(&output, "the source is in use");
         assert_cannot_be_served(&shop, &target).await;
     }

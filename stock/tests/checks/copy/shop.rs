@@ -1,17 +1,17 @@
 //! A shop on SQLite, and the commands that move it.
 
-use std::process::{Output, Stdio};
+use std::process::Output;
 use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
 use tempfile::TempDir;
-use testkit::SqlDatabase;
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::process::{Child, Command};
+use testkit::{Child, SqlDatabase};
+use tokio::process::Command;
 
-use crate::support::command::{Program, command};
+use crate::support::command::command;
+use crate::support::program::Service;
 use crate::support::service::Client;
 
 /// Some differ only in ways that a server's default collation ignores.
@@ -26,14 +26,17 @@ pub(super) const SKUS: [&str; 8] = [
     r#"PIPE 1/2" \ '?"#,
 ];
 
+/// The time limit for a copy.
+pub(super) const LONG: Duration = Duration::from_secs(120);
+
 /// A folder with `stock.db`.
 pub(super) struct Shop(pub(super) TempDir);
 
 impl Shop {
     /// Starts an instance on a new file. Each SKU has ten units.
-    pub(super) async fn open() -> (Self, Program) {
+    pub(super) async fn open() -> (Self, Service) {
         let shop = Self(TempDir::new().unwrap());
-        let program = Program::start(&shop.0, &[]).await;
+        let program = Service::start_in(&shop.0, &[]).await;
         let records = SKUS.map(|sku| json!({"sku": sku, "stock": 10}));
         let records = json!({"records": records});
         program.client.post("/v1/stocks", records).await.ok();
@@ -67,28 +70,17 @@ impl Shop {
     /// Starts a copy that pauses after the line with these words. It goes on when its output is awaited.
     pub(super) async fn copy_until(&self, target: &SqlDatabase, words: &str) -> Child {
         let mut command = self.copy_command(target);
-        command
-            .env("STOCK_BUGS", "copy-paused")
-            .stdin(Stdio::piped());
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut copy = command.spawn().unwrap();
-        let mut lines = BufReader::new(copy.stdout.take().unwrap()).lines();
-        loop {
-            let line = tokio::time::timeout(Duration::from_secs(120), lines.next_line());
-            let Some(line) = line.await.unwrap().unwrap() else {
-                panic!("{:?}", copy.wait_with_output().await);
-            };
-            if line.contains(words) {
-                return copy;
-            }
-            let input = copy.stdin.as_mut().unwrap();
-            input.write_all(b"\n").await.unwrap();
+        command.env("STOCK_BUGS", "copy-paused");
+        let copy = Child::spawn_with_log(command.as_std_mut()).unwrap();
+        while !copy.line_after("", LONG).await.unwrap().contains(words) {
+            copy.say("").await.unwrap();
         }
+        copy
     }
 
     /// Starts an instance on the copy.
-    pub(super) async fn serve(&self, target: &SqlDatabase) -> Program {
-        Program::start(&self.0, &[("DATABASE_URL", &target.url())]).await
+    pub(super) async fn serve(&self, target: &SqlDatabase) -> Service {
+        Service::start_in(&self.0, &[("DATABASE_URL", &target.url())]).await
     }
 
     /// Runs a statement on the file. Returns its first column, which must be a text.
@@ -102,7 +94,7 @@ impl Shop {
     }
 }
 
-pub(super) async fn stop(program: Program) {
+pub(super) async fn stop(program: Service) {
     program.signal(Signal::TERM);
     assert_eq!(program.ended().await, Some(0));
 }

@@ -262,6 +262,25 @@ async fn a_late_line_pays_its_holds_in_two_warehouses(backend: &Backend) {
 }
 
 #[apply(on_every_database)]
+async fn an_order_that_was_paid_late_in_another_warehouse_gets_no_customer(backend: &Backend) {
+    let inventory = open(backend).await;
+    let record = |warehouse: u64| RecordName::sku("A").warehouse(warehouse);
+    let records = [0, 1].map(|it| (record(it), 5));
+    inventory.create_all(records).await.unwrap();
+    let order = inventory.order("1");
+    let cart = || order.lock([("A", 1)]).replace();
+    cart().expires_in(Duration::from_secs(900)).await.unwrap();
+    expire_all(backend).await;
+    let elsewhere = Line::new("A", 1).warehouses([1]);
+    order.reserve().lines([elsewhere]).await.unwrap();
+    let error = cart().customer("c17").await.unwrap_err();
+    assert_eq!(error.code(), "invalid_request", "paid: {error}");
+    order.deduct().await.unwrap();
+    let error = cart().customer("c17").await.unwrap_err();
+    assert_eq!(error.code(), "invalid_request", "shipped: {error}");
+}
+
+#[apply(on_every_database)]
 async fn a_large_order_gives_up_its_expired_units_too(backend: &Backend) {
     let inventory = open(backend).await;
     let lines = Vec::from_iter((0..300).map(|number| (format!("SKU-{number}"), 1)));

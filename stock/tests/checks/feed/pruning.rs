@@ -6,7 +6,9 @@ use super::on_every_server;
 use crate::support::followed::{Followed, SOON};
 
 async fn is_told(shop: &Followed) {
-    shop.answer().await.is_problem(410, "changes_pruned");
+    let gone = shop.answer().await;
+    gone.is_problem(410, "changes_pruned");
+    gone.has_detail("were pruned");
 }
 
 #[apply(on_every_server)]

@@ -11,7 +11,9 @@ async fn assert_new_beginning(shop: &mut Followed) {
     for _ in 0..5 {
         shop.add(1).await;
     }
-    shop.answer().await.is_problem(410, "changes_pruned");
+    let gone = shop.answer().await;
+    gone.is_problem(410, "changes_pruned");
+    gone.has_detail("was restored or has lost changes");
     shop.path = shop.newest().await;
     shop.add(2).await;
     assert_eq!(shop.next().await.len(), 1);

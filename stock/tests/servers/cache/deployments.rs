@@ -41,13 +41,13 @@ async fn a_redis_with_the_records_of_another_database_is_named() {
         ("sqlite:production.db", "0", "resident"),
         ("sqlite:staging.db", "1", "redlock"),
     ] {
-        let said = start(database, db, repository).await.said();
+        let said = start(database, db, repository).await.log();
         assert!(!said.contains(warning), "{said}");
     }
     for repository in ["redlock", "resident"] {
         let service = start("sqlite:staging.db", "0", repository).await;
-        eventually(SOON, async || service.said().contains(warning)).await;
-        let said = service.said();
+        eventually(SOON, async || service.log().contains(warning)).await;
+        let said = service.log();
         assert!(
             said.contains("sqlite:production.db") && said.contains("sqlite:staging.db"),
             "{said}"
@@ -59,7 +59,7 @@ async fn a_redis_with_the_records_of_another_database_is_named() {
     assert!(
         !start("sqlite:staging.db", "0", "redlock")
             .await
-            .said()
+            .log()
             .contains(warning)
     );
 }
@@ -99,7 +99,7 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
         ];
         let service = Service::start(&[settings(password), own].concat()).await;
         match (repository, password == &wrong) {
-            (_, true) => eventually(SOON, async || service.said().contains(UNUSABLE)).await,
+            (_, true) => eventually(SOON, async || service.log().contains(UNUSABLE)).await,
             ("redlock", _) => {
                 eventually(SOON, async || {
                     service.figure("stock_cache_connected").await > 0.5
@@ -108,7 +108,7 @@ async fn a_redis_password_may_have_any_character_and_is_shown_nowhere() {
             }
             _ => eventually(SOON, async || service.get("/readyz").await.status() == 200).await,
         }
-        said.push(service.said());
+        said.push(service.log());
     }
     for (args, password, status) in [
         (&["config"][..], &password, 0),

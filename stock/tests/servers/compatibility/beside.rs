@@ -81,14 +81,17 @@ async fn both_versions_sell_each_unit_once_and_each_request_once() -> anyhow::Re
     Ok(())
 }
 
-/// Two present instances forward to each other, and sell beside the release.
+/// Two present instances, with the shortest and the longest leases, forward to each other and sell beside the release.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the build of a release: cargo xtask beside"]
 async fn no_version_starves_at_a_hot_record() -> anyhow::Result<()> {
     const UNITS: u64 = 6_000;
     let site = Site::start(Servers::MariaDb).await?;
-    let [old, new] = both(&site).await?;
-    let instances = [old, new, site.serve(stock(), &[]).await?];
+    let instances = [
+        site.serve(&programs::of_release("stock")?, &[]).await?,
+        site.serve(stock(), &["--lock-ttl", "2"]).await?,
+        site.serve(stock(), &["--lock-ttl", "60"]).await?,
+    ];
     instances[0].expect(&create("1/0", 1, UNITS)).await?;
     let buy = async |buyer: usize| {
         for bought in 0_u64.. {

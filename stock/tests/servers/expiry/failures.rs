@@ -33,9 +33,9 @@ async fn passes_on_a_read_only_database_fail_and_the_log_says_why() {
     assert!(passes("done").await <= done);
     let says_why =
         |line: &str| line.contains("holds cannot be unlocked") && line.contains("read-only");
-    eventually(SOON, async || service.said().lines().any(says_why)).await;
+    eventually(SOON, async || service.log().lines().any(says_why)).await;
 
     run("SET GLOBAL read_only = 0").await;
-    eventually(SOON, async || service.said().contains("works again")).await;
+    eventually(SOON, async || service.log().contains("works again")).await;
     assert_eq!(root.get(key).await.unwrap().levels.locked(), 0);
 }

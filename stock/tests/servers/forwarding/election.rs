@@ -3,7 +3,10 @@
 use serde_json::json;
 use testkit::eventually;
 
+use crate::support::backends::locks;
 use crate::support::shop::{Pair, RECEIVED, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
+
+const IS_WRITER: &str = "stock_is_writer";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_with_a_busy_record_go_to_the_one_writer_and_others_stay() {
@@ -56,8 +59,11 @@ async fn the_writer_keeps_its_lease_while_it_has_work_and_then_releases_it() {
     let (token, since) = lease(&pair).await;
     eventually(SOON, async || lease(&pair).await.1 > since + 4).await;
     assert_eq!(lease(&pair).await.0, token);
+    assert_eq!(figure(&pair.writer.client, IS_WRITER).await, 1.0);
+    assert_eq!(figure(&pair.sender.client, IS_WRITER).await, 0.0);
     drop(buyer);
     eventually(SOON, async || pair.shop.writer().await.is_none()).await;
+    assert_eq!(figure(&pair.writer.client, IS_WRITER).await, 0.0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,7 +79,7 @@ async fn two_shops_on_the_same_lock_nodes_each_have_a_writer() {
             .client
             .change(1, "lock", json!({"quantity": 100}));
         assert_eq!(order.await.ok()["locked_stock"], 100);
-        assert_eq!(pair.sender.service.said(), "");
+        assert_eq!(pair.sender.service.log(), "");
     }
     assert_ne!(first.shop.writer().await, second.shop.writer().await);
 }
@@ -92,4 +98,28 @@ async fn a_shop_that_was_made_from_the_backup_of_another_gets_its_own_writer() {
     until_forwarded(&staging.sender.client, 1).await;
     assert_ne!(staging.shop.fact("shop").await, Some(number));
     assert_eq!(original.shop.writer().await, writer);
+}
+
+/// A restore from an older backup loses the rows of the instances too.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_that_loses_its_number_during_a_sale_gets_one_writer_again() {
+    let pair = Pair::open().await;
+    let buyer = keep_hot(&pair.sender.client, 1);
+    until_forwarded(&pair.sender.client, 1).await;
+    let former_lease = pair.shop.writer_lease().await.unwrap();
+    let loss = "DELETE FROM stock_instances; DELETE FROM stock_facts WHERE name = 'shop'";
+    pair.shop.database.query(loss).await.unwrap();
+
+    let program = locks(&pair.shop.nodes);
+    let is_released = async || program.inspect(&*former_lease).await.holder().is_none();
+    eventually(SOON, is_released).await;
+    pair.shop.registered(2).await;
+    let sent =
+        async || figure(&pair.sender.client, SENT).await + figure(&pair.writer.client, SENT).await;
+    let before = sent().await;
+    eventually(SOON, async || {
+        pair.shop.writer().await.is_some() && sent().await > before + 50.0
+    })
+    .await;
+    assert!(!buyer.is_finished(), "a request has failed");
 }

@@ -1,8 +1,10 @@
 //! Writers that fall silent, shut down or cannot commit, and lock nodes that fail.
 
+use rustix::process::Signal;
 use serde_json::json;
 use testkit::{Mode, Port, Proxy, eventually};
 
+use crate::support::backends::migrated;
 use crate::support::shop::{BEGUN, Pair, SENT, SOON, Shop, figure, keep_hot, until_forwarded};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -32,7 +34,7 @@ async fn a_request_whose_reply_is_lost_is_applied_once_and_only_a_retry_is_repla
     }
     let retry = deliver(deliveries).await.replayed();
     assert_eq!(retry["stock"], 100 + deliveries);
-    assert!(pair.sender.service.said().contains("passed over"));
+    assert!(pair.sender.service.log().contains("passed over"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,14 +42,14 @@ async fn a_writer_that_shuts_down_forwards_to_its_successor_and_is_not_passed_ov
     let pair = Pair::open().await;
     let buyer = keep_hot(&pair.sender.client, 1);
     until_forwarded(&pair.sender.client, 1).await;
-    pair.writer.service.terminate();
+    pair.writer.service.signal(Signal::TERM);
     eventually(SOON, async || {
         figure(&pair.writer.client, SENT).await > 10.0
     })
     .await;
     assert!(!buyer.is_finished(), "a request has failed");
     assert!(!pair.writers_buyer.unwrap().is_finished());
-    assert_eq!(pair.sender.service.said(), "");
+    assert_eq!(pair.sender.service.log(), "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -76,6 +78,39 @@ async fn a_writer_that_cannot_commit_makes_way_and_fails_no_forwarded_request() 
     })
     .await;
     assert!(!buyer.is_finished(), "a request has failed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_writer_that_may_not_check_the_fence_logs_the_denial_and_makes_way() {
+    let shop = Shop::on_own_server().await;
+    migrated(&shop.database.url()).await;
+    let run = async |sql: &str| shop.database.query(sql).await.unwrap();
+    run("CREATE USER clerk").await;
+    // Unlike a right on a database, a right on a table also ends for open connections.
+    for table in run("SHOW TABLES").await.into_iter().flatten().flatten() {
+        run(&format!("GRANT ALL ON {table} TO clerk")).await;
+    }
+    let database = shop.database.url().replace("root@", "clerk@");
+    let of_writer = [("DATABASE_URL", &*database), ("STOCK_MIGRATE", "off")];
+    let pair = Pair::in_shop(shop, &of_writer, &[]).await;
+    let sender = &pair.sender.client;
+    until_forwarded(sender, 1).await;
+    let first_writer = pair.shop.writer().await;
+    let revoke = "REVOKE DELETE ON stock_facts FROM clerk";
+    pair.shop.database.query(revoke).await.unwrap();
+
+    eventually(SOON, async || {
+        sender.change(1, "add", json!({"quantity": 1})).await.ok();
+        let said = pair.writer.service.log();
+        assert!(!said.contains("was lost"), "{said}");
+        let writer = pair.shop.writer().await;
+        said.contains("DELETE command denied") && writer.is_some() && writer != first_writer
+    })
+    .await;
+    assert!(
+        !pair.writers_buyer.unwrap().is_finished(),
+        "a request has failed"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

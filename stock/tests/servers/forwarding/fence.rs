@@ -2,8 +2,12 @@
 //!
 //! The tests play the slow network: they deliver the message themselves, at the worst moment.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
-use testkit::Mode;
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
+use testkit::{Mode, eventually};
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::intruders::{forward, member_of};
@@ -72,4 +76,52 @@ async fn a_fence_that_rises_during_the_transaction_stops_its_commit() {
     assert_eq!(reply, json!([{"OtherFence": 1}]));
     let logged = "SELECT COUNT(*) FROM product_stock_logs WHERE request_id = 'late'";
     assert_eq!(pair.shop.number(logged).await, Some(0));
+}
+
+/// The writer cannot respond, so each order at the sender wants to raise the fence first.
+#[tokio::test(flavor = "multi_thread")]
+async fn reads_work_and_one_raise_waits_while_a_backup_locks_the_tables() {
+    let mut pair = Pair::in_shop(Shop::on_own_server().await, &[], &[]).await;
+    let sender = &pair.sender.client;
+    let raises = "SELECT COUNT(*) FROM information_schema.processlist
+        WHERE info LIKE 'INSERT INTO stock_facts%GREATEST%'";
+    let raises = async || pair.shop.number(raises).await.unwrap();
+    let mut backup = MySqlConnection::connect(&pair.shop.database.url())
+        .await
+        .unwrap();
+    until_forwarded(sender, 1).await;
+    pair.writers_buyer = None;
+    backup.execute("FLUSH TABLES WITH READ LOCK").await.unwrap();
+
+    let mut orders = JoinSet::new();
+    let sale = async {
+        let mut arrivals = tokio::time::interval(Duration::from_millis(50));
+        loop {
+            arrivals.tick().await;
+            let sender = sender.clone();
+            orders.spawn(async move { sender.change(1, "add", json!({"quantity": 1})).await });
+        }
+    };
+    let checks = async {
+        eventually(SOON, async || raises().await > 0).await;
+        for client in [sender, &pair.writer.client] {
+            // Many more orders arrive while this check waits for the database.
+            client.until_readyz_contains("database: ").await;
+            let waiting = raises().await;
+            assert!(waiting <= 1, "{waiting} raises wait");
+            let readiness = client.until_readyz_contains("commits do not finish").await;
+            assert_eq!(readiness.ok()["status"], "degraded");
+            client.get("/v1/stocks?variant_id=1").await.ok();
+        }
+    };
+    tokio::select! {
+        () = checks => {}
+        () = sale => {}
+    }
+
+    backup.execute("UNLOCK TABLES").await.unwrap();
+    let orders = orders.join_all().await;
+    let added = orders.iter().filter(|order| order.status == 200).count() as u64;
+    let stock = "SELECT stock FROM product_stocks WHERE variant_id = 1";
+    assert!(added > 0 && pair.shop.number(stock).await >= Some(100 + added));
 }

@@ -183,7 +183,7 @@ async fn another_program_at_the_address_of_a_writer_gets_no_order_and_no_right()
         !got.contains("secret-order") && !got.contains("/jobs"),
         "{got}"
     );
-    let said = sender.service.said();
+    let said = sender.service.log();
     assert_eq!(said.matches("passed over").count(), 1, "{said}");
 
     let (_, credential) = got.split_once("Bearer ").unwrap();

@@ -49,7 +49,7 @@ async fn an_instance_with_tls_sends_no_order_in_plain_text() {
     eventually(SOON, async || shop.writer().await.is_some()).await;
     eventually(SOON, async || {
         secure.change(1, "add", json!({"quantity": 1})).await.ok();
-        service.said().contains("it has no TLS")
+        service.log().contains("it has no TLS")
     })
     .await;
     assert_eq!(figure(&secure, SENT).await, 0.0);
@@ -117,14 +117,14 @@ async fn without_lock_nodes_an_instance_shares_transactions_and_stores_no_list()
             .await;
         assert_eq!(rows.unwrap().len(), 0, "{unused}");
     }
-    assert!(!instance.service.said().contains("REDLOCK_NODES"));
+    assert!(!instance.service.log().contains("REDLOCK_NODES"));
 
     let _with_nodes = shop.instance(&[]).await;
     let later = shop.instance(&no_nodes).await;
     eventually(SOON, async || {
         later
             .service
-            .said()
+            .log()
             .contains("other instances use lock nodes")
     })
     .await;

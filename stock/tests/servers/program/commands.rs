@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{RedisServer, Reply, Restart};
 
-use crate::support::command::{Program, run};
+use crate::support::command::run;
+use crate::support::program::Service;
 use crate::support::service::READY;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,7 +23,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
         ("REDIS_PORT", &*port),
         ("DATABASE_URL", database),
     ];
-    let program = Program::start(&folder, &variables).await;
+    let program = Service::start_in(&folder, &variables).await;
     program.client.make(1, 50).await;
     for _ in 0..20 {
         program
@@ -116,7 +117,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
         .await
         .unwrap();
 
-    let program = Program::start(&folder, &variables).await;
+    let program = Service::start_in(&folder, &variables).await;
     program
         .client
         .change(1, "add", json!({"quantity": 1}))
@@ -130,7 +131,7 @@ async fn levels_in_redis_survive_the_end_and_both_sides_agree() {
         "1 records released",
         "{released:?}"
     );
-    let program = Program::start(&folder, &[("STOCK_REPOSITORY", "row-lock")]).await;
+    let program = Service::start_in(&folder, &[("STOCK_REPOSITORY", "row-lock")]).await;
     assert_eq!(
         program
             .client
@@ -154,7 +155,7 @@ async fn health_is_asked_where_the_instance_listens() {
         ("STOCK_DRAIN", "5"),
     ];
     nodes[0].kill().await.unwrap();
-    let program = Program::start(&folder, &variables).await;
+    let program = Service::start_in(&folder, &variables).await;
     let (_, port) = program.client.url().rsplit_once(':').unwrap();
     let ask = async |bind: &str, flags: &[&str]| {
         let output = run(&folder, &[&["health", "--bind", bind], flags].concat(), &[]).await;
@@ -211,7 +212,7 @@ async fn lock_nodes_are_adopted_by_hand() {
     let folder = TempDir::new().unwrap();
     let nodes = RedisServer::fleet(1).await.unwrap();
     let url = nodes[0].url();
-    let program = Program::start(&folder, &[]).await;
+    let program = Service::start_in(&folder, &[]).await;
     program.signal(Signal::TERM);
     assert_eq!(program.ended().await, Some(0));
     let variables = [("REDLOCK_NODES", &*url), ("REDLOCK_RESTART_GUARD", "off")];
@@ -224,7 +225,7 @@ async fn lock_nodes_are_adopted_by_hand() {
         String::from_utf8_lossy(&unset.stderr).contains("REDLOCK_NODES is not set"),
         "{unset:?}"
     );
-    let program = Program::start(&folder, &variables).await;
+    let program = Service::start_in(&folder, &variables).await;
     program.client.make(1, 1).await;
     program
         .client
@@ -241,11 +242,11 @@ async fn instances_sell_on_while_the_list_of_lock_nodes_changes() {
     let [old, new] = urls
         .each_ref()
         .map(|url| [("REDLOCK_NODES", &**url), ("REDLOCK_RESTART_GUARD", "off")]);
-    let first = Program::start(&folder, &old).await;
+    let first = Service::start_in(&folder, &old).await;
     first.client.make(1, 6).await;
     let adopted = run(&folder, &["locks", "adopt"], &new).await;
     assert!(adopted.status.success(), "{adopted:?}");
-    let second = Program::start(&folder, &new).await;
+    let second = Service::start_in(&folder, &new).await;
 
     let one = || json!({"quantity": 1});
     for program in [&first, &second].repeat(3) {

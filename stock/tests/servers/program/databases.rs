@@ -150,7 +150,7 @@ async fn a_cache_in_redis_cluster_or_at_a_sentinel_is_named() {
             assert!(said.contains(name), "{said}");
         }
         let service = Service::start(&settings).await;
-        eventually(SOON, async || service.said().contains(name)).await;
+        eventually(SOON, async || service.log().contains(name)).await;
     }
 }
 
@@ -162,12 +162,12 @@ async fn a_database_is_known_by_its_server_and_not_by_its_address() {
     let address = Proxy::start(original.addr()).await;
     let url = format!("mysql://root@{}/test", address.addr());
     for url in [&original.url("test"), &url] {
-        let said = with_cache(url, &redis).await.said();
+        let said = with_cache(url, &redis).await.log();
         assert!(!said.contains(OTHER_DATABASE), "{said}");
     }
     address.lead_to(clone.addr());
     let service = with_cache(&url, &redis).await;
-    eventually(SOON, async || service.said().contains(OTHER_DATABASE)).await;
+    eventually(SOON, async || service.log().contains(OTHER_DATABASE)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

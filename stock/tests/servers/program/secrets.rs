@@ -148,7 +148,7 @@ async fn no_answer_and_no_log_line_of_the_service_shows_a_secret() {
             .all(|status| statuses.contains(status)),
         "{statuses:?}"
     );
-    let log = service.said();
+    let log = service.log();
     assert!(
         log.contains("DEBUG") && log.contains("cannot connect"),
         "{log}"
@@ -174,10 +174,10 @@ async fn a_redis_that_does_not_know_the_login_shows_no_password() {
     ];
     let service = Service::start(&settings).await;
     eventually(SOON, async || {
-        service.said().contains("unknown command 'HELLO'")
+        service.log().contains("unknown command 'HELLO'")
     })
     .await;
-    assert_hidden(&service.said(), "log");
+    assert_hidden(&service.log(), "log");
     let output = run(&["cache", "clear"], &settings).await;
     assert_hidden(&format!("{output:?}"), "cache clear");
 }

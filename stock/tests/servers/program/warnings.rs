@@ -21,7 +21,7 @@ async fn a_database_that_forgets_is_told_at_the_start() {
         ])
         .await;
         let warns = async || {
-            let said = service.said();
+            let said = service.log();
             said.contains("COMMITS ARE NOT DURABLE")
                 && said.contains("innodb_flush_log_at_trx_commit is 2")
         };
@@ -49,5 +49,5 @@ async fn a_server_that_is_not_supported_is_named_at_the_start() {
     let url = server.url("test");
     let service = Service::start(&[("DATABASE_URL", &url), ("STOCK_REPOSITORY", "row-lock")]).await;
     let warning = "not supported: MySQL before 8.0.16";
-    eventually(SOON, async || service.said().contains(warning)).await;
+    eventually(SOON, async || service.log().contains(warning)).await;
 }

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use redlock::{Redlock, RestartGuard};
+use sqlx::{Connection as _, Executor as _, MySqlConnection};
 use stock::operation::Operation;
 use stock::repository::{Redlocked, StockRepository};
-use stock::request::{Change, Request, RequestId};
+use stock::request::{Change, Request};
 use testkit::{RedisServer, Restart, eventually};
 
 use crate::support::backends::{Backend, locks};
@@ -37,7 +38,7 @@ async fn changes_go_on_without_a_quorum_and_take_leases_again_with_one() {
     records::explained(&backend.store, key).await;
 }
 
-/// Another writer delays the log entry for longer than the lease. The nodes are down, so the lease is neither renewed
+/// A backup delays the log entry for longer than the lease. The nodes are down, so the lease is neither renewed
 /// nor replaced.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
@@ -52,26 +53,15 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
         .build()
         .unwrap();
     let repository = Redlocked::new(backend.leased.clone(), short).wait(Duration::from_secs(5));
-    let (key, other) = (
-        records::make(&repository, 10).await,
-        records::make(&repository, 10).await,
-    );
-    let (id, lock) = (RequestId::make(), |key| {
-        Change::new(key, Operation::Lock, records::quantity(1))
-    });
-    let mut holder = backend.store.begin().await.unwrap();
-    let row = holder.lock_rows(&[other]).await.unwrap()[0];
-    holder
-        .append(&[row
-            .change(&lock(other), None, None, (&id, 0))
-            .unwrap()
-            .entry])
-        .await
-        .unwrap();
+    let key = records::make(&repository, 10).await;
+    let lock = Change::new(key, Operation::Lock, records::quantity(1));
+    let mut backup = MySqlConnection::connect(&backend.url).await.unwrap();
+    let lock_log = "LOCK TABLES product_stock_logs READ";
+    backup.execute(lock_log).await.unwrap();
 
     let waiting = tokio::spawn({
         let repository = repository.clone();
-        async move { repository.apply(Request::one(lock(key)).id(id)).await }
+        async move { repository.apply(Request::one(lock)).await }
     });
     for node in &nodes {
         testkit::eventually(Duration::from_secs(10), || async {
@@ -83,7 +73,7 @@ async fn a_lease_that_ran_out_before_the_commit_is_not_in_the_log() {
         node.kill().await.unwrap();
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    holder.rollback().await;
+    backup.execute("UNLOCK TABLES").await.unwrap();
 
     let id = waiting.await.unwrap().unwrap().request_id;
     assert!(

@@ -1,6 +1,5 @@
 //! How often a request waits for the database.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -9,9 +8,7 @@ use futures_util::future::try_join_all;
 use stock::order::{OrderLine, OrderRequest, Verb};
 use stock::repository::{Redlocked, StockRepository as _};
 use stock::{Inventory, Line, NewRecord, RecordName};
-use testkit::{Mode, Proxy};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use testkit::{Delivery, Direction, Mode, Proxy};
 
 use crate::support::backends::{Backend, leased, sim_locks};
 use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
@@ -19,40 +16,35 @@ use crate::support::records::{fresh_order, lock_lines, make_many, quantity};
 /// The commands of MySQL's protocol that send a text, and that execute a prepared statement.
 const STATEMENTS: [u8; 2] = [0x03, 0x17];
 
-/// Starts a proxy that counts the packets with statements. Returns its address.
-async fn counting_proxy(server: SocketAddr, count: Arc<AtomicU32>) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            tokio::spawn(pass_on(client, server, count.clone()));
+/// Starts a proxy that counts the packets with statements. Also returns the URL of the database behind it.
+async fn counting_proxy(backend: &Backend, count: Arc<AtomicU32>) -> (Proxy, String) {
+    let mut received = Vec::new();
+    let hook = move |direction, bytes: &mut Vec<u8>| {
+        if direction == Direction::Requests {
+            received.extend_from_slice(bytes);
         }
-    });
-    address
+        while let Some((number, body)) = take_packet(&mut received) {
+            // Each new connection sets up its session.
+            let is_setup = body[1..].starts_with(b"SET ");
+            if number == 0 && STATEMENTS.contains(&body[0]) && !is_setup {
+                count.fetch_add(1, Ordering::SeqCst);
+            }
+        }
+        Delivery::Whole
+    };
+    let proxy = Proxy::with_hook(backend.database().server().addr(), hook).await;
+    let name = backend.database().name();
+    let url = format!("mysql://root@{}/{name}?ssl-mode=DISABLED", proxy.addr());
+    (proxy, url)
 }
 
-async fn pass_on(
-    client: TcpStream,
-    server: SocketAddr,
-    count: Arc<AtomicU32>,
-) -> std::io::Result<()> {
-    let (mut requests, mut to_client) = client.into_split();
-    let (mut responses, mut to_server) = TcpStream::connect(server).await?.into_split();
-    tokio::spawn(async move { tokio::io::copy(&mut responses, &mut to_client).await });
-    loop {
-        // Three bytes of length, and the number of the packet in its exchange.
-        let header = requests.read_u32_le().await?;
-        let mut body = vec![0; (header & 0xff_ffff) as usize];
-        requests.read_exact(&mut body).await?;
-        // Each new connection sets up its session.
-        let is_setup = body[1..].starts_with(b"SET ");
-        if header >> 24 == 0 && STATEMENTS.contains(&body[0]) && !is_setup {
-            count.fetch_add(1, Ordering::SeqCst);
-        }
-        to_server
-            .write_all(&[&header.to_le_bytes()[..], &body].concat())
-            .await?;
-    }
+/// Removes the first packet, if it is complete. Returns its number in the exchange, and its body.
+fn take_packet(received: &mut Vec<u8>) -> Option<(u8, Vec<u8>)> {
+    let (&[low, middle, high, number], rest) = received.split_first_chunk()?;
+    let length = u32::from_le_bytes([low, middle, high, 0]) as usize;
+    let body = rest.get(..length)?.to_vec();
+    received.drain(..4 + length);
+    Some((number, body))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,11 +52,7 @@ async fn an_order_and_a_payment_with_lines_take_three_round_trips_each() {
     let backend = Backend::mariadb().await;
     let keys = make_many(backend.row_lock().as_ref(), 2, 10).await;
     let count = Arc::new(AtomicU32::new(0));
-    let proxy = counting_proxy(backend.database().server().addr(), count.clone()).await;
-    let url = format!(
-        "mysql://root@{proxy}/{}?ssl-mode=DISABLED",
-        backend.database().name()
-    );
+    let (_proxy, url) = counting_proxy(&backend, count.clone()).await;
     let repository = Redlocked::new(leased(&url).await, sim_locks());
     let order_id = fresh_order();
     let round_trips = async |verb: Verb| {
@@ -108,11 +96,8 @@ struct Counted {
 
 impl Counted {
     async fn open(backend: &Backend) -> Self {
-        let distance = Proxy::start(backend.database().server().addr()).await;
         let statements = Arc::new(AtomicU32::new(0));
-        let proxy = counting_proxy(distance.addr(), statements.clone()).await;
-        let name = backend.database().name();
-        let url = format!("mysql://root@{proxy}/{name}?ssl-mode=DISABLED");
+        let (distance, url) = counting_proxy(backend, statements.clone()).await;
         let inventory = Inventory::builder(&url)
             .locks(sim_locks())
             .open()

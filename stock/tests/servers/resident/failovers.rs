@@ -2,6 +2,7 @@
 
 use std::process::Stdio;
 
+use rustix::process::Signal;
 use serde_json::json;
 use stock::repository::Resident;
 use stock::repository::resident::ResidentConfig;
@@ -27,7 +28,7 @@ async fn serve(proxy: &Proxy) -> Service {
 }
 
 async fn until_said(service: &Service, words: &str) {
-    eventually(SOON, async || service.said().contains(words)).await;
+    eventually(SOON, async || service.log().contains(words)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,9 +41,9 @@ async fn replicas_and_a_failover_are_logged_and_a_new_connection_is_not() {
     client.make(1, 100).await;
     proxy.reset_connections();
     client.change(1, "lock", json!({"quantity": 1})).await.ok();
-    alone.terminate();
+    alone.signal(Signal::TERM);
     until_said(&alone, "shutting down").await;
-    let said = alone.said();
+    let said = alone.log();
     assert!(
         !said.contains(HAS_REPLICAS) && !said.contains(HAS_CHANGED),
         "{said}"

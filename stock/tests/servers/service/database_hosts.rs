@@ -64,16 +64,60 @@ async fn a_former_primary_does_not_sell_while_its_successor_is_read_only() {
     set_read_only(&successor, "OFF").await;
     eventually(SOON, async || buy("first").await == 200).await;
     former.restart().await.unwrap();
-    eventually(SOON, async || service.said().contains("a second host")).await;
+    eventually(SOON, async || service.log().contains("a second host")).await;
 
     set_read_only(&successor, "ON").await;
     eventually(SOON, async || {
         assert_ne!(buy("second").await, 200, "the last unit is sold twice");
-        service.said().contains("only reading")
+        service.log().contains("only reading")
     })
     .await;
     set_read_only(&successor, "OFF").await;
     eventually(SOON, async || buy("second").await == 409).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_was_promoted_too_early_sells_after_the_primary_is_stopped() {
+    let (primary, replica) = tokio::join!(server(), server());
+    set_read_only(&replica, "ON").await;
+    let service = serve(&[&primary, &replica]).await;
+    set_read_only(&replica, "OFF").await;
+    eventually(SOON, async || service.log().contains("a second host")).await;
+    primary.kill().await.unwrap();
+    until_gauge(&service, &up(&primary), 0).await;
+    let client = Client::new(service.url());
+    let create = async || {
+        client
+            .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 1}))
+            .await
+    };
+    eventually(SOON, async || create().await.status < 300).await;
+}
+
+/// Other instances may still sell on such a primary.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_primary_that_rejects_an_instance_does_not_count_as_stopped() {
+    let (primary, replica) = tokio::join!(server(), server());
+    set_read_only(&replica, "ON").await;
+    let service = serve(&[&primary, &replica]).await;
+    set_read_only(&replica, "OFF").await;
+    eventually(SOON, async || service.log().contains("a second host")).await;
+    let lock_out = "ALTER USER clerk@'%' ACCOUNT LOCK";
+    primary.query("", lock_out).await.unwrap();
+    let sessions = "SELECT id FROM information_schema.processlist WHERE user = 'clerk'";
+    let sessions = primary.query("", sessions).await.unwrap();
+    for session in sessions.into_iter().flatten().flatten() {
+        // The session may have ended by itself.
+        let _ = primary.query("", &format!("KILL {session}")).await;
+    }
+    // The pauses between the rejected checks are 1, 2, 4 and 8 s. So the fourth one is past the grace.
+    let failed_checks = || service.log().matches("host cannot be used").count();
+    eventually(SOON, async || failed_checks() >= 5).await;
+    let record = json!({"product_id": 1, "stock": 1});
+    let created = Client::new(service.url())
+        .put("/v1/stocks/1/0", record)
+        .await;
+    assert!(created.status >= 500, "{}", created.status);
 }
 
 #[tokio::test(flavor = "multi_thread")]

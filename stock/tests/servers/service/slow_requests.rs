@@ -37,7 +37,7 @@ async fn order(instance: &Instance, skus: &[&str]) -> Answer {
 /// Waits for a line about the order that has this message.
 async fn logged(instance: &Instance, message: &str) -> Value {
     let find = || {
-        let said = instance.service.said();
+        let said = instance.service.log();
         let is_it = |line: &&str| line.contains(message) && line.contains("/v1/orders/44/");
         said.lines().find(is_it).map(str::to_owned)
     };

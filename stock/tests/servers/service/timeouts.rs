@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use testkit::{RedisServer, SqlServer, eventually};
 
 use crate::support::backends::{Backend, locks};
@@ -86,19 +86,11 @@ async fn a_request_that_timed_out_is_never_carried_out() {
         format!("/v1/stocks/{}/0/lock", key.variant_id),
         json!({"quantity": 1, "request_id": "one"}),
     );
-    let answer = service.post(&path, &body).await;
-    assert_eq!(answer.status(), 503);
-    assert_eq!(
-        answer.json::<Value>().await.unwrap()["code"],
-        "lock_contended"
-    );
+    let answer = service.client.post(&path, body).await;
+    answer.is_problem(503, "lock_contended");
 
     other.release().await.unwrap();
-    let answer: Value = service
-        .post(&path, &json!({"quantity": 1, "request_id": "two"}))
-        .await
-        .json()
-        .await
-        .unwrap();
+    let body = json!({"quantity": 1, "request_id": "two"});
+    let answer = service.client.post(&path, body).await.ok();
     assert_eq!(answer["version"], 1, "nothing was done before: {answer}");
 }

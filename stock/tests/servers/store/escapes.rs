@@ -1,52 +1,29 @@
 //! Some versions of MariaDB do not undo the escapes of JSON. So no text reaches the server with one.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::join_all;
 use serde_json::json;
-use testkit::SqlDatabase;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::{TcpListener, TcpStream};
+use testkit::{Delivery, Direction, Proxy, SqlDatabase};
 
 use crate::support::program::Service;
-use crate::support::service::Client;
-
-type Sent = Arc<Mutex<Vec<u8>>>;
-
-/// Starts a proxy that keeps all bytes for the server. Returns its address.
-async fn recording_proxy(server: SocketAddr, sent: Sent) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        while let Ok((client, _)) = listener.accept().await {
-            tokio::spawn(pass_on(client, server, sent.clone()));
-        }
-    });
-    address
-}
-
-async fn pass_on(client: TcpStream, server: SocketAddr, sent: Sent) -> std::io::Result<()> {
-    let (mut requests, mut to_client) = client.into_split();
-    let (mut responses, mut to_server) = TcpStream::connect(server).await?.into_split();
-    tokio::spawn(async move { tokio::io::copy(&mut responses, &mut to_client).await });
-    let mut bytes = Vec::with_capacity(1 << 16);
-    while requests.read_buf(&mut bytes).await? > 0 {
-        sent.lock().unwrap().extend(&bytes);
-        to_server.write_all(&bytes).await?;
-        bytes.clear();
-    }
-    Ok(())
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn quotes_and_backslashes_reach_the_server_without_escapes() {
     let database = SqlDatabase::shared().await.unwrap();
-    let sent = Sent::default();
-    let proxy = recording_proxy(database.server().addr(), sent.clone()).await;
-    let url = format!("mysql://root@{proxy}/{}?ssl-mode=DISABLED", database.name());
+    let sent = Arc::new(Mutex::new(Vec::new()));
+    let kept = sent.clone();
+    let record = move |direction, bytes: &mut Vec<u8>| {
+        if direction == Direction::Requests {
+            kept.lock().unwrap().extend_from_slice(bytes);
+        }
+        Delivery::Whole
+    };
+    let proxy = Proxy::with_hook(database.server().addr(), record).await;
+    let name = database.name();
+    let url = format!("mysql://root@{}/{name}?ssl-mode=DISABLED", proxy.addr());
     let service = Service::start(&[("DATABASE_URL", &url)]).await;
-    let client = Client::new(service.url());
+    let client = &service.client;
     let sku = r#"PIPE 1/2" odd"\text ü📦"#;
     let records = json!({"records": [{"sku": sku, "stock": 50}]});
     client.post("/v1/stocks", records).await.ok();

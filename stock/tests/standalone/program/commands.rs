@@ -1,20 +1,20 @@
 //! The commands of the program: output, signals, exit statuses.
 
-use std::process::Stdio;
-
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt as _, BufReader};
+use testkit::StockServer;
 
-use crate::support::command::{Program, command, run};
+use crate::support::command::run;
+use crate::support::followed::SOON;
+use crate::support::program::{STOCK, Service};
 use crate::support::service::Client;
 
 #[tokio::test]
 async fn either_signal_ends_it_well_and_what_was_answered_is_there() {
     let folder = TempDir::new().unwrap();
     for (round, signal) in [(1, Signal::TERM), (2, Signal::INT)] {
-        let program = Program::start(&folder, &[]).await;
+        let program = Service::start_in(&folder, &[]).await;
         program.client.make(round, 5).await;
         program
             .client
@@ -24,7 +24,7 @@ async fn either_signal_ends_it_well_and_what_was_answered_is_there() {
         program.signal(signal);
         assert_eq!(program.ended().await, Some(0));
     }
-    let program = Program::start(&folder, &[]).await;
+    let program = Service::start_in(&folder, &[]).await;
     for variant in [1, 2] {
         assert_eq!(
             program
@@ -246,7 +246,7 @@ async fn health_speaks_tls_and_trusts_the_instances_own_certificate_only() {
         )
         .unwrap();
     }
-    let program = Program::start(
+    let program = Service::start_in(
         &folder,
         &[("STOCK_TLS_CERT", "own.pem"), ("STOCK_TLS_KEY", "own.key")],
     )
@@ -306,7 +306,7 @@ async fn exit_statuses_are_those_that_the_help_tells() {
         (&["logs", "prune", "--before", "yesterday"], &[], 2),
         (&["logs", "prune", "--before", "1d"], &away, 1),
         (&["cache", "clear"], &no_redis, 1),
-        (&["cache", "warm", "one"], &no_redis, 2),
+        (&["cache", "warm", ""], &no_redis, 2),
         (&["reconcile"], &no_redis, 1),
         (&["residents", "release"], &no_redis, 1),
         (&["health", "--bind", "127.0.0.1:1"], &[], 1),
@@ -326,27 +326,16 @@ async fn exit_statuses_are_those_that_the_help_tells() {
 #[tokio::test]
 async fn log_lines_are_json_where_that_is_wanted() {
     let folder = TempDir::new().unwrap();
-    let mut command = command(
-        &folder,
-        &["serve", "--bind", "127.0.0.1:0", "--log-format", "json"],
-    );
-    let mut child = command
-        .env("RUST_LOG", "info")
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let line = lines.next_line().await.unwrap().unwrap();
-    let client = Client::new(line.strip_prefix("listening on ").unwrap());
-    client
-        .get("/v1/stocks/1/0")
+    let mut command = StockServer::command(STOCK);
+    command.args(["--log-format", "json"]).current_dir(&folder);
+    let service = StockServer::start(command.env("RUST_LOG", "info"))
         .await
-        .is_problem(404, "not_found");
-    let mut logged = BufReader::new(child.stderr.take().unwrap()).lines();
+        .unwrap();
+    let response = Client::new(&service.url()).get("/v1/stocks/1/0").await;
+    response.is_problem(404, "not_found");
     let answered = loop {
-        let line: Value =
-            serde_json::from_str(&logged.next_line().await.unwrap().unwrap()).unwrap();
+        let line = service.logged("", SOON).await.unwrap();
+        let line: Value = serde_json::from_str(&line).unwrap();
         if line["fields"]["message"] == "answered" {
             break line;
         }
@@ -355,5 +344,4 @@ async fn log_lines_are_json_where_that_is_wanted() {
         (&answered["span"]["code"], &answered["span"]["status"]),
         (&json!("not_found"), &json!(404))
     );
-    child.kill().await.unwrap();
 }

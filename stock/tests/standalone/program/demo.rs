@@ -18,7 +18,7 @@ async fn get(url: &str) -> Value {
 
 #[tokio::test]
 async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
-    let mut playing = Playing::with(&["--stock", "20000"], &[]);
+    let playing = Playing::with(&["--stock", "20000"], &[]);
     let url = playing.says("Control room: ").await + "/v1/room";
     playing.says("the writer, was killed").await;
     playing.says("is the writer").await;
@@ -34,7 +34,7 @@ async fn the_sale_goes_on_while_lock_nodes_and_the_writer_fail() {
 
 #[tokio::test]
 async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
-    let mut playing = Playing::with(&["--stock", "1000"], &[]);
+    let playing = Playing::with(&["--stock", "1000"], &[]);
     playing.says("SNEAKER-GREEN: ").await;
     let output = playing.end().await;
     assert_only_the_first_oversold(&output);
@@ -49,7 +49,7 @@ async fn articles_sell_out_one_after_another_and_bots_meet_the_limit() {
 
 #[tokio::test]
 async fn visitors_kill_every_instance_and_the_sale_goes_on_after_a_restart() {
-    let mut playing = Playing::with(&["--stock", "1000"], &[]);
+    let playing = Playing::with(&["--stock", "1000"], &[]);
     let url = playing.says("Control room: ").await + "/v1/room";
     let state = async || get(&url).await["demo"].clone();
     let ask = async |path: &str| {
@@ -85,7 +85,7 @@ async fn locked_units_that_no_buyer_knows_of_fail_the_demo() {
     let folder = tempfile::tempdir().unwrap();
     let database = format!("sqlite:{}/stock.db", folder.path().display());
     let args = ["--buyers", "3", "--stock", "1000000"];
-    let mut playing = Playing::with(&args, &[("DATABASE_URL", &database)]);
+    let playing = Playing::with(&args, &[("DATABASE_URL", &database)]);
     let url = playing.says("Control room: ").await + "/v1/room";
     playing.says("Now protected").await;
     let sku = async || get(&url).await["demo"]["sales"][1]["sku"].clone();
@@ -111,7 +111,7 @@ async fn row_locks_keep_from_overselling_too() {
 /// If visitors stop lock nodes, they stay stopped, and nothing is oversold.
 #[tokio::test]
 async fn without_a_quorum_the_sale_goes_on_until_visitors_let_nodes_answer_again() {
-    let (mut playing, client) = (Playing::start(), http_client());
+    let (playing, client) = (Playing::start(), http_client());
     let url = playing.says("Control room: ").await;
     let page = client.get(&url).send().await.unwrap().text().await.unwrap();
     assert!(
@@ -165,7 +165,7 @@ async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
     let port = testkit::Port::draw().unwrap();
     let address = format!("127.0.0.1:{}", port.number());
     let token = "sixteen-characters";
-    let mut playing = Playing::with(&["--bind", &address], &[("STOCK_API_TOKEN", token)]);
+    let playing = Playing::with(&["--bind", &address], &[("STOCK_API_TOKEN", token)]);
     let url = playing.says("Control room: ").await;
     assert_eq!(url, format!("http://{address}"));
     let room = || http_client().get(format!("{url}/v1/room"));
@@ -179,7 +179,7 @@ async fn the_demo_listens_where_it_is_told_and_then_asks_for_the_token() {
 
 #[tokio::test]
 async fn ctrl_c_before_the_protected_sale_is_no_success() {
-    let mut playing = Playing::start();
+    let playing = Playing::start();
     playing.says("First unprotected").await;
     let output = playing.end().await;
     assert_eq!(output.status.code(), Some(1), "{}", everything(&output));

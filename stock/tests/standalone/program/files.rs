@@ -7,6 +7,7 @@ mod products;
 mod rules;
 mod shapes;
 mod systems;
+mod warnings;
 
 use std::process::Stdio;
 use std::time::Duration;

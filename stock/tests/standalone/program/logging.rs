@@ -1,13 +1,15 @@
-//! With `STOCK_LOG_FORMAT=json`, each line on standard error is JSON.
+//! What the log has. With `STOCK_LOG_FORMAT=json`, each line on standard error is JSON.
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::eventually;
 
+use crate::support::backends::Backend;
 use crate::support::command::run;
 use crate::support::program::Service;
+use crate::support::service::Client;
 
 const JSON: (&str, &str) = ("STOCK_LOG_FORMAT", "json");
 
@@ -17,14 +19,78 @@ fn lines(log: &str) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_json_log_has_the_address_and_the_database() {
+async fn the_json_log_has_the_version_the_address_and_the_database() {
     let service = Service::start(&[JSON]).await;
     let is_logged = async || {
-        lines(&service.said()).iter().any(|line| {
+        lines(&service.log()).iter().any(|line| {
             line["fields"]["url"] == service.url() && line["fields"]["database"].is_string()
         })
     };
     eventually(Duration::from_secs(20), is_logged).await;
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(lines(&service.log())[0]["fields"]["version"], version);
+    let metrics = service.get("/metrics").await.text().await.unwrap();
+    let build = format!(r#"stock_build_info{{version="{version}"}} 1"#);
+    for expected in [&*build, "stock_is_writer 0"] {
+        assert!(metrics.lines().any(|line| line == expected), "{metrics}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_request_is_logged_with_its_cause_in_both_formats() {
+    for format in ["json", "text"] {
+        let (_backend, service) = service_whose_changes_fail(format).await;
+        let client = Client::new(service.url());
+        let order = client.change(1, "lock", json!({"quantity": 1})).await;
+        order.is_problem(500, "store_error");
+        let line = line_of_failure(&service).await;
+        let (_, causes) = line.split_once("refused the statement: ").expect(&line);
+        assert_eq!(causes.matches("the log is closed").count(), 1, "{line}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_log_line_has_the_trace_and_the_id_that_the_client_has_sent() {
+    let (trace, id) = ("4bf92f3577b34da6a3ce929d0e0e4736", "shop/7+a==");
+    let (_backend, service) = service_whose_changes_fail("json").await;
+    let order = Client::new(service.url())
+        .ask(reqwest::Method::POST, "/v1/stocks/1/0/lock")
+        .header("traceparent", format!("00-{trace}-00f067aa0ba902b7-01"))
+        .header("x-request-id", id)
+        .json(&json!({"quantity": 1, "request_id": "traced"}));
+    let response = order.send().await.unwrap();
+    let span = &lines(&line_of_failure(&service).await)[0]["span"];
+    assert_eq!(
+        (&span["trace_id"], &span["id"]),
+        (&json!(trace), &json!(id))
+    );
+    assert_eq!(response.headers()["x-request-id"], id);
+}
+
+/// Starts a service with this log format. Its database rejects each change of variant 1.
+async fn service_whose_changes_fail(format: &str) -> (Backend, Service) {
+    let backend = Backend::sqlite().await;
+    let settings = [
+        ("DATABASE_URL", &*backend.url),
+        ("STOCK_LOG_FORMAT", format),
+    ];
+    let service = Service::start(&settings).await;
+    Client::new(service.url()).make(1, 5).await;
+    let trigger = "CREATE TRIGGER closed BEFORE INSERT ON product_stock_logs
+        BEGIN SELECT RAISE(ABORT, 'the log is closed'); END";
+    backend.by_hand(trigger).await;
+    (backend, service)
+}
+
+/// Waits for the log line of a failed request.
+async fn line_of_failure(service: &Service) -> String {
+    let find = || {
+        let said = service.log();
+        let line = said.lines().find(|line| line.contains("a request failed"));
+        line.map(str::to_owned)
+    };
+    eventually(Duration::from_secs(20), async || find().is_some()).await;
+    find().unwrap()
 }
 
 #[tokio::test]

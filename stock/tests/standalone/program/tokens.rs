@@ -24,7 +24,7 @@ async fn the_token_of_a_storefront_cannot_reset_the_stock() {
     let args = ["health", "--live", "--timeout", "60", "--bind", address];
     let health = run(&args, &tokens).await;
     assert!(health.status.success(), "{health:?}");
-    assert!(!format!("{health:?} {}", service.said()).contains("hush"));
+    assert!(!format!("{health:?} {}", service.log()).contains("hush"));
 }
 
 #[tokio::test]

@@ -24,6 +24,7 @@ async fn with_a_token_only_the_looks_are_open() {
         let refused = client.get(path).await;
         refused.is_problem(401, "unauthorized");
         assert_eq!(refused.headers["www-authenticate"], "Bearer");
+        refused.has_detail("the header `Authorization: Bearer …`");
     }
     client
         .put("/v1/stocks/1/0", json!({"product_id": 1, "stock": 1}))
@@ -39,6 +40,9 @@ async fn with_a_token_only_the_looks_are_open() {
     for wrong in ["let-me-on", "let-me-in-", "", "LET-ME-IN"] {
         with(wrong).await.is_problem(401, "unauthorized");
     }
+    let outdated = with("of-last-year").await;
+    outdated.has_detail("the token is wrong or outdated");
+    assert!(!outdated.body.to_string().contains("of-last-year"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

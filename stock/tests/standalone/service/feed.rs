@@ -75,7 +75,7 @@ async fn a_client_gets_json_unless_it_prefers_the_stream() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_page_of_another_origin_may_send_its_last_event() {
+async fn a_page_of_another_origin_may_send_its_last_event_and_its_trace() {
     let origin = "https://shop.example";
     let running = Running::with(|settings| {
         settings.origins = vec![origin.parse().unwrap()];
@@ -89,5 +89,7 @@ async fn a_page_of_another_origin_may_send_its_last_event() {
         .header("access-control-request-headers", "last-event-id");
     let answer = preflight.send().await.unwrap();
     let allowed = &answer.headers()["access-control-allow-headers"];
-    assert!(allowed.to_str().unwrap().contains("last-event-id"));
+    for header in ["last-event-id", "traceparent"] {
+        assert!(allowed.to_str().unwrap().contains(header), "{allowed:?}");
+    }
 }

@@ -222,11 +222,12 @@ async fn what_did_not_begin_in_time_is_never_done() {
     let running = Running::with(|service| service.request_timeout = Duration::from_secs(1)).await;
     running.client.make(1, 5).await;
     let in_the_way = in_the_way(&running, 1).await;
-    running
+    let late = running
         .client
         .change(1, "lock", json!({"quantity": 2}))
-        .await
-        .is_problem(503, "lock_contended");
+        .await;
+    late.is_problem(503, "lock_contended");
+    late.has_detail("another program holds the lock");
     in_the_way.release().await.unwrap();
     let next = running
         .client

@@ -3,15 +3,16 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::command::{Program, run};
+use crate::support::command::run;
+use crate::support::program::Service;
 use crate::support::service::{Answer, Client};
 
 /// The program with the stock of `sample.csv`.
-async fn shop(folder: &TempDir) -> Program {
+async fn shop(folder: &TempDir) -> Service {
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/sample.csv");
     let imported = run(folder, &["import", sample, "--apply"], &[]).await;
     assert!(imported.status.success(), "{imported:?}");
-    Program::start(folder, &[]).await
+    Service::start_in(folder, &[]).await
 }
 
 async fn send(client: &Client, route: &str, body: Value) -> Answer {

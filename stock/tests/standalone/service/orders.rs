@@ -372,3 +372,25 @@ async fn the_examples_of_the_description_take_an_order_to_its_payment() {
             .ok();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn available_leaves_out_the_kept_units_however_many_are_asked_for() {
+    let running = Running::start().await;
+    let client = &running.client;
+    client.make(1, 5).await;
+    for quantity in [4, 6] {
+        let line = json!({"variant_id": 1, "quantity": quantity, "keep": 2});
+        let mut operation = line.clone();
+        operation["operation"] = json!("lock");
+        for (path, body) in [
+            ("orders/1/lock", json!({"lines": [line]})),
+            ("orders/1/lock", json!({"lines": [line], "replace": true})),
+            ("operations", json!({"operations": [operation]})),
+            ("stocks/1/0/lock", json!({"quantity": quantity, "keep": 2})),
+        ] {
+            let answer = client.post(&format!("/v1/{path}"), body).await;
+            answer.is_problem(409, "insufficient_stock");
+            assert_eq!(answer.body["available"], 3, "{path}: {answer:?}");
+        }
+    }
+}

@@ -33,6 +33,7 @@ const REQUESTS: &[(&str, &[&str])] = &[
     ("GET /openapi.json", OPEN),
     ("GET /healthz", OPEN),
     ("GET /readyz", OPEN),
+    ("GET /v1/levels?sku=A", READ),
     ("GET /v1/stocks", READ),
     ("GET /v1/stocks?sku=A", READ),
     ("GET /v1/stocks?sku_prefix=A", READ),

@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::support::command::{Program, run};
+use crate::support::command::run;
+use crate::support::program::Service;
 
 /// Runs the program, and checks its status and a part of what it says.
 async fn expect(folder: &TempDir, args: &[&str], status: i32, words: &str) {
@@ -17,7 +17,7 @@ async fn expect(folder: &TempDir, args: &[&str], status: i32, words: &str) {
 
 /// The variants in a database.
 async fn variants(folder: &TempDir, file: &str) -> Vec<u64> {
-    let program = Program::start(folder, &[("DATABASE_URL", &format!("sqlite:{file}"))]).await;
+    let program = Service::start_in(folder, &[("DATABASE_URL", &format!("sqlite:{file}"))]).await;
     let list = program.client.get("/v1/stocks").await.ok();
     let items = list["items"].as_array().unwrap().iter();
     items.map(|it| it["variant_id"].as_u64().unwrap()).collect()
@@ -26,14 +26,13 @@ async fn variants(folder: &TempDir, file: &str) -> Vec<u64> {
 #[tokio::test]
 async fn the_log_of_a_killed_service_does_not_undo_a_restore() {
     let folder = TempDir::new().unwrap();
-    let program = Program::start(&folder, &[]).await;
+    let program = Service::start_in(&folder, &[]).await;
     program.client.make(1, 5).await;
     expect(&folder, &["backup", "copy.db"], 0, "records: 1").await;
     program.client.make(2, 5).await;
     expect(&folder, &["restore", "copy.db"], 1, "in use").await;
     program.client.make(3, 5).await;
-    program.signal(Signal::KILL);
-    program.ended().await;
+    program.kill();
     assert!(folder.path().join("stock.db-wal").exists());
 
     expect(&folder, &["restore", "copy.db"], 0, "stock.db.replaced-1").await;
@@ -44,12 +43,11 @@ async fn the_log_of_a_killed_service_does_not_undo_a_restore() {
 #[tokio::test]
 async fn a_database_that_is_damaged_or_missing_is_restored() {
     let folder = TempDir::new().unwrap();
-    let program = Program::start(&folder, &[]).await;
+    let program = Service::start_in(&folder, &[]).await;
     program.client.make(1, 5).await;
     expect(&folder, &["backup", "copy.db"], 0, "").await;
     program.client.make(2, 5).await;
-    program.signal(Signal::KILL);
-    program.ended().await;
+    program.kill();
 
     fs::remove_file(folder.path().join("stock.db")).unwrap();
     fs::write(folder.path().join("damaged.db"), [7; 8192]).unwrap();

@@ -31,7 +31,7 @@ async fn probes_answer_during_a_migration_and_other_requests_after_it() {
     writer.execute("BEGIN IMMEDIATE").await.unwrap();
     let port = testkit::Port::draw().unwrap();
     let address = port.addr().to_string();
-    let mut starting = Held::start(&database.url(), &address, "never", 0);
+    let starting = Held::start(&database.url(), &address, "never", 0);
     starting.says("waiting to migrate").await;
 
     let mut early = TcpStream::connect(&address).await.unwrap();
@@ -55,7 +55,7 @@ async fn silent_connections_do_not_keep_probes_waiting_during_a_migration() {
     writer.execute("BEGIN IMMEDIATE").await.unwrap();
     let port = testkit::Port::draw().unwrap();
     let address = port.addr().to_string();
-    let mut starting = Held::start(&database.url(), &address, "never", 0);
+    let starting = Held::start(&database.url(), &address, "never", 0);
     starting.says("waiting to migrate").await;
 
     let mut silent = Vec::new();

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::process::Child;
 
 use crate::support::browser::Browser;
 use crate::support::control_room::DESKTOP;
@@ -13,12 +12,12 @@ use crate::support::demo::Playing;
 const IN_THE_DEMO: Duration = Duration::from_secs(120);
 
 /// Starts the demo, and opens its page in a window of this size.
-async fn open(args: &[&str], (width, height): (u32, u32)) -> (Child, Browser) {
+async fn open(args: &[&str], (width, height): (u32, u32)) -> (Playing, Browser) {
     let browser = Browser::open(width, height).await;
-    let mut playing = Playing::with(args, &[]);
+    let playing = Playing::with(args, &[]);
     let url = playing.says("Control room: ").await;
     browser.page.goto(&url).await.unwrap();
-    (playing.unattended(), browser)
+    (playing, browser)
 }
 
 /// Waits until the article on sale has unpaid units in the table, and compares its figures with those of the sale.
@@ -48,6 +47,7 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
             browser.becomes(IN_THE_DEMO, &found).await;
         };
         shows("#instances .writer").await;
+        shows("#invitation:not([hidden])").await;
         shows("#records a").await;
         let verdicts = "return [...document.querySelectorAll('.sale p :last-child')].map((it) => it.className)";
         assert_eq!(browser.run(verdicts).await, json!(["bad", "good"]));
@@ -65,6 +65,9 @@ async fn the_page_opens_on_the_sale_and_a_click_kills_an_instance() {
         browser.run(click).await;
         let two_are_down = "document.querySelectorAll('#instances .down').length >= 2";
         browser.becomes(IN_THE_DEMO, two_are_down).await;
+        let invites_only_with_a_writer = "return document.querySelector('#invitation').hidden === \
+                                          !document.querySelector('#instances .writer')";
+        assert_eq!(browser.run(invites_only_with_a_writer).await, json!(true));
         browser.run(&click.replace("kill", "restart")).await;
         shows("#instances .forwarding").await;
         assert_eq!(browser.complaints().await, Vec::<String>::new());

@@ -38,6 +38,6 @@ async fn both_nodes_are_one_database_and_may_take_the_same_number() {
         }
     };
     join_all((0..8).zip(clients.iter().cycle()).map(add)).await;
-    let said = instances[1].said();
+    let said = instances[1].log();
     assert!(!said.contains("another database"), "{said}");
 }

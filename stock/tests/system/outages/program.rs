@@ -45,7 +45,7 @@ async fn an_outage_is_told_once_and_so_is_its_end() {
         "stock_sweeps_total{outcome=\"failed\"}",
         "stock_sweeps_total{outcome=\"done\"}",
     );
-    let times = |text: &str| service.said().matches(text).count();
+    let times = |text: &str| service.log().matches(text).count();
     let told = || {
         (
             times("expired holds cannot be unlocked"),
@@ -57,7 +57,7 @@ async fn an_outage_is_told_once_and_so_is_its_end() {
     backend.server().kill().await.unwrap();
     let before = service.figure(failed).await;
     eventually(SOON, async || service.figure(failed).await >= before + 3.0).await;
-    assert_eq!(told(), (outages + 1, ends), "{}", service.said());
+    assert_eq!(told(), (outages + 1, ends), "{}", service.log());
     backend.server().restart().await.unwrap();
     eventually(SOON, async || told().1 == ends + 1).await;
 }

@@ -9,8 +9,7 @@ use testkit::documents::{Document, UNSET_SETTINGS};
 use tokio::process::Command;
 
 use crate::support::cluster;
-use crate::support::command::Program;
-use crate::support::program::STOCK;
+use crate::support::program::{STOCK, Service};
 
 /// An operator's shell, in an empty folder.
 pub(super) struct Operator {
@@ -69,8 +68,8 @@ impl Operator {
         self.folder.path().join(self.file)
     }
 
-    pub(super) async fn serve(&self) -> Program {
-        Program::start(&self.folder, &[("DATABASE_URL", &self.url)]).await
+    pub(super) async fn serve(&self) -> Service {
+        Service::start_in(&self.folder, &[("DATABASE_URL", &self.url)]).await
     }
 
     /// The shell goes on after a failed command, as it does in a terminal.

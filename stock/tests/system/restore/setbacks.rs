@@ -118,7 +118,7 @@ async fn running_instances_notice_a_lossy_failover_a_restore_and_a_truncated_log
     let cursor = newest(&shop.client(1)).await;
     cluster::run(replica, "TRUNCATE stock.product_stock_logs").await;
     shop.assert_recovery(&cursor).await;
-    let said = shop.instances[1].said();
+    let said = shop.instances[1].log();
     assert!(said.contains("gone back in time"), "{said}");
 }
 
@@ -130,17 +130,14 @@ async fn restored_ends_the_cursors(operator: &Operator) {
     for _ in 0..2 {
         sell(&program.client, 2, 5).await;
         let cursor = newest(&program.client).await;
-        program.signal(rustix::process::Signal::KILL);
-        program.ended().await;
+        program.kill();
 
         operator.restore_and_check().await;
         program = operator.serve().await;
         sell(&program.client, 2, 10).await;
-        program
-            .client
-            .get(&cursor)
-            .await
-            .is_problem(410, "changes_pruned");
+        let gone = program.client.get(&cursor).await;
+        gone.is_problem(410, "changes_pruned");
+        gone.has_detail("restore");
         assert_new_cursor_works(&program.client).await;
     }
 }

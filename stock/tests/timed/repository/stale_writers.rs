@@ -70,7 +70,7 @@ async fn stopped_with(backend: &Backend, moment: &str, records: usize) {
 
 async fn others_take_over(
     backend: &Backend,
-    mut holder: Worker,
+    holder: Worker,
     other: Arc<dyn StockRepository>,
     (moment, records): (&str, usize),
     lease: Duration,

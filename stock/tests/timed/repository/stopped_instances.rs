@@ -96,7 +96,7 @@ impl Stopped {
         }
         let own = make_many(backend.row_lock().as_ref(), 3, 1_000_000).await;
         let others = make_many(backend.row_lock().as_ref(), 8, 1_000_000).await;
-        let mut process = Worker::start(&backend.url, &urls(&nodes), None).await;
+        let process = Worker::start(&backend.url, &urls(&nodes), None).await;
         process.lock(&own, BEFORE_COMMIT, 500).await;
         process.stopped().await;
         Self {
@@ -111,7 +111,7 @@ impl Stopped {
 
 pub(crate) async fn a_stopped_instance_delays_the_others_once(backend: &Backend) {
     let Stopped {
-        mut process,
+        process,
         own,
         others,
         instances,

@@ -12,7 +12,8 @@ use testkit::{RedisServer, eventually};
 
 use crate::support::backends::Backend;
 use crate::support::records;
-use crate::support::seller::{self, Fate, Place, Seller, TTL};
+use crate::support::seller::{self, Fate, Place, Seller};
+use crate::support::worker::TTL;
 
 /// The rows are written and locked.
 const WRITTEN: &str = "redlocked-before-commit";
@@ -46,7 +47,7 @@ impl Scene {
             redis: redis.url(),
         };
         let key = records::make(backend.row_lock().as_ref(), 1_000_000).await;
-        let mut first = Seller::start(&place).await;
+        let first = Seller::start(&place).await;
         first.sell(key).await;
         let written = async || {
             backend
@@ -60,7 +61,7 @@ impl Scene {
                 > 0
         };
         eventually(SOON, written).await;
-        let mut second = Seller::start(&place).await;
+        let second = Seller::start(&place).await;
         second.sell(key).await;
         Self {
             backend,
@@ -150,17 +151,15 @@ impl Scene {
 }
 
 async fn killed_at(moment: &str) {
-    let mut scene = Scene::new().await;
+    let scene = Scene::new().await;
     scene.first.meet(moment, Fate::Killed).await;
-    scene.first.has_met().await;
     scene.is_taken_over().await;
     scene.adds_up(seller::CLIENTS).await;
 }
 
 async fn stopped_at(moment: &str) {
-    let mut scene = Scene::new().await;
+    let scene = Scene::new().await;
     scene.first.meet(moment, Fate::Stopped).await;
-    scene.first.has_met().await;
     scene.is_taken_over().await;
     scene.first.resume();
     // It notices that its lease is lost, and continues to sell.

@@ -7,7 +7,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use crate::support::changes::{after, changes};
-use crate::support::command::Program;
+use crate::support::program::Service;
 use crate::support::service::Running;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -32,7 +32,7 @@ async fn a_consumer_waits_as_long_as_it_asks_to() {
 #[tokio::test]
 async fn requests_are_served_for_a_while_after_sigterm() {
     let folder = TempDir::new().unwrap();
-    let program = Program::start(&folder, &[("STOCK_DRAIN", "3")]).await;
+    let program = Service::start_in(&folder, &[("STOCK_DRAIN", "3")]).await;
     program.client.make(1, 5).await;
     program.signal(Signal::TERM);
     let signalled = Instant::now();

@@ -115,7 +115,7 @@ impl Fault for MemberFault {
     fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
         Box::pin(async {
             match &self.how {
-                How::Pause => self.living().await?.pause().await,
+                How::Pause => Ok(self.living().await?.process().pause().await?),
                 How::PauseAt(moment) => {
                     tell(
                         &*self.living().await?,
@@ -134,7 +134,7 @@ impl Fault for MemberFault {
                     self.member.kill().await;
                     Ok(())
                 }
-                How::DropFutures => self.living().await?.say("drop").await,
+                How::DropFutures => Ok(self.living().await?.process().say("drop").await?),
             }
         })
     }
@@ -147,7 +147,7 @@ impl Fault for MemberFault {
                     .member
                     .child()
                     .await
-                    .is_some_and(|child| child.is_stopped()),
+                    .is_some_and(|child| child.process().is_paused()),
                 How::Pause | How::Kill | How::Restart | How::DropFutures => true,
             }
         })
@@ -156,10 +156,10 @@ impl Fault for MemberFault {
     fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
         Box::pin(async {
             match &self.how {
-                How::Pause => self.living().await?.resume().await,
+                How::Pause => Ok(self.living().await?.process().resume()?),
                 How::PauseAt(moment) => {
                     let child = self.living().await?;
-                    child.resume().await?;
+                    child.process().resume()?;
                     tell(
                         &child,
                         Question::GoOn {
@@ -170,7 +170,7 @@ impl Fault for MemberFault {
                     // The process may reach the point again before it gets the command.
                     for _ in 0..LOOKS {
                         tokio::time::sleep(HEARD / LOOKS).await;
-                        child.resume().await?;
+                        child.process().resume()?;
                     }
                     Ok(())
                 }
@@ -183,10 +183,9 @@ impl Fault for MemberFault {
 
 /// Sends a command to an instance, without waiting for an answer.
 async fn tell(child: &Child, question: Question) -> anyhow::Result<()> {
-    child
-        .say(&serde_json::to_string(&Ask {
-            number: NO_ANSWER,
-            question,
-        })?)
-        .await
+    let ask = Ask {
+        number: NO_ANSWER,
+        question,
+    };
+    Ok(child.process().say(&serde_json::to_string(&ask)?).await?)
 }

@@ -1,5 +1,6 @@
 //! The orders to an instance, and its answers: lines of JSON.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -16,8 +17,6 @@ pub(crate) struct Orders {
     pub(crate) nodes: Vec<String>,
     pub(crate) kind: Kind,
     pub(crate) ttl_ms: u64,
-    /// Whether restarted nodes do not vote at first.
-    pub(crate) quarantine: bool,
     pub(crate) bug: Option<String>,
 }
 
@@ -42,8 +41,12 @@ pub(crate) enum Question {
     Change { id: String, parts: Vec<Part> },
     /// Carry out this request for a whole order.
     Order(WholeOrder),
-    /// Read a record.
+    /// Apply this call of the checkout. Only for services.
+    Checkout(Checkout),
+    /// Read a record. A service may take it from its cache.
     Read { variant: u64 },
+    /// Read a record from the database, as a list does. Only for services.
+    List { variant: u64 },
     /// Pause at the given point.
     StopAt { moment: String },
     /// Do not pause there any more.
@@ -93,6 +96,40 @@ pub(crate) struct Line {
     pub(crate) quantity: u64,
     /// How many units must stay available.
     pub(crate) keep: u64,
+}
+
+/// A request of the checkout that the manual advises.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Checkout {
+    pub(crate) id: String,
+    pub(crate) order: String,
+    pub(crate) call: Call,
+}
+
+/// The quantity of each variant.
+pub(crate) type Cart = BTreeMap<u64, u32>;
+
+/// A call of the checkout. `seconds` is the time until the cart expires.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Call {
+    SetCart { cart: Cart, seconds: u32 },
+    EmptyCart,
+    Extend { seconds: u32 },
+    Pay { cart: Cart, reference: String },
+    Cancel,
+}
+
+impl Call {
+    /// The last part of the request's path.
+    pub(crate) fn endpoint(&self) -> &'static str {
+        match self {
+            Self::SetCart { .. } => "lock",
+            Self::EmptyCart => "unlock",
+            Self::Extend { .. } => "extend",
+            Self::Pay { .. } => "reserve",
+            Self::Cancel => "cancel",
+        }
+    }
 }
 
 /// One change.

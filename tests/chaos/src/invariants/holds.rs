@@ -1,11 +1,14 @@
 //! Holds agree with the log: they are never negative, add up to the locked and reserved units of the records, and
-//! expire once and not too early.
+//! expire once and not too early. Operations without an order never take the units of an order.
 
 use std::collections::BTreeMap;
 
 use super::once::EXPIRY;
-use crate::instance::Key;
-use crate::record::{History, Logged};
+use crate::instance::{Call, Key};
+use crate::record::{Asked, History, Logged};
+
+/// The name under which the units of operations without an order are counted. The database has no hold for them.
+const NO_ORDER: &str = "no order";
 
 /// The hold of an order on a record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -19,11 +22,15 @@ struct Holding {
 pub(super) fn check(history: &History) -> Vec<String> {
     let mut broken = Vec::new();
     let mut holdings: BTreeMap<(&str, Key), Holding> = BTreeMap::new();
+    let cart_times = cart_times(history);
     for entry in &history.logged {
-        let Some(order) = &entry.order else { continue };
+        let order = entry.order.as_deref().unwrap_or(NO_ORDER);
         let holding = holdings.entry((order, entry.key)).or_default();
         broken
             .extend(follow(holding, entry).map(|what| format!("{order} of {}: {what}", entry.key)));
+        if let Some(seconds) = cart_times.get(entry.request_id.as_str()) {
+            holding.ends = Some(entry.at + seconds * 1_000_000);
+        }
     }
     broken.extend(other_than_held(history, &holdings));
     broken.extend(other_than_levels(history, &holdings));
@@ -35,6 +42,19 @@ pub(super) fn check(history: &History) -> Vec<String> {
         broken.push("no hold ended by itself, so nothing was shown".to_owned());
     }
     broken
+}
+
+/// The seconds of each request that sets a cart. A line that shrinks gets that time too, but its entry does not show it.
+fn cart_times(history: &History) -> BTreeMap<&str, i64> {
+    let mut times = BTreeMap::new();
+    for op in &history.ops {
+        if let Asked::Checkout(checkout) = &op.asked
+            && let Call::SetCart { seconds, .. } = checkout.call
+        {
+            times.insert(checkout.id.as_str(), i64::from(seconds));
+        }
+    }
+    times
 }
 
 /// Applies an entry. Returns the error in it, if there is one.
@@ -51,6 +71,7 @@ fn follow(holding: &mut Holding, entry: &Logged) -> Option<String> {
         "lock" => (*n, 0),
         "unlock" => (-n, 0),
         "reserve" => (-n, *n),
+        "add" | "reset" => (0, 0),
         _ => (0, -n),
     };
     let too_early = ends_by_itself && holding.ends.is_none_or(|ends| *at < ends);
@@ -83,7 +104,7 @@ fn other_than_held(history: &History, holdings: &BTreeMap<(&str, Key), Holding>)
     let mut broken = Vec::new();
     for ((order, key), holding) in holdings {
         let has = held.remove(&(*order, *key)).unwrap_or_default();
-        if has != is(holding) {
+        if *order != NO_ORDER && has != is(holding) {
             broken.push(format!(
                 "{order} of {key} holds {has:?}, and by the log {:?}",
                 is(holding)
@@ -97,7 +118,7 @@ fn other_than_held(history: &History, holdings: &BTreeMap<(&str, Key), Holding>)
     broken
 }
 
-/// Compares the sums of the holds with the levels. Every operation in these scenarios has an order.
+/// Compares the sums of the holds with the levels.
 fn other_than_levels(history: &History, holdings: &BTreeMap<(&str, Key), Holding>) -> Vec<String> {
     let of = |key: Key| {
         holdings

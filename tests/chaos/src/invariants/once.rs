@@ -41,10 +41,10 @@ pub(super) fn check_unless(
     }
     let mut broken = Vec::new();
     for op in &history.ops {
-        let (Asked::Change { id, .. } | Asked::Order(WholeOrder { id, .. })) = &op.asked else {
+        let Some(id) = op.asked.id() else {
             continue;
         };
-        let mut entries = log.remove(id.as_str()).unwrap_or_default();
+        let mut entries = log.remove(id).unwrap_or_default();
         entries.sort_by_key(|entry| entry.position);
         if entries.is_empty()
             && op
@@ -99,6 +99,8 @@ fn is_whole(asked: &Asked, entries: &[&Logged]) -> bool {
                 entries.len() == parts.len() && entries.iter().zip(parts).all(is_part)
             }
             Asked::Order(order) => is_order(order, entries),
+            // Another invariant checks which units the call has moved.
+            Asked::Checkout(checkout) => is_of_order(&checkout.order, entries),
             Asked::Read => false,
         }
 }
@@ -108,14 +110,14 @@ fn is_part((entry, part): (&&Logged, &Part)) -> bool {
         "remove" => ("reset", entry.before[0] - entry.after[0]),
         operation => (operation, entry.quantity),
     };
-    entry.key == part.key && entry.action == action && u64::try_from(quantity) == Ok(part.quantity)
+    entry.key == part.key
+        && entry.order == part.order
+        && entry.action == action
+        && u64::try_from(quantity) == Ok(part.quantity)
 }
 
 /// Which holds a verb must move is checked by another invariant.
 fn is_order(order: &WholeOrder, entries: &[&Logged]) -> bool {
-    let is_own = entries
-        .iter()
-        .all(|entry| entry.order.as_ref() == Some(&order.order));
     let is_done = match order.verb.as_str() {
         "lock" => {
             entries.len() == order.lines.len() && entries.iter().zip(&order.lines).all(is_line)
@@ -125,7 +127,13 @@ fn is_order(order: &WholeOrder, entries: &[&Logged]) -> bool {
             .all(|entry| entry.action == "lock" && entry.quantity == 0),
         verb => entries.iter().all(|entry| entry.action == verb),
     };
-    !entries.is_empty() && is_own && is_done
+    is_of_order(&order.order, entries) && is_done
+}
+
+/// Whether there are entries, and all belong to this order.
+fn is_of_order(order: &str, entries: &[&Logged]) -> bool {
+    let is_own = |entry: &&Logged| entry.order.as_deref() == Some(order);
+    !entries.is_empty() && entries.iter().all(is_own)
 }
 
 fn is_line((entry, line): (&&Logged, &Line)) -> bool {

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use crate::clock::Nanos;
-use crate::instance::{Key, WholeOrder};
-use crate::record::{Asked, History, Verdict};
+use crate::instance::Key;
+use crate::record::{History, Verdict};
 
 /// An operation on one record.
 struct Step {
@@ -39,13 +39,13 @@ fn steps(history: &History) -> BTreeMap<Key, Vec<Step>> {
             .as_ref()
             .filter(|told| matches!(told.verdict, Verdict::Done { .. }));
         let answered = done.map(|told| told.at);
-        let (name, versions, looks) = match &op.asked {
-            Asked::Change { id, .. } | Asked::Order(WholeOrder { id, .. }) => (
-                id.clone(),
-                log.get(id.as_str()).cloned().unwrap_or_default(),
+        let (name, versions, looks) = match op.asked.id() {
+            Some(id) => (
+                id.to_owned(),
+                log.get(id).cloned().unwrap_or_default(),
                 false,
             ),
-            Asked::Read => (
+            None => (
                 format!("look {number}"),
                 seen(done.map(|told| &told.verdict)),
                 true,

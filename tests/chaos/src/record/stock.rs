@@ -4,7 +4,7 @@ use anyhow::Context;
 use testkit::{Row, SqlServer};
 
 use crate::clock::Nanos;
-use crate::instance::{Key, Levels, Line, Part, WholeOrder};
+use crate::instance::{Checkout, Key, Levels, Line, Part, WholeOrder};
 
 /// The request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,11 +13,23 @@ pub(crate) enum Asked {
     Change { id: String, parts: Vec<Part> },
     /// A request for a whole order.
     Order(WholeOrder),
+    /// A request of the checkout.
+    Checkout(Checkout),
     /// A read of a record.
     Read,
 }
 
 impl Asked {
+    /// The request id. A read has none.
+    pub(crate) fn id(&self) -> Option<&str> {
+        match self {
+            Self::Change { id, .. }
+            | Self::Order(WholeOrder { id, .. })
+            | Self::Checkout(Checkout { id, .. }) => Some(id),
+            Self::Read => None,
+        }
+    }
+
     /// Whether the Redis of resident records may answer the request before the database has it.
     pub(crate) fn may_be_promised(&self) -> bool {
         match self {
@@ -26,7 +38,7 @@ impl Asked {
                 let is_plain = |line: &Line| line.warehouses.len() == 1 && line.keep == 0;
                 order.verb == "lock" && order.lines.iter().all(is_plain)
             }
-            Self::Read => false,
+            Self::Checkout(_) | Self::Read => false,
         }
     }
 }
@@ -41,6 +53,15 @@ pub(crate) struct Op {
     pub(crate) attempts: u32,
     /// `None` if no answer ever arrived.
     pub(crate) told: Option<Told>,
+}
+
+impl Op {
+    /// The outcome, which is unknown if no answer ever arrived.
+    pub(crate) fn verdict(&self) -> &Verdict {
+        self.told
+            .as_ref()
+            .map_or(&Verdict::Unknown, |told| &told.verdict)
+    }
 }
 
 /// The last answer to a request.

@@ -46,7 +46,12 @@ pub(super) async fn run(
     let Some(Counter::Http(way)) = counters.first().cloned() else {
         bail!("no service")
     };
-    let process = world.instances[0].child().await.context("no service")?.id();
+    let process = world.instances[0]
+        .child()
+        .await
+        .context("no service")?
+        .process()
+        .id();
     let rest = Usage::of(process, &way).await?;
     record.begin();
     let until = Instant::now() + length;

@@ -2,15 +2,19 @@
 
 mod buyer;
 mod counter;
+mod customer;
 mod follower;
+mod forwarding;
+mod instances;
+mod pacing;
+mod reader;
 mod retry;
 pub(crate) mod sale;
 mod shop;
 mod twins;
 pub(crate) mod writer;
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -24,21 +28,22 @@ use tokio::time::{Instant, sleep};
 
 use self::buyer::Buyer;
 pub(crate) use self::counter::{Counter, Http};
-use self::counter::{Lines, Service};
+use self::customer::{CUSTOMERS, Customer};
+use self::forwarding::Forwarding;
+pub(crate) use self::instances::Instance;
 use self::shop::Shop;
 use self::writer::Linked;
 use super::Settings;
-use super::locks::{TTL, finish};
-use super::world::{Nodes, Servers, urls_of};
+use super::locks::finish;
+use super::world::{Nodes, Servers};
 use crate::faults::client::Member;
-use crate::faults::database::{DatabaseFault, How as DatabaseHow};
 use crate::faults::link::Link;
 use crate::faults::node::Node;
-use crate::instance::{Kind, Orders};
+use crate::instance::Checkout;
 use crate::invariants::recovery::work_until;
 use crate::plan::{self, Step};
 use crate::record::stock::{held, logged, stored};
-use crate::record::{Asked, History, Op, Record, Told, Verdict};
+use crate::record::{Asked, History, Logged, Op, Record, Told, Verdict};
 
 /// The database that instances use.
 pub(crate) const DATABASE: &str = "test";
@@ -49,8 +54,11 @@ const OVERDUE: &str = "SELECT id FROM stock_holds WHERE expires_at < UTC_TIMESTA
 /// How long background work may take. It may have to wait for the lease of a dead instance.
 const SETTLING: Duration = Duration::from_secs(20);
 
-/// How often the database is killed again if no COMMIT was in flight before.
-const MORE_KILLS: usize = 25;
+/// How often a fault is repeated if no COMMIT was in flight before.
+const MORE_FAULTS: usize = 25;
+
+/// The COMMITs whose outcome an instance had to look up.
+const SETTLED: &str = "stock_settled_total";
 
 /// How long a transaction may take to end after all instances have gone.
 const ENDING: Duration = Duration::from_secs(30);
@@ -62,7 +70,10 @@ pub(crate) enum Work {
     Lock,
     /// All operations of an order's life, on several records, and reads.
     Everything,
-    /// The same without reads, because caches may have older versions.
+    /// The same beside customers, who use the checkout that the manual advises. Requests must be forwarded to the
+    /// writer. Buyers read the database, and a reader of each instance reads its cache.
+    Checkouts,
+    /// All operations without reads, because caches may have older versions.
     Changes,
     /// Orders, which are paid in time or not.
     Orders,
@@ -82,19 +93,6 @@ impl Work {
             1
         }
     }
-}
-
-/// An instance.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Instance {
-    /// A repository in a process of this suite, which can be paused at dangerous points. Its leases are short.
-    Bare(Kind),
-    /// `stock serve` with this repository, over HTTP. Its leases last ten seconds, as in production.
-    Service(&'static str),
-    /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
-    Moving,
-    /// `stock serve` whose connections from other instances and to the database can fail.
-    Linked,
 }
 
 /// The processes and the faults.
@@ -118,8 +116,11 @@ pub(crate) struct StockStage {
     pub(crate) records: u64,
     pub(crate) opening: u64,
     pub(crate) work: Work,
-    /// Whether a COMMIT must have been in flight during a fault, so that its outcome was looked up later.
-    pub(crate) settles: bool,
+    /// If set, a COMMIT must have been in flight during a fault, so that its outcome was looked up later. This step
+    /// is repeated after the plan until that has happened.
+    pub(crate) settles: Option<fn(&StockWorld) -> Step>,
+    /// Whether each fault waits until the instances work again. The faults then never overlap.
+    pub(crate) paced: bool,
     pub(crate) plan: fn(&StockWorld, u64, Duration) -> Vec<Step>,
 }
 
@@ -153,27 +154,32 @@ pub(super) async fn run(
     // The consumers end with this function, even if it ends early.
     let mut followers = JoinSet::new();
     followers.spawn(follower::follow(counters.clone(), record.clone()));
-    let mut buyers = JoinSet::new();
-    for number in 0..stage.buyers {
-        let (counters, record, over) = (counters.clone(), record.clone(), over.clone());
-        if stage.work == Work::WholeOrders || (stage.work == Work::Sale && number < sale::SHOPS) {
-            buyers.spawn(Shop::new(number, stage, settings.seed, counters, record).rush(over));
-        } else if stage.work == Work::Sale {
-            buyers.spawn(sale::rush(number, settings.seed, counters, record, over));
-        } else {
-            buyers.spawn(Buyer::new(number, stage, settings.seed, counters, record, over).rush());
+    let mut buyers = start_buyers(stage, settings.seed, &world, &over);
+    let mut forwarding = None;
+    if stage.work == Work::Checkouts {
+        for counter in counters.iter() {
+            followers.spawn(reader::read(counter.clone(), stage.records, record.clone()));
         }
+        forwarding = Some(Forwarding::begin(&counters, record).await?);
     }
-    plan::carry_out((stage.plan)(&world, settings.seed, length), record).await?;
-    if stage.settles {
-        kill_until_settled(&world, &counters, record).await?;
+    let steps = (stage.plan)(&world, settings.seed, length);
+    if stage.paced {
+        pacing::carry_out(steps, until, record).await?;
+    } else {
+        plan::carry_out(steps, record).await?;
+    }
+    if let Some(step) = stage.settles {
+        repeat_until_settled(step, &world).await?;
+    }
+    if let Some(forwarding) = forwarding {
+        forwarding.end(&counters, record).await?;
     }
     work_until(until, record).await;
     over.store(true, Ordering::Relaxed);
     while let Some(buyer) = buyers.join_next().await {
         buyer?;
     }
-    if stage.settles {
+    if stage.settles.is_some() {
         settled(&counters, record).await?;
     }
     at_rest(stage, &world, &counters, record).await;
@@ -183,52 +189,61 @@ pub(super) async fn run(
     history(stage, &world.database, record).await
 }
 
-/// Kills the database until a COMMIT was in flight, which depends on chance.
-async fn kill_until_settled(
+fn start_buyers(
+    stage: &StockStage,
+    seed: u64,
     world: &StockWorld,
-    counters: &[Counter],
-    record: &Arc<Record>,
+    over: &Arc<AtomicBool>,
+) -> JoinSet<()> {
+    let mut buyers = JoinSet::new();
+    for number in 0..stage.buyers {
+        let (counters, record, over) = (world.counters.clone(), world.record.clone(), over.clone());
+        if stage.work == Work::WholeOrders || (stage.work == Work::Sale && number < sale::SHOPS) {
+            buyers.spawn(Shop::new(number, stage, seed, counters, record).rush(over));
+        } else if stage.work == Work::Sale {
+            buyers.spawn(sale::rush(number, seed, counters, record, over));
+        } else if stage.work == Work::Checkouts && number < CUSTOMERS {
+            buyers.spawn(Customer::new(number, stage, seed, counters, record, over).rush());
+        } else {
+            buyers.spawn(Buyer::new(number, stage, seed, counters, record, over).rush());
+        }
+    }
+    buyers
+}
+
+/// Repeats a fault until a COMMIT was in flight, which depends on chance.
+async fn repeat_until_settled(
+    step: fn(&StockWorld) -> Step,
+    world: &StockWorld,
 ) -> anyhow::Result<()> {
-    for _ in 0..MORE_KILLS {
-        if settled_of_all(counters).await? > 0.0 {
+    for _ in 0..MORE_FAULTS {
+        if total(&world.counters, SETTLED).await? > 0.0 {
             break;
         }
-        let fault = DatabaseFault {
-            server: world.database.clone(),
-            how: DatabaseHow::KillInCommit,
-        };
-        // Long enough that earlier outcomes have been looked up.
-        let step = Step {
-            lane: 0,
-            at: Duration::from_millis(500),
-            lasts: Duration::ZERO,
-            fault: Box::new(fault),
-        };
-        plan::carry_out(vec![step], record).await?;
+        plan::carry_out(vec![step(world)], &world.record).await?;
     }
     Ok(())
 }
 
-/// How many COMMITs had to be looked up.
-async fn settled_of_all(counters: &[Counter]) -> anyhow::Result<f64> {
-    let mut settled = 0.0;
+/// A metric, summed over all services.
+async fn total(counters: &[Counter], metric: &str) -> anyhow::Result<f64> {
+    let mut total = 0.0;
     for counter in counters {
         if let Counter::Http(way) = counter {
-            let [of_this] = way.figures(["stock_settled_total"]).await?;
-            settled += of_this;
+            total += way.figure(metric).await?;
         }
     }
-    Ok(settled)
+    Ok(total)
 }
 
 /// Fails if no instance had to look up the outcome of a COMMIT.
 async fn settled(counters: &[Counter], record: &Record) -> anyhow::Result<()> {
-    let settled = settled_of_all(counters).await?;
+    let settled = total(counters, SETTLED).await?;
     record.note(format!(
-        "{settled} COMMITs were under way when the database died, and were looked up later"
+        "{settled} COMMITs were under way during a fault, and were looked up later"
     ));
     if settled == 0.0 {
-        record.broke("no COMMIT was under way when the database died");
+        record.broke("no COMMIT was under way during a fault");
     }
     Ok(())
 }
@@ -252,7 +267,12 @@ async fn at_rest(stage: &StockStage, world: &StockWorld, counters: &[Counter], r
     let has_service = counters
         .iter()
         .any(|counter| matches!(counter, Counter::Http(_)));
-    if has_service && matches!(stage.work, Work::Orders | Work::WholeOrders | Work::Sale) {
+    if has_service
+        && matches!(
+            stage.work,
+            Work::Checkouts | Work::Orders | Work::WholeOrders | Work::Sale
+        )
+    {
         while !world
             .database
             .query(DATABASE, OVERDUE)
@@ -284,82 +304,14 @@ pub(super) async fn build(
     record: &Arc<Record>,
 ) -> anyhow::Result<(StockWorld, Arc<[Counter]>)> {
     let mut world = servers(stage, record).await?;
-    let urls = if stage.node_links {
-        urls_of(&world.node_links)
-    } else {
-        world.nodes.urls()
-    };
-    let database = match &world.link {
-        Some(link) => format!("mysql://root@{}/{DATABASE}", link.proxy.addr()),
-        None => world.database.url(DATABASE),
-    };
-    let mut starting = Vec::new();
-    for (number, instance) in (1..).zip(stage.instances) {
-        let name = format!("instance {number}");
-        let record = record.clone();
-        match *instance {
-            Instance::Bare(kind) => {
-                let (database, nodes, bug) = (database.clone(), urls.clone(), settings.bug.clone());
-                let (ttl_ms, quarantine) = (u64::try_from(TTL.as_millis())?, stage.quarantine);
-                let orders = Orders {
-                    name,
-                    database,
-                    nodes,
-                    kind,
-                    ttl_ms,
-                    quarantine,
-                    bug,
-                };
-                starting.push(tokio::spawn(bare(settings.program.clone(), orders, record)));
-            }
-            Instance::Service(repository) => {
-                let mut variables = variables(stage, settings, &world, &urls);
-                variables.extend([
-                    ("DATABASE_URL", database.clone()),
-                    ("STOCK_REPOSITORY", repository.to_owned()),
-                ]);
-                let service = Service {
-                    name,
-                    program: settings.service(),
-                    settings: variables,
-                    later: Vec::new(),
-                };
-                starting.push(tokio::spawn(serve(service, record)));
-            }
-            Instance::Linked => {
-                let linked = Linked::new(&name, &world.database).await?;
-                let mut variables = variables(stage, settings, &world, &urls);
-                variables.extend(linked.settings());
-                world.linked.push(Arc::new(linked));
-                let service = Service {
-                    name,
-                    program: settings.service(),
-                    settings: variables,
-                    later: Vec::new(),
-                };
-                starting.push(tokio::spawn(serve(service, record)));
-            }
-            Instance::Moving => {
-                let (old, new) = urls.split_at(urls.len() / 2);
-                let mut variables = variables(stage, settings, &world, old);
-                variables.push(("DATABASE_URL", database.clone()));
-                let service = Service {
-                    name,
-                    program: settings.service(),
-                    settings: variables,
-                    later: vec![("REDLOCK_NODES", new.join(","))],
-                };
-                starting.push(tokio::spawn(serve(service, record)));
-            }
+    instances::start(stage, settings, &mut world).await?;
+    if stage.work == Work::Checkouts
+        && let Some(Counter::Http(service)) = world.counters.first()
+    {
+        for variant in 1..=stage.records {
+            service.give_sku(variant, stage.opening).await?;
         }
     }
-    let mut counters = Vec::new();
-    for started in starting {
-        let (member, counter) = started.await??;
-        world.instances.push(member);
-        counters.push(counter);
-    }
-    world.counters = counters.into();
     let counters = world.counters.clone();
     Ok((world, counters))
 }
@@ -404,56 +356,6 @@ async fn servers(stage: &StockStage, record: &Arc<Record>) -> anyhow::Result<Sto
         counters: Arc::new([]),
         record: record.clone(),
     })
-}
-
-/// The settings of services, except for the database and the repository.
-fn variables(
-    stage: &StockStage,
-    settings: &Settings,
-    world: &StockWorld,
-    nodes: &[String],
-) -> Vec<(&'static str, String)> {
-    let guard = if stage.quarantine { "max-ttl" } else { "off" };
-    let mut variables = vec![
-        ("STOCK_BIND", "127.0.0.1:0".to_owned()),
-        ("STOCK_DRAIN", "0".to_owned()),
-        ("REDLOCK_NODES", nodes.join(",")),
-        ("REDLOCK_RESTART_GUARD", guard.to_owned()),
-        // Servers fail all the time here, so the log is of no use.
-        ("RUST_LOG", "off".to_owned()),
-        ("STOCK_BUGS", settings.bug.clone().unwrap_or_default()),
-    ];
-    if let Some(levels) = &world.levels {
-        variables.extend([
-            ("REDIS_HOST", "127.0.0.1".to_owned()),
-            ("REDIS_PORT", levels.server.port().to_string()),
-        ]);
-    }
-    variables.extend(
-        stage
-            .settings
-            .iter()
-            .map(|(name, value)| (*name, (*value).to_owned())),
-    );
-    variables
-}
-
-async fn bare(
-    program: PathBuf,
-    orders: Orders,
-    record: Arc<Record>,
-) -> anyhow::Result<(Arc<Member>, Counter)> {
-    let lines = Arc::new(Lines::default());
-    let member = lines.clone().member(program, orders, record).await?;
-    lines.serve(&member);
-    Ok((member, Counter::Lines(lines)))
-}
-
-async fn serve(service: Service, record: Arc<Record>) -> anyhow::Result<(Arc<Member>, Counter)> {
-    let way = Arc::new(Http::new()?);
-    let member = way.clone().member(service, record).await?;
-    way.ready().await?;
-    Ok((member, Counter::Http(way)))
 }
 
 /// Creates the tables and the records.
@@ -503,6 +405,9 @@ pub(super) async fn history(
         history.logged.len()
     );
     history.notes.push(note);
+    if stage.work == Work::Checkouts {
+        history.notes.push(checkouts(&history));
+    }
     if stage.levels == Some(Servers::Forgetful) {
         history
             .notes
@@ -525,6 +430,33 @@ pub(super) async fn history(
         ));
     }
     Ok(history)
+}
+
+/// Says how many orders the customers had, and how many of their calls were applied.
+fn checkouts(history: &History) -> String {
+    let mut orders = BTreeSet::new();
+    let mut applied: BTreeMap<&str, u64> = BTreeMap::new();
+    for op in &history.ops {
+        if let Asked::Checkout(Checkout { order, call, .. }) = &op.asked
+            && matches!(op.verdict(), Verdict::Done { .. })
+        {
+            orders.insert(order);
+            *applied.entry(call.endpoint()).or_default() += 1;
+        }
+    }
+    let is_late_payment =
+        |entry: &&Logged| entry.action == "lock" && entry.request_id.ends_with("-paid");
+    let late = history.logged.iter().filter(is_late_payment);
+    let late: BTreeSet<_> = late.map(|entry| &entry.request_id).collect();
+    let calls = applied
+        .iter()
+        .map(|(endpoint, count)| format!("{count} /{endpoint}"));
+    format!(
+        "{} orders in checkouts: {}; {} payments were late",
+        orders.len(),
+        calls.collect::<Vec<_>>().join(", "),
+        late.len()
+    )
 }
 
 /// How many answered changes are missing in the log.

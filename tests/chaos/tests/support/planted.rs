@@ -6,7 +6,7 @@ use std::time::Duration;
 use chaos::{Report, Settings};
 
 /// How many seeds a test may need, because processes react differently each time.
-const SEEDS: u64 = 4;
+pub(crate) const SEEDS: u64 = 4;
 
 /// Runs a scenario with a planted bug, and expects that this invariant is broken.
 pub(crate) async fn caught(bug: &str, scenario: &str, invariant: &str) -> Report {

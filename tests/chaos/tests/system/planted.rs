@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use crate::support::planted::{caught, caught_within};
+use crate::support::planted::{SEEDS, caught, caught_within};
+
+/// The length of a round for a bug that needs none of the planned faults.
+const SHORT: Option<Duration> = Some(Duration::from_secs(4));
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validity_counted_from_the_reply_makes_two_guards() {
@@ -49,25 +52,33 @@ async fn a_fence_that_is_not_compared_lets_stale_writes_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn units_that_are_not_there_go_below_zero() {
-    caught("levels-oversold", "stock-nodes", "nothing negative").await;
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("levels-oversold", "stock-nodes", "nothing negative"),
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_entry_that_is_left_out_is_missing_in_the_sum() {
-    caught(
-        "redlocked-log-shortened",
-        "stock-nodes",
-        "levels equal the sum of the log",
+    let invariant = "levels equal the sum of the log";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("redlocked-log-shortened", "stock-nodes", invariant),
     )
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_commit_that_is_answered_is_not_in_the_log() {
-    caught(
-        "redlocked-lost-commit-answered",
-        "stock-cut",
-        "every answered operation logged exactly once",
+    // The bug keeps the service from looking up any COMMIT. So after its short plan, the scenario goes on cutting.
+    let invariant = "every answered operation logged exactly once";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("redlocked-lost-commit-answered", "stock-cut", invariant),
     )
     .await;
 }
@@ -112,20 +123,33 @@ async fn a_client_that_writes_blindly_loses_what_was_written_under_a_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hold_that_is_kept_when_its_time_is_over_does_not_agree_with_the_log() {
-    caught(
-        "holds-kept-when-over",
-        "stock-holds",
-        "holds agree with the log",
+    let invariant = "holds agree with the log";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("holds-kept-when-over", "stock-holds", invariant),
     )
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_moved_in_part_is_not_whole() {
-    caught(
-        "orders-moved-in-part",
-        "stock-orders-mixed",
-        "orders move as a whole: reserve",
+    let invariant = "orders move as a whole: reserve";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("orders-moved-in-part", "stock-orders-mixed", invariant),
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cart_that_is_moved_in_part_is_not_what_the_manual_says() {
+    let invariant = "checkouts do what the manual says: other entries";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("orders-moved-in-part", "stock-nodes", invariant),
     )
     .await;
 }
@@ -133,10 +157,11 @@ async fn an_order_that_is_moved_in_part_is_not_whole() {
 /// Orders leave the stream in Redis, although the database does not have them.
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_are_dropped_are_missing_in_the_log() {
-    caught(
-        "resident-orders-dropped",
-        "stock-resident",
-        "every answered order logged exactly once",
+    let invariant = "every answered order logged exactly once";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("resident-orders-dropped", "stock-resident", invariant),
     )
     .await;
 }
@@ -154,10 +179,12 @@ async fn orders_that_are_dropped_are_not_taken_for_forgotten_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_before_the_commit_breaks_the_order() {
-    caught(
-        "redlocked-answered-early",
-        "stock-nodes",
-        "real time agrees with versions",
+    // Without HTTP, because a service cannot respond without a record, and buyers would retry for a long time.
+    let invariant = "real time agrees with versions";
+    caught_within(
+        SHORT,
+        SEEDS,
+        ("redlocked-answered-early", "stock-paused", invariant),
     )
     .await;
 }

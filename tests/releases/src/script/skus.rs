@@ -1,4 +1,4 @@
-//! Renaming a SKU, and lists by SKUs.
+//! Renaming a SKU, and reads by SKUs.
 
 use serde_json::{Value, json};
 
@@ -22,6 +22,7 @@ pub(super) fn questions() -> Vec<Value> {
     vec![
         get("/v1/stocks?sku=BAG&sku=KEY"),
         get("/v1/stocks?sku_prefix=BAG"),
+        get("/v1/levels?sku=BAG&sku=unknown&warehouse_id=0"),
         rename("BAG", "BAG-RED"),
         rename("BAG", "BAG-BLUE"),
         rename("KEY", "BAG"),

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use serde_json::{Map, Value, json};
-use testkit::{Port, Process};
+use testkit::StockServer;
 
 use super::TOKEN;
 
@@ -12,9 +12,8 @@ const HEADERS: [&str; 3] = ["content-type", "stock-request-id", "stock-replayed"
 /// A running `stock serve`. It is killed when it is dropped.
 #[derive(Debug)]
 pub struct Instance {
-    pub(super) process: Process,
+    pub(super) server: StockServer,
     pub(super) client: reqwest::Client,
-    pub(super) port: Port,
 }
 
 impl Instance {
@@ -22,7 +21,7 @@ impl Instance {
     /// `status`, `headers` and `body`. The body of a stream is its first event.
     pub async fn ask(&self, request: &Value) -> anyhow::Result<Value> {
         let text = |name| request[name].as_str().context(name);
-        let url = format!("http://{}{}", self.port.addr(), text("path")?);
+        let url = self.server.url() + text("path")?;
         let mut call = self.client.request(text("method")?.parse()?, url);
         if request["headers"].get("Authorization").is_none() {
             call = call.bearer_auth(TOKEN);

@@ -5,13 +5,16 @@
 //! request may be delayed, overtake others, or never arrive. In the untimed variant a key may disappear at any moment,
 //! in the timed one only when its lease is over. A model that cannot fail proves nothing. So the last tests remove one
 //! rule each, and expect a counterexample.
+//!
+//! This model covers acquisitions. `model/renewal.rs` has a second model, for renewals and heals.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
 
+mod renewal;
+mod search;
 mod state;
 mod steps;
 
-use stateright::{Checker, Expectation, HasDiscoveries, Model};
-
+use search::refute;
 use state::{Flaw, Protocol, Timing};
 
 const DISTINCT: &str = "tokens of completed acquisitions are distinct";
@@ -24,37 +27,14 @@ const AFTER_CRASH: &str = "a client acquires after a crash";
 
 /// Checks every state, and that all interesting cases occur. Returns the number of states.
 fn exhaust<const C: usize>(model: &Protocol<C>) -> usize {
-    let checker = model.clone().checker().threads(2).spawn_bfs().join();
-    println!(
-        "{} unique states, {} steps deep",
-        checker.unique_state_count(),
-        checker.max_depth()
-    );
-    for property in model.properties() {
-        let found = checker.discovery(property.name);
-        match property.expectation {
-            // Without a crash, this case cannot occur.
-            Expectation::Sometimes if property.name == AFTER_CRASH && model.crashes == 0 => {}
-            Expectation::Sometimes if property.name == SHARED && model.readers < 2 => {}
-            Expectation::Sometimes => assert!(found.is_some(), "never: {}", property.name),
-            _ => checker.assert_no_discovery(property.name),
-        }
+    let mut impossible = Vec::new();
+    if model.crashes == 0 {
+        impossible.push(AFTER_CRASH);
     }
-    assert!(checker.is_done(), "the search ended early");
-    checker.unique_state_count()
-}
-
-/// Expects that `property` does not hold.
-fn refute<const C: usize>(model: Protocol<C>, property: &'static str) {
-    let wanted = HasDiscoveries::AnyOf([property].into());
-    let checker = model
-        .checker()
-        .threads(2)
-        .finish_when(wanted)
-        .spawn_bfs()
-        .join();
-    let path = checker.assert_any_discovery(property);
-    println!("{} steps:\n{path}", path.clone().into_actions().len());
+    if model.readers < 2 {
+        impossible.push(SHARED);
+    }
+    search::exhaust(model, &impossible)
 }
 
 // The tests check the numbers of states, so that they notice a model that was reduced by mistake.

@@ -408,3 +408,8 @@ pub(crate) fn token(number: u8) -> FencingToken {
 pub(crate) fn number(token: FencingToken) -> u8 {
     u8::try_from(token.get()).expect("it is small")
 }
+
+/// Converts a stored counter to its token. Zero means no counter.
+pub(crate) fn counter(stored: u8) -> Option<FencingToken> {
+    (stored != 0).then(|| token(stored))
+}

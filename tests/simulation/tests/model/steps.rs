@@ -8,7 +8,7 @@ use stateright::{Model, Property};
 
 use crate::state::{
     ATTEMPTS, Answer, Client, Flaw, LEASE, Link, Lock, Moment, NODES, Phase, Protocol, Requests,
-    Timing, number, token,
+    Timing, counter, number, token,
 };
 use crate::{AFTER_CRASH, BY_WRITE_BACK, DISTINCT, EXCLUSIVE, ORDERED, OVERTAKEN, SHARED};
 
@@ -408,10 +408,6 @@ fn tally<const C: usize>(state: &Moment<C>, client: usize, nodes: u8) -> Tally {
         }
     }
     tally
-}
-
-fn counter(stored: u8) -> Option<redlock::FencingToken> {
-    (stored != 0).then(|| token(stored))
 }
 
 /// Whether `attempt` is the present one of the client.

@@ -4,6 +4,7 @@ use std::mem::{Discriminant, discriminant};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use redlock::node::join_failures;
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
 use tokio::time::sleep;
 
@@ -33,7 +34,7 @@ pub(crate) async fn acquire(
     let acquiring = async {
         let request = match options.wait {
             _ if options.if_held == IfHeld::Skip => {
-                return acquire_unless_held(redlock, target, options).await;
+                return acquire_unless_held(redlock, target, options, output).await;
             }
             None => target.lock(redlock),
             Some(Wait::Once) => target.try_lock(redlock),
@@ -48,7 +49,8 @@ pub(crate) async fn acquire(
         failure = explain(redlock, target, options, output) => return Err(failure),
     };
     if let Some(guard) = &guard {
-        // The job gets SIGTERM long before the end of the lease, so little of it may be used up.
+        // Renew the lease more often than usual. If renewals fail, the job gets SIGTERM well before
+        // the lease ends, so the lease should be almost full when an outage begins.
         guard.renew_fast();
     }
     Ok(guard)
@@ -86,7 +88,7 @@ async fn explain(redlock: &Redlock, target: &Target<'_>, options: &Run, output: 
 /// choice is blocked by a key that never expires.
 async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String>, Failure> {
     let choices = target.choices();
-    let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it.clone()))).await;
+    let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it))).await;
     inspections.retain(|inspection| !inspection.is_blocked_by_data());
     if inspections.is_empty() {
         return Err(Failure::data(&choices[0].names().join(", ")));
@@ -105,7 +107,9 @@ pub(crate) fn warn_of_duplicates(redlock: &Redlock, output: Output) {
 }
 
 fn with_limits(request: LockRequest, options: &Run) -> LockRequest {
-    // The supervisor enforces `--max-hold`, because the lease must outlast the job.
+    // Pass only `--at-least` to the library, and not `--max-hold`. The library would end the lease
+    // at that limit, while the job may still be exiting. The supervisor enforces the limit instead,
+    // and keeps the lease until the job is gone.
     request.hold_at_least(options.at_least)
 }
 
@@ -115,10 +119,12 @@ async fn acquire_unless_held(
     redlock: &Redlock,
     target: &Target<'_>,
     options: &Run,
+    output: Output,
 ) -> Result<Option<Guard>, Failure> {
     let limit = match options.wait {
         None => Duration::from_secs(15),
-        // Clients that ask at the same moment may take the nodes from each other. One of them wins soon.
+        // Retry for a second even with `--wait 0`. Clients that ask at the same moment can split
+        // the nodes so that none has a quorum, and a retry soon finds a winner.
         Some(Wait::Once) => Duration::from_secs(1),
         Some(Wait::For(wait)) => wait.max(Duration::from_secs(1)),
         Some(Wait::Forever) => Duration::MAX,
@@ -131,7 +137,8 @@ async fn acquire_unless_held(
             Err(error) => error,
         };
         match &error {
-            // Other readers do not do this reader's job, so it waits for a place among them.
+            // Retry instead of skipping if the lock has reached its limit of readers, because the
+            // other readers do not run this reader's job.
             LockError::Contended {
                 too_many_readers: true,
                 ..
@@ -145,20 +152,29 @@ async fn acquire_unless_held(
                 never_expires: false,
                 ..
             } => {
-                // Counted from the first refusal. If slow nodes used up the time before, all hosts could skip.
+                // Count the time limit from the first attempt that found the lock contended. If it
+                // counted from the start, slow nodes could use it up. Hosts that then split the
+                // votes would all give up without a retry, and none would run the job.
                 let is_over = contended_since.get_or_insert_with(Instant::now).elapsed() >= limit;
                 if holder.is_some() {
                     return Ok(None);
                 }
-                // With an even number of nodes a failed attempt does not tell.
-                if holders(redlock, target).await?.is_some() || is_over {
+                // The attempt has named no holder, so inspect the nodes, and skip the job if they
+                // show one. With an even number of nodes, an attempt can fail before it has seen
+                // the holder on a quorum.
+                if holders(redlock, target).await?.is_some() {
+                    return Ok(None);
+                }
+                if is_over {
+                    output.warn(&no_majority(target, &redlock.node_failures()));
                     return Ok(None);
                 }
             }
             LockError::Unavailable {
                 is_lasting: true, ..
             } => return Err(error.into()),
-            // Nodes that have just started vote soon.
+            // Retry while no quorum is available, because nodes that have just started will vote
+            // soon. Without `--wait`, wait for such nodes even past the limit.
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
             LockError::Unavailable { .. }
                 if options.wait.is_none() && error.retry_after().is_some() => {}
@@ -166,6 +182,19 @@ async fn acquire_unless_held(
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;
     }
+}
+
+/// Explains a skip although no holder is known. All hosts may skip for the same reason.
+fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
+    let label = target.label();
+    let warning = format!(
+        "`{label}` is skipped, but no client has a majority of the nodes, so the command may run on \
+         no host; `redlock inspect` shows the keys"
+    );
+    if failures.is_empty() {
+        return warning;
+    }
+    format!("{warning}. {}", join_failures(failures))
 }
 
 /// Explains a wait in which the nodes that vote are no quorum.
@@ -176,6 +205,5 @@ fn too_few_nodes(failures: &[NodeFailure]) -> String {
     } else {
         ""
     };
-    let failures: Vec<_> = failures.iter().map(ToString::to_string).collect();
-    format!("waiting for lock nodes: {}{hint}", failures.join("; "))
+    format!("waiting for lock nodes: {}{hint}", join_failures(failures))
 }

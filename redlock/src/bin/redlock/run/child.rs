@@ -29,7 +29,7 @@ const DEFAULT_PATH: &str = if cfg!(target_env = "musl") {
 pub(crate) fn start(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<Pid> {
     let (program, args) = command.split_first().ok_or(Errno::ENOENT)?;
     match spawn(command, input, group) {
-        // A text without `#!` is a shell script.
+        // Run a text file without `#!` as a shell script, as `execvp` does.
         Err(Errno::ENOEXEC) => {
             let is_text = |file: &PathBuf| first_line(file).is_some_and(|line| !line.contains(&0));
             let script = locate(program).filter(is_text).ok_or(Errno::ENOEXEC)?;
@@ -47,25 +47,29 @@ pub(crate) fn check(command: &[OsString]) -> Result<(), Failure> {
     for file in candidates(&program) {
         match obstacle(&file).or_else(|| interpreter_obstacle(&file)) {
             None => return check_behind_env(&file),
-            // Like `execvp`, report a forbidden file rather than a missing one.
+            // Keep the error of an earlier file if this file is missing. Like `execvp`, we report a
+            // forbidden file rather than a missing one.
             Some(Errno::ENOENT) => {}
             Some(other) => error = other,
         }
     }
-    Err(refusal(&program, &error.into()))
+    Err(start_failure(&program, &error.into()))
 }
 
 /// Fails for a script that begins like `#!/usr/bin/env python3`, if that program is not in `PATH`. The system would start
 /// `env`, but the job would not run.
 fn check_behind_env(script: &Path) -> Result<(), Failure> {
-    let line = first_line(script).unwrap_or_default();
-    let name = line.strip_prefix(b"#!/usr/bin/env ").unwrap_or_default();
-    // Options and variables can change where `env` looks.
-    let is_plain = name.first().is_some_and(u8::is_ascii_alphabetic)
-        && !name.iter().any(|byte| b" \t=".contains(byte));
+    let line = whole_first_line(script).unwrap_or_default();
+    let words: Vec<_> = interpreter_words(&line).collect();
+    let [b"/usr/bin/env" | b"/bin/env", name, ..] = words[..] else {
+        return Ok(());
+    };
+    // Search `PATH` only if the word after `env` is a plain program name. An option (`-S`) or an
+    // assignment (`PATH=…`) can change where `env` looks for the program.
+    let is_plain = !name.starts_with(b"-") && !name.contains(&b'=');
     let name = OsStr::from_bytes(name);
     if is_plain && locate(name).is_none() {
-        return Err(refusal(name, &Errno::ENOENT.into()));
+        return Err(start_failure(name, &Errno::ENOENT.into()));
     }
     Ok(())
 }
@@ -81,21 +85,24 @@ fn obstacle(file: &Path) -> Option<Errno> {
 }
 
 fn interpreter_obstacle(script: &Path) -> Option<Errno> {
-    // A longer line may be cut off within the interpreter's name.
-    let line = first_line(script).filter(|line| (line.len() as u64) < FIRST_LINE)?;
+    let line = whole_first_line(script)?;
     obstacle(Path::new(OsStr::from_bytes(interpreter(&line)?)))
 }
 
 /// Returns the program that the first `line` of a script names.
 fn interpreter(line: &[u8]) -> Option<&[u8]> {
-    let mut words = line
-        .strip_prefix(b"#!")?
-        .split(|byte| b" \t".contains(byte));
-    words.find(|word| !word.is_empty())
+    interpreter_words(line).next()
 }
 
-/// Returns the failure for a command that the system has refused with `error`.
-pub(crate) fn refusal(program: &OsStr, error: &io::Error) -> Failure {
+/// Returns the words behind the `#!` of `line`.
+fn interpreter_words(line: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let words = line.strip_prefix(b"#!").unwrap_or_default();
+    let words = words.split(|byte| b" \t".contains(byte));
+    words.filter(|word| !word.is_empty())
+}
+
+/// Returns the failure for a command that the system has failed to start with `error`.
+pub(crate) fn start_failure(program: &OsStr, error: &io::Error) -> Failure {
     let name = program.to_string_lossy();
     match locate(program).and_then(|file| cause(&file, error)) {
         Some(cause) => Failure::not_started(&name, &io::Error::other(cause)),
@@ -130,7 +137,8 @@ fn spawn(command: &[OsString], input: RawFd, group: Option<Pid>) -> nix::Result<
     files.add_close(input)?;
     let mut attributes = PosixSpawnAttr::init()?;
     attributes.set_sigmask(&SigSet::empty())?;
-    // Every Rust program ignores SIGPIPE.
+    // Restore the default action of SIGPIPE. Rust programs ignore that signal, and the child would
+    // inherit this.
     attributes.set_sigdefault(&Signal::SIGPIPE.into())?;
     attributes.set_pgroup(group.unwrap_or(Pid::from_raw(0)))?;
     attributes.set_flags(
@@ -170,6 +178,11 @@ fn candidates(program: &OsStr) -> Vec<PathBuf> {
 
 fn is_executable(file: &Path) -> bool {
     rustix::fs::access(file, Access::EXEC_OK).is_ok()
+}
+
+/// `None` for a line that may be cut off within the name of a program.
+fn whole_first_line(file: &Path) -> Option<Vec<u8>> {
+    first_line(file).filter(|line| (line.len() as u64) < FIRST_LINE)
 }
 
 fn first_line(file: &Path) -> Option<Vec<u8>> {

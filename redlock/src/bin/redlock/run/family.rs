@@ -66,7 +66,9 @@ impl Family {
         let source = Source::find();
         Self {
             source,
-            // With `ps`, Linux does as other systems must, so that their way can be tested.
+            // Become the parent of the job's orphaned processes, unless `ps` lists the processes.
+            // Systems other than Linux use `ps` and cannot adopt orphans. Tying the two together
+            // lets a test on Linux run the same code as those systems.
             adopts: source != Some(Source::Ps) && adopt_orphans(),
             callers_group: getpgrp(),
             is_group_ours: getpgrp() == getppid(),
@@ -100,7 +102,8 @@ impl Family {
             }
             return;
         }
-        // First, so that processes which the signal's handlers start do not get it.
+        // List the processes before sending the signal, so that processes which a signal handler
+        // starts do not get it.
         self.find_members();
         let nested = nested_jobs(&self.members, signal);
         let has_nested = |group: &Pid| nested.iter().any(|member| member.group == *group);
@@ -132,7 +135,8 @@ impl Family {
     pub(crate) fn forbidden_process(&mut self) -> Option<Pid> {
         self.find_members();
         let alive = self.members.iter().filter(|it| it.state != State::Dead);
-        // `/proc` may hide the processes of other users.
+        // Check the command even if the scan has missed it, because `/proc` may hide the processes
+        // of other users.
         let mut pids = alive.map(|member| member.pid).chain(self.command);
         pids.find(|pid| kill(*pid, None) == Err(Errno::EPERM))
     }
@@ -152,7 +156,9 @@ impl Family {
 
     /// Sends SIGKILL to every process.
     pub(crate) fn kill(&mut self) {
-        // A search takes time. It can wait if it will still find the orphans.
+        // Kill the command's process group at once, because `signal` begins with a slow scan of all
+        // processes. Do so only if orphans become our children. Otherwise the scan could no longer
+        // trace a process outside the group, once its parent is dead.
         if let Some(group) = self.own_group.filter(|_| self.adopts) {
             let _ = killpg(group, Signal::SIGKILL);
         }
@@ -163,7 +169,8 @@ impl Family {
     pub(crate) async fn kill_and_wait(&mut self) {
         let began = Instant::now();
         loop {
-            // Repeated, because a killed process may just have started another one.
+            // Kill again in each pass, because a process may have started a child just before it
+            // died.
             self.kill();
             self.reap();
             if self.is_gone() || began.elapsed() > KILLED {
@@ -239,7 +246,8 @@ impl Family {
             return false;
         }
         let stopped = |member: &&Process| member.group == command && member.state == State::Stopped;
-        // The command comes first.
+        // Check only the first stopped process. The list has parents before their children, so if
+        // that process is not the command, the command is still running.
         let first = self.members.iter().find(stopped);
         first.is_some_and(|member| member.pid != command)
     }

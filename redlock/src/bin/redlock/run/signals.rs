@@ -75,9 +75,11 @@ pub(crate) struct Signals {
 
 impl Signals {
     /// Begins to handle signals.
-    // NOTE: this must come before the first thread, because only later threads block the signals.
+    // NOTE: call this before starting any thread. It blocks the signals in this thread, and only
+    // threads that start later inherit that.
     pub(crate) fn listen() -> Result<Self, Failure> {
-        // What is ignored from the start (`nohup`, background jobs of a script) stays ignored.
+        // Do not handle signals that this process ignored at its start, so that `nohup` and the
+        // background jobs of a script work as usual.
         let ignored = ignored();
         let handled = HANDLED.into_iter().filter(|it| !ignored.contains(*it));
         let inbox = Inbox::new(handled.collect())
@@ -142,11 +144,14 @@ impl Signals {
         self.taken
             .retain(|arrival| Meaning::of(arrival.signal) != Meaning::Stop);
         if !has_terminal {
-            // The system may ignore the signals of a terminal here.
+            // Stop with SIGSTOP instead of `signal`, because without a terminal the kernel may
+            // ignore SIGTSTP, SIGTTIN and SIGTTOU.
             act_by_default(Signal::SIGSTOP);
         } else if getsid(None) == Ok(getpgrp()) {
-            // No shell could continue this group, as under `ssh -t`. The system would have ignored
-            // the signal, but takes the watchdog for such a shell.
+            // Continue the process group instead of stopping. The group leads its session, as under
+            // `ssh -t`, so no shell could continue it later. The kernel normally ignores stop
+            // signals for a group that has no parent elsewhere in the session. Here our watchdog
+            // process is such a parent, so the command may have stopped.
             send_to_own_group(Signal::SIGCONT);
         } else {
             act_by_default(signal);
@@ -161,7 +166,8 @@ impl Signals {
 
 /// Ends this process by `signal`. Returns in the first process of a container, which is immune.
 pub(crate) fn die_of(signal: Signal) {
-    // A core dump would hold the nodes' passwords, and might replace that of the command.
+    // Disable core dumps before dying. A dump would contain the nodes' passwords, and might
+    // overwrite the command's own dump.
     let nothing = Rlimit {
         current: Some(0),
         maximum: Some(0),
@@ -173,7 +179,7 @@ pub(crate) fn die_of(signal: Signal) {
 }
 
 fn act_by_default(signal: Signal) {
-    // These calls fail only for a signal that does not exist.
+    // Ignore the errors, because these calls fail only for a signal that does not exist.
     let _ = SigSet::from(signal).thread_unblock();
     let _ = raise(signal);
     let _ = SigSet::from(signal).thread_block();

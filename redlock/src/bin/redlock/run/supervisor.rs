@@ -5,9 +5,8 @@
 //! ```
 //!
 //! **Processes.** `redlock` holds the lock and decides. The [watchdog](crate::run::watchdog) is the
-//! parent of the command, and carries the decisions out. It is outside the process group of
-//! `redlock`, so it outlives a signal to that group. Each of the two kills the job if the other
-//! dies.
+//! parent of the command, and applies the decisions. It is outside the process group of `redlock`,
+//! so it outlives a signal to that group. Each of the two kills the job if the other dies.
 //!
 //! **The process group and the terminal** belong to the caller. With a controlling terminal, the
 //! command stays in the group of `redlock`, so the shell's job control, pipelines and Ctrl-C for a
@@ -158,14 +157,15 @@ impl<'a> Supervisor<'a> {
         ending
     }
 
-    // NOTE: nothing in this loop may block, because the watchdog kills the job of a silent redlock.
+    // NOTE: never block in this loop. The watchdog kills the job if `redlock` does not extend its
+    // deadline in time.
     async fn supervise(&mut self) -> Result<Ending, Failure> {
-        // A slow acquisition may have left little of the lease.
+        // Renew the lease before the job starts, if a slow acquisition has left little of it.
         self.catch_up().await;
         if let Some(arrival) = self.signals.take_ending().first() {
             return Ok(Ending::Exited(Exit::Signal(arrival.signal as i32)));
         }
-        // The first beat starts the job.
+        // Send the watchdog its first deadline, which makes it start the job.
         self.beat().await;
         loop {
             if Moment::now().since(self.beat_at) > SILENCE {
@@ -191,7 +191,8 @@ impl<'a> Supervisor<'a> {
     async fn catch_up(&self) {
         let validity = self.guard.validity();
         if self.shutdown.is_none() && self.timing.is_renewal_late(validity) {
-            // If this fails, the validity shows it.
+            // Ignore the result. If the renewal fails, `check_time` sees the low validity and ends
+            // the job.
             let _ = timeout(validity / 2, self.guard.extend(self.timing.ttl)).await;
         }
     }
@@ -214,7 +215,8 @@ impl<'a> Supervisor<'a> {
         } else if self.rest_ends_at.is_some_and(|at| at <= now)
             && !self.forwarding.has_forwarded(Signal::SIGTERM)
         {
-            // The background processes of a script ignore Ctrl-C, and would keep the lock for ever.
+            // Send SIGTERM to the processes that have outlived the command. The background
+            // processes of a script ignore Ctrl-C, and would keep the lock forever.
             self.forward(Signal::SIGTERM, Reach::All).await;
             self.output
                 .warn("processes of the command have outlived it; ending them");
@@ -281,7 +283,7 @@ impl<'a> Supervisor<'a> {
         let reach = self.forwarding.forward(signal, reach);
         self.watchdog.signal(signal, reach).await;
         if matches!(signal, Signal::SIGTERM | Signal::SIGHUP) {
-            // A stopped process must continue before it can end. Shells do the same.
+            // Send SIGCONT too, as shells do, because a stopped process cannot handle the signal.
             self.watchdog.signal(Signal::SIGCONT, reach).await;
         }
     }
@@ -294,7 +296,8 @@ impl<'a> Supervisor<'a> {
         loop {
             match self.watchdog.next().await? {
                 Report::Suspended => break,
-                // This is the effect of the order, and no request for the terminal.
+                // Ignore the report that the command has stopped. Such a report can mean that the
+                // command wants the terminal, but here our own `Suspend` order has caused it.
                 Report::Stopped(_) => {}
                 report => self.handle(report).await,
             }
@@ -339,7 +342,8 @@ impl<'a> Supervisor<'a> {
             && self.terminal.take_back(command)
             && exit == Exit::Signal(Signal::SIGINT as i32)
         {
-            // Ctrl-C went to the command alone, but must end a calling script too.
+            // Pass SIGINT on to our own process group. The command had the terminal, so Ctrl-C
+            // reached only the command, but it must end a calling script too.
             terminal::send_to_own_group(Signal::SIGINT);
         }
         if let Exit::Signal(signal) = self.forwarding.own_exit(exit)
@@ -347,10 +351,13 @@ impl<'a> Supervisor<'a> {
             && Meaning::of(signal) == Meaning::Custom
             && self.terminal.is_ours()
         {
-            // The signal went to the command alone, and has turned out to end the job.
+            // The command has died of a signal such as SIGUSR1, which we had forwarded to the
+            // command alone. The signal was evidently meant to end the job, so send it to the rest
+            // of the command's process group too.
             self.forward(signal, Reach::CommandsGroup).await;
         }
-        // A signal to the whole group may end the command before this process has read its own.
+        // Forward the signals that have arrived but are still unread. A signal to the whole process
+        // group can end the command before this process reads its own copy.
         for arrival in self.signals.take_ending() {
             self.forward(arrival.signal, self.reach(arrival)).await;
         }
@@ -360,7 +367,9 @@ impl<'a> Supervisor<'a> {
     /// Returns the ending, once the lock may end.
     fn ending(&self) -> Option<Ending> {
         if let Some(Shutdown { reason, .. }) = self.shutdown {
-            // A process that survives SIGKILL keeps the lock, for as long as there is one.
+            // The job is being ended. Keep the lock until all its processes are gone, even if one
+            // survives SIGKILL. Give up on such a process only when the lease is over and SIGKILL
+            // was sent more than `KILLED` ago.
             let is_hopeless =
                 !self.guard.is_valid() && self.killed_at.is_some_and(|at| at.elapsed() > KILLED);
             let remains = if self.is_gone {

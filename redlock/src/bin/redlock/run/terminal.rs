@@ -38,7 +38,8 @@ impl Terminal {
 
     /// Acts on `signal`, which has stopped the command. True if the command can continue.
     pub(crate) fn serve(&mut self, command: Pid, signal: Signal) -> bool {
-        // In the group of `redlock`, both get the same signals from the terminal.
+        // Do nothing unless there is a terminal and the command leads its own process group. In the
+        // group of `redlock`, both processes get the terminal's signals anyway.
         if !self.exists() || getpgid(Some(command)) != Ok(command) {
             return false;
         }
@@ -49,7 +50,8 @@ impl Terminal {
         }
         let is_in_background = wants_it && self.foreground() != Some(command);
         if is_in_background || (signal == Signal::SIGTSTP && self.take_back(command)) {
-            // The shell watches this group, and must see it stop.
+            // Stop our own process group too. The shell watches that group, not the command's, and
+            // must see the job stop.
             send_to_own_group(signal);
         }
         false

@@ -42,11 +42,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs this process as the watchdog. Its standard input is the link to `redlock`.
 pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
-    // A service manager signals all processes of a service. The watchdog must outlive the job.
+    // Block every signal except SIGCHLD. A service manager signals all processes of a service, and
+    // the watchdog must outlive the job.
     let mut blocked = SigSet::all();
     blocked.remove(Signal::SIGCHLD);
     blocked.thread_set_mask()?;
-    // `killall redlock` must miss the watchdog.
+    // Rename this process, so that `killall redlock` does not kill the watchdog.
     #[cfg(target_os = "linux")]
     nix::sys::prctl::set_name(crate::run::family::WATCHDOG_NAME)?;
     let children = unix::signal(SignalKind::child())?;
@@ -88,10 +89,13 @@ pub(crate) async fn serve(input: RawFd) -> io::Result<()> {
 /// Leaves the process group of `redlock`, and starts the command.
 fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsString]) -> Report {
     let callers_group = getpgrp();
-    // In the background, `kill 0` in the job must not end the script that has called `redlock`.
+    // Let the command join the process group of `redlock` only if there is a terminal, and that
+    // group is in the foreground or `redlock` leads it. A background group may also contain the
+    // script that has called `redlock`, and `kill 0` in the job would end that script.
     let may_share = terminal.is_ours() || (terminal.exists() && callers_group == getppid());
-    // Without a list of processes, only a group of its own tells the job from the caller. A group
-    // from outside the PID namespace has no number, and cannot be joined.
+    // Give the command its own group in two more cases. If processes cannot be listed, a separate
+    // group is the only way to signal the job without signalling the caller. And a group from
+    // outside our PID namespace has the id 0, so the command cannot join it.
     let has_own_group = !may_share || !family.can_be_listed() || callers_group.as_raw() == 0;
     let _ = setpgid(Pid::this(), Pid::this());
     let early = Signals::listen().map(|mut signals| signals.take_ending());
@@ -102,7 +106,8 @@ fn start(family: &mut Family, terminal: &Terminal, input: RawFd, command: &[OsSt
     };
     family.follow(command, has_own_group);
     if !has_own_group {
-        // `redlock` takes it that the terminal has sent these to the command too.
+        // Pass on the terminal's signals that arrived before the command started. `redlock` does
+        // not forward them, because it assumes that the terminal has sent them to the command too.
         for arrival in early.iter().flatten().filter(|it| it.is_from_terminal) {
             family.signal(arrival.signal, Reach::All);
         }
@@ -155,7 +160,8 @@ impl Watch {
                 _ = children.recv() => {}
                 () = sleep(pause) => {}
             }
-            // An order that waits may move the deadline.
+            // Read all waiting orders from `redlock` before checking the deadline at which the job
+            // is killed, because one of the orders may postpone that deadline.
             if self.state != State::Gone && !self.link.has_more() {
                 self.enforce().await;
                 self.report().await;
@@ -166,7 +172,8 @@ impl Watch {
 
     async fn check_permission(&mut self) {
         let now = Moment::now();
-        // A check takes time, and must not delay SIGKILL.
+        // Look for a process of the job that we may not signal. Skip this if the deadline for
+        // killing the job is near, because the process scan is slow and must not delay SIGKILL.
         if self.state == State::Running
             && self.deadline.since(now) > SILENCE
             && let Some(pid) = self.permission.run(&mut self.family, now)
@@ -226,7 +233,7 @@ impl Watch {
     async fn enforce(&mut self) {
         let now = Moment::now();
         if self.state == State::Killed {
-            // A killed process may just have started another one.
+            // Kill again, because a process may have started a child just before it died.
             self.family.kill();
         } else if now >= self.deadline {
             self.family.kill();
@@ -234,7 +241,8 @@ impl Watch {
             let forbidden = self.family.forbidden_process().map(Pid::as_raw);
             self.link.send(&Report::Killing { forbidden }).await;
         } else if now.since(self.last_order_at) > SILENCE
-            // Another process may have continued a job that is frozen.
+            // Freeze the job while `redlock` is stopped and cannot renew the lease. Repeat that
+            // from time to time, because another process may have continued the job.
             && (self.state == State::Running || now.since(self.surveyed_at) > SURVEY)
             && self.family.has_stopped(self.redlock)
         {
@@ -259,7 +267,9 @@ impl Watch {
         } else if self.state == State::Running && now.since(self.surveyed_at) > SURVEY {
             self.surveyed_at = now;
             self.family.remember();
-            // This is a guess. In the background, a wrong one would stop a healthy job.
+            // Report that the job waits for the terminal only if `redlock` is in the foreground.
+            // `waits_for_terminal` is a guess. In the background `redlock` reacts to the report by
+            // stopping, so a wrong guess would stop a healthy job.
             if self.terminal.is_ours() && self.family.waits_for_terminal() {
                 let report = Report::Stopped(Signal::SIGTTIN as i32);
                 self.link.send(&report).await;

@@ -1,5 +1,5 @@
 //! The part of an exchange that is different for a cluster: calls travel in
-//! [lanes](super::super::lanes), and one shard can be silent while the others answer.
+//! [lanes](super::super::lanes), and one shard can be silent while the others respond.
 
 use std::time::Duration;
 
@@ -33,31 +33,35 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Handles the answer to the open call of `lane`, and sends the lane's next call.
-    pub(super) fn answered_in_lane(
+    /// Handles the response to the open call of `lane`, and sends the lane's next call.
+    pub(super) fn handle_lane_response(
         &mut self,
         lane: Lane,
         mut call: OpenCall,
-        answer: Result<S::Answer, CallError>,
+        response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
-        if matches!(answer, Err(CallError::Silent(_))) {
-            // The stall goes on, although this call is over.
+        if matches!(response, Err(CallError::Silent(_))) {
+            // The call has timed out, so the shard of its key is still silent. Keep the stall tied
+            // to that key, so that the worker keeps opening spare connections until one can read
+            // it.
             self.watched = Some(lane.clone());
             self.state.stall.concerns(first_key(&call));
-            // NOTE: the waiting requests must fail too. The call may still run, and if it is the
-            // release before a repeated acquire, it would delete the key of that acquire.
+            // NOTE: also fail the requests that wait behind this call, instead of sending them. The
+            // call that has timed out may still run on the server. If it is the release that
+            // precedes a retried acquire, it could run after that acquire and delete its key.
             let waiting = self.lanes.close(&lane).into_iter();
             call.requests
                 .extend(waiting.filter_map(|it| self.admit(it)));
-            return self.hand_out(call, answer);
+            return self.hand_out(call, response);
         }
         self.note_response_time(call.sent_at.elapsed());
         self.watched.take_if(|watched| *watched == lane);
-        if matches!(answer, Err(CallError::Refused(_))) && call.requests.len() > 1 {
-            // One key that is forbidden, in another slot or being moved stops the whole call before it runs.
-            self.lanes.repeat_singly(&lane, call.requests);
+        if matches!(response, Err(CallError::Rejected(_))) && call.requests.len() > 1 {
+            // Retry each request in a call of its own. One key that is forbidden, in another slot
+            // or being moved makes the server reject the whole call before it runs.
+            self.lanes.retry_singly(&lane, call.requests);
         } else {
-            self.hand_out(call, answer)?;
+            self.hand_out(call, response)?;
         }
         self.advance(lane);
         Ok(())
@@ -78,15 +82,16 @@ impl<S: Session + 'static> Exchange<'_, S> {
         }
     }
 
-    /// Lets the oldest open call decide whether the cluster stalls. Answers in other lanes prove
+    /// Lets the oldest open call decide whether the cluster stalls. Responses in other lanes prove
     /// nothing, because they may come from other shards.
     fn watch_oldest_call(&mut self) {
         let Some(oldest) = self.open.oldest_first().find(|call| call.lane.is_some()) else {
             return self.state.stall.end();
         };
         self.watched.clone_from(&oldest.lane);
-        // NOTE: the stall must count from now, not from when the call was sent. In a long burst every call is old, and
-        // a spare would replace a connection that works. A release on the spare could then overtake its acquire.
+        // NOTE: count the silence from now, not from when the call was sent. In a long burst every
+        // call is old, so a working connection would look silent and be replaced. A release on the
+        // new connection could then overtake its acquire on the old one.
         self.state
             .stall
             .begin(Instant::now() + self.usual_round_trip());

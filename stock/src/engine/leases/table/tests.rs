@@ -70,8 +70,8 @@ impl World {
         }
     }
 
-    /// Answers one of the requests for leases.
-    async fn answer(&mut self, kindly: bool) {
+    /// Responds to one of the requests for leases.
+    async fn respond(&mut self, kindly: bool) {
         if self.wanted.is_empty() {
             return;
         }
@@ -84,11 +84,12 @@ impl World {
             self.rng.random_range(0..10)
         };
         if chance == 0 {
-            // The next lease may be stale again.
+            // Simulate a failed request for a lease. The table then forgets the smallest fencing token that it needs
+            // for this record, so the test must forget it too: the next lease may have a smaller token.
             self.floors.remove(&wanted.key);
-            return self.table.refuse(wanted.key);
+            return self.table.give_up(wanted.key);
         }
-        // Another lease of the record would keep this one out.
+        // Release the previous lease first, because it would block the new lease of the same record.
         if let Some(previous) = wanted.previous {
             let _ = previous.release().await;
         }
@@ -132,7 +133,7 @@ impl World {
                 let floor = fence + 1_000;
                 self.floors.insert(key, floor);
                 self.table.replace(key, floor, self.now);
-                // Another request of the same batch may have reported this already.
+                // Report the stale lease twice, as two requests of the same batch would.
                 self.table.replace(key, floor, self.now);
             }
             _ => {}
@@ -144,7 +145,7 @@ impl World {
         let key = self.record();
         match self.rng.random_range(0..10) {
             0..=1 => self.table.want(key, self.now, self.now),
-            2..=4 => self.answer(false).await,
+            2..=4 => self.respond(false).await,
             5..=7 => drop(self.use_lease(key, false)),
             8 => self.table.release_unused(self.now, |needed| needed == key),
             _ => self.now += Duration::from_millis(self.rng.random_range(0..100)),
@@ -163,7 +164,7 @@ impl World {
                 }
                 self.take_wanted();
                 while !self.wanted.is_empty() {
-                    self.answer(true).await;
+                    self.respond(true).await;
                 }
             }
         }
@@ -189,7 +190,7 @@ async fn a_lease_that_arrives_during_a_long_transaction_is_used_once() {
     let key = world.record();
     world.table.want(key, world.now, world.now);
     world.take_wanted();
-    world.answer(true).await;
+    world.respond(true).await;
     world.now += Duration::from_secs(1);
     world.table.release_unused(world.now, |_| true);
     assert!(

@@ -42,7 +42,7 @@ pub(super) enum Form {
 pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
     let text = folded(known);
     let mut texts = Vec::new();
-    // The mark was taken for a separator of thousands.
+    // Add `12345` for the SKU `12.345`, because a spreadsheet may read the point or the comma as a thousands separator.
     if let Some((whole, group)) = known.split_once(['.', ','])
         && is_digits(whole)
         && is_digits(group)
@@ -54,7 +54,8 @@ pub(super) fn damaged_forms(known: &str) -> Vec<Form> {
         let digits = text.len();
         texts.push(format!("{:0<digits$}", &text[..KEPT_DIGITS]));
     }
-    // The file was saved in an encoding that lacks some characters.
+    // Saving a file in an encoding that lacks a character replaces the character with a placeholder. Add these
+    // spellings of the SKU too, such as `K?SE` for `KÄSE`.
     if !known.is_ascii() {
         for mark in ["?", "\u{FFFD}"] {
             let is_lost = |character: char| !character.is_ascii();

@@ -21,7 +21,7 @@ const SHORT: &str = "this is read as the quantity, but the row has fewer cells t
     the value belongs to another column, add the missing cells";
 
 impl Cells<'_> {
-    /// Refuses a row whose cells are in wrong columns, or may be.
+    /// Rejects a row whose cells are in wrong columns, or may be.
     pub(super) fn check_shape(&self) -> Result<(), Problem> {
         match self.doubt {
             Some(Doubt::Broken) => return Err(self.problem_of_row(BROKEN)),

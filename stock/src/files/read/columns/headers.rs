@@ -63,13 +63,13 @@ pub(super) const AVAILABLE: &[&str] = &[
 
 /// Columns that say whether a system counts an article, each with its word for "no".
 pub(super) const TRACKERS: &[(&str, &str)] = &[
-    // Shopify
+    // Shopify leaves this cell empty for an article that it does not count.
     ("variantinventorytracker", ""),
-    // Medusa
+    // Medusa writes `false`.
     ("variantmanageinventory", "false"),
-    // Vendure
+    // Vendure writes `false`.
     ("trackinventory", "false"),
-    // Loyverse
+    // Loyverse writes `n`.
     ("trackstock", "n"),
 ];
 

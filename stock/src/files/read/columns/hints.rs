@@ -1,8 +1,11 @@
 //! Columns without a role, which explain the quantity or which a message can offer.
 
-use super::headers::{AVAILABLE, COUNTS, LEVELS, OTHER_IDS, OTHER_NAMES, TRACKERS, may_have_units};
-use super::{Columns, Role};
-use crate::files::error::argument;
+use super::headers::{
+    AVAILABLE, COUNTS, FALLBACK_LEVELS, LEVELS, ONLY_OF_EXPORT, OTHER_IDS, OTHER_NAMES, TRACKERS,
+    may_have_units,
+};
+use super::{AVAILABLE_UNITS, Columns, Role};
+use crate::files::error::{argument, shown};
 
 /// How many columns a message offers for the quantity.
 const OFFERED: usize = 6;
@@ -14,9 +17,29 @@ impl Columns {
         Some(format!("--column {value}"))
     }
 
-    /// The flag that reads only the available units, if the file has a column of them.
-    pub(crate) fn flag_for_available_units(&self) -> Option<String> {
-        self.flag(Role::Quantity, *self.with_header(AVAILABLE).first()?)
+    /// Says how to read only the available units. `None` if no column can have them.
+    pub(crate) fn advice_for_available_units(&self) -> Option<String> {
+        if let Some(&position) = self.with_header(AVAILABLE).first() {
+            let flag = self.flag(Role::Quantity, position)?;
+            return Some(format!("read only the available units with {flag}"));
+        }
+        // No header is known to mean "available units". The column that is read as the quantity may hold them, but only
+        // the user can tell. Suggest that column, unless its header is known to mean the total stock.
+        let is_known = [COUNTS, LEVELS, FALLBACK_LEVELS]
+            .iter()
+            .any(|headers| self.quantity_is_one_of(headers));
+        let header = &self.headers[self.position(Role::Quantity).filter(|_| !is_known)?];
+        let value = argument(&format!("{AVAILABLE_UNITS}={header}"));
+        let value = value.unwrap_or_else(|| format!("{AVAILABLE_UNITS}=HEADER"));
+        Some(format!(
+            "if {} has only the available units, use --column {value}",
+            shown(header)
+        ))
+    }
+
+    /// Whether the file has a header that only `stock export` writes.
+    pub(crate) fn is_surely_export(&self) -> bool {
+        self.has(ONLY_OF_EXPORT)
     }
 
     /// The columns that may name an article, each with the role that it would get. Ids come first.

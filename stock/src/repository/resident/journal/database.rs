@@ -85,7 +85,9 @@ async fn apply<'a>(
     }
     let mut writes = work.into_writes();
     if writes.rows.is_empty() {
-        // Another instance's commit is visible a moment before it is on disk. This one follows it.
+        // There is nothing to write, for example because another instance has already written these requests. Its
+        // commit may be visible but not yet on disk, and the caller is about to delete the requests from Redis. So
+        // rewrite one row unchanged: commits reach the disk in order, so this commit makes the earlier one durable too.
         let unchanged = rows.first().map(|row| RowWrite::new(row, *row));
         writes.rows.extend(unchanged);
     }

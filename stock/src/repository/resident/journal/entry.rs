@@ -24,13 +24,13 @@ type StoredChange = (
     Option<u64>,
 );
 
-/// The letter in the field `v` for a request that was carried out.
+/// The letter in the field `v` for a request that was applied.
 const DONE: u8 = b'y';
 
 /// Request id, changes and reason, as the stream of refused orders has them.
 pub(super) type Refused = [String; 3];
 
-/// A request that was carried out in Redis, and answered.
+/// A request that was applied in Redis, and acknowledged.
 #[derive(Debug)]
 pub(super) struct Accepted {
     /// The id of its entry.
@@ -84,7 +84,9 @@ pub(super) fn parse(place: &str, fields: &HashMap<String, String>) -> Option<Vec
             *versions.get_mut(stored.0)? += 1;
             let version = before[stored.0];
             let mut change = change(key, stored)?;
-            // A later release may have changed the row since. A late count would undo that.
+            // A reset overwrites the stock with an absolute number, and this one has waited in the journal. The
+            // database row may have changed meanwhile, and the reset would undo that change. So require the version
+            // that the record had when Redis accepted the reset.
             change.version = (change.operation == Operation::Reset).then_some(version);
             changes.push(change);
         }

@@ -2,7 +2,7 @@
 //!
 //! A server is known by its `run_id`, which a restart changes. A broken connection is replaced by a new one. Commands
 //! that were sent on the old one may still arrive, so the server is told to end it before the new one is used. From then
-//! on a later answer can be relied on.
+//! on a later response can be relied on.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,14 +10,15 @@ use std::time::{Duration, Instant};
 use redis::{ConnectionInfo, ErrorKind, RedisError, RedisResult};
 use tokio::sync::Mutex;
 
+use crate::error_chain::chain;
 use crate::redis::connection::{self, Failures};
 
-// These tests need a server, and private items.
+// These tests live inside the crate because they use private items. They need a Redis server.
 #[cfg(all(test, feature = "server-tests"))]
 mod servers;
 
-/// How long the client waits for an answer.
-const ANSWER: Duration = Duration::from_secs(2);
+/// How long the client waits for a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Provides one connection for all callers.
 #[derive(Debug)]
@@ -78,7 +79,7 @@ impl Connector {
         {
             return Err(error.clone());
         }
-        // In a box, because this future is large, and every request would have room for it.
+        // Box this large future. Otherwise the future of every request would reserve room for it.
         match Box::pin(self.connect(state.newest.as_ref())).await {
             Ok(connection) => {
                 *state = State {
@@ -97,7 +98,7 @@ impl Connector {
 
     /// Connects, and has the server end the broken connection before.
     async fn connect(&self, broken: Option<&Connection>) -> RedisResult<Connection> {
-        let mut link = connection::Connection::open(&self.redis, ANSWER, |_| ()).await?;
+        let mut link = connection::Connection::open(&self.redis, RESPONSE_TIMEOUT, |_| ()).await?;
         let mut hello = redis::pipe();
         hello.cmd("INFO").cmd("CLIENT").arg("ID");
         let (info, number): (String, i64) = hello.query_async(&mut link.commands).await?;
@@ -105,14 +106,16 @@ impl Connector {
         if broken.is_none_or(|broken| broken.run_id != run_id) {
             warn_of_failovers(&info, broken);
         }
-        // Connections to an earlier run of the server have ended with it.
+        // This connection replaces a broken one, whose last commands may still be on their way. Kill the broken
+        // connection on the server, so that they cannot run after newer commands. A different `run_id` means a
+        // restarted or different server, which does not have that connection.
         if let Some(broken) = broken.filter(|broken| broken.run_id == run_id) {
             let mut kill = redis::cmd("CLIENT");
             kill.arg("KILL").arg("ID").arg(broken.number);
             match kill.query_async::<i64>(&mut link.commands).await {
                 Err(error) if error.code().is_none() => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot kill a broken Redis connection; its last commands may arrive late");
+                    tracing::warn!(error = %chain(&error), "cannot kill a broken Redis connection; its last commands may arrive late");
                 }
                 Ok(_) => {}
             }
@@ -131,7 +134,7 @@ impl Connector {
 impl Connection {
     /// Has the connection replaced if the error says that it is broken, or that the server has become a replica.
     pub(super) fn report(&self, error: &RedisError) {
-        // In an error of a script, Redis 6 has the code READONLY somewhere in the text.
+        // Search the whole text for READONLY, because Redis 6 puts that code in the middle of a script's error.
         if error.is_io_error() || error.to_string().to_ascii_uppercase().contains("READONLY") {
             self.link.end.cancel();
         }
@@ -153,14 +156,14 @@ fn warn_of_failovers(info: &str, previous: Option<&Connection>) {
     }
 }
 
-/// A value in the answer to INFO. Empty if it is missing.
+/// A value in the response to INFO. Empty if it is missing.
 fn field<'a>(info: &'a str, name: &str) -> &'a str {
     let mut lines = info.lines();
     let line = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     line.map_or("", str::trim)
 }
 
-/// The `run_id` of a server that can keep resident records, from its answer to INFO.
+/// The `run_id` of a server that can keep resident records, from its response to INFO.
 fn suitable(info: &str) -> RedisResult<String> {
     let value = |name| field(info, name);
     let is_sentinel = [value("redis_mode"), value("server_mode")].contains(&"sentinel");

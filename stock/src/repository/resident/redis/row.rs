@@ -34,7 +34,9 @@ impl CachedRow {
         };
         let number = |value| redis::from_redis_value_ref(value).ok();
         let holder: Option<String> = redis::from_redis_value_ref(holder).ok();
-        // The first release stored records without `pending`. They have to be loaded again.
+        // The field `pending` counts the units that were ordered in Redis but are not yet in the database. The first
+        // version of this crate did not store it. Let a record without the field take no orders, so that the next order
+        // loads it from the database again.
         let counts_pending = *pending != Value::Nil;
         Self {
             epoch: number(epoch),
@@ -49,7 +51,9 @@ impl CachedRow {
     pub(crate) fn promised(&self) -> Option<StockRecord> {
         let record = self.record?;
         let levels = record.levels;
-        // Redis may have got the new row a moment before the stream loses its orders.
+        // Show the pending units, which were ordered in Redis, as locked. They can exceed the available units for a
+        // moment, if Redis gets a database row that already includes these orders before it lowers `pending`. So move
+        // at most the available units.
         let taken = self.pending.min(levels.available());
         let levels = StockLevels::new(
             levels.available() - taken,

@@ -47,7 +47,7 @@ pub(crate) struct Share {
 
 impl ResidentRedis {
     /// Returns the outcome of each order: [`RepositoryError::ResidentUnavailable`] if nothing was done, and
-    /// [`RepositoryError::ResidentUnknown`] if the answer was lost.
+    /// [`RepositoryError::ResidentUnknown`] if the response was lost.
     pub(crate) async fn take(
         self: Arc<Self>,
         orders: Vec<NewOrder>,
@@ -61,7 +61,7 @@ impl ResidentRedis {
         }
         let index = |share: &Share| index[&(share.key, share.epoch)];
         let mut is_sent = false;
-        let answer = self.run(async |commands, run_id| {
+        let response = self.run(async |commands, run_id| {
             let mut call = SCRIPT.key((ORDERS, REQUESTS));
             call.arg((run_id, self.most_orders));
             for (key, epoch) in &records {
@@ -79,8 +79,8 @@ impl ResidentRedis {
             let rows = rows.map(|(row, (key, _))| CachedRow::parse(*key, run_id, row));
             Ok((Vec::from_iter(rows), words))
         });
-        let (mut rows, words) = match answer.await {
-            Ok(answer) => answer,
+        let (mut rows, words) = match response.await {
+            Ok(response) => response,
             Err(error) => {
                 return orders
                     .iter()
@@ -112,7 +112,7 @@ impl ResidentRedis {
 }
 
 impl NewOrder {
-    /// Only the first write of the script can be refused, so a server that answers with an error has done nothing.
+    /// Only the first write of the script can be rejected, so a server that responds with an error has done nothing.
     fn failure(&self, error: &RepositoryError, is_sent: bool) -> RepositoryError {
         match error.clone() {
             RepositoryError::ResidentUnavailable { source }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::{Mutex, OnceCell};
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::service::api::answer::{ChangeList, LogItem};
+use crate::service::api::response::{ChangeList, LogItem};
 use crate::service::app::Shared;
 use crate::service::problem::{Code, Problem};
 use crate::store::feed::{ChangeCursor, Head};
@@ -67,8 +67,9 @@ impl Feed {
     ) -> Result<Arc<Delivery>, Problem> {
         let arrived = Instant::now();
         loop {
-            // A consumer that can wait takes a recent head, so that its responses do not cost the database a commit each. But
-            // its cursor may come from an instance with a newer head.
+            // The head is the position up to which the change log can be delivered. Reading it can cost a database
+            // commit, so a consumer that is willing to wait reuses a recent reading. Read it again if the consumer's
+            // cursor is already past that head, which happens if another instance issued the cursor.
             let is_usable = |reading: &Reading| {
                 if wait.is_zero() {
                     return reading.began > arrived;
@@ -116,10 +117,18 @@ impl Feed {
 
 impl Reading {
     async fn changes(&self, app: &Shared, after: ChangeCursor) -> Result<Arc<Delivery>, Problem> {
-        let gone = |detail| Problem::new(Code::CHANGES_PRUNED, detail);
+        let gone = |cause: &str| {
+            let detail = format!("{cause}: get a new cursor, and read all records again");
+            Problem::new(Code::CHANGES_PRUNED, detail)
+        };
         if !self.head.knows(&after) {
             return Err(gone(
-                "the cursor is newer than the log: get a new cursor, and read all records again",
+                "the cursor is newer than the log, so it is from another database or from before a restore",
+            ));
+        }
+        if self.head.has_gone_back_since(&after) {
+            return Err(gone(
+                "the database was restored or has lost changes since the cursor was made",
             ));
         }
         let page = self.page(after).await;
@@ -131,9 +140,9 @@ impl Reading {
             Ok(Some(Delivery::new(items, changes.next)))
         };
         let changes = page.changes.get_or_try_init(|| app.read(read)).await?;
-        changes.clone().ok_or_else(|| {
-            gone("changes after the cursor were pruned: get a new cursor, and read all records again")
-        })
+        changes
+            .clone()
+            .ok_or_else(|| gone("changes after the cursor were pruned"))
     }
 
     async fn page(&self, after: ChangeCursor) -> Arc<Page> {

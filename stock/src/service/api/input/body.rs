@@ -55,7 +55,9 @@ impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T
         Waits::current().begin(Wait::Database);
         let text = utf8(&bytes)?;
         let body = parse(text);
-        // NOTE: a `Value` has no limits for its lists, so it is made only of a body that is valid or small.
+        // NOTE: the check of the URL's fields parses the body again, into a `serde_json::Value`. Do that only if the
+        // body is valid or small. Unlike `T`, a `Value` accepts lists of any length, so a large invalid body could use
+        // a lot of memory.
         if !in_url.is_empty() && (body.is_ok() || text.len() <= SMALL) {
             in_url.check(&parse(text)?)?;
         }
@@ -64,7 +66,7 @@ impl<T: DeserializeOwned + CheckedInUrl + LineCount> FromRequest<App> for Body<T
             memory.grow_to_parsed(text.len(), body.line_count())?;
         }
         if may_have_unnamed_list(text) {
-            refuse_fields_by_position(&parse(text)?)?;
+            reject_fields_by_position(&parse(text)?)?;
         }
         Ok(Self(body, permit))
     }
@@ -149,7 +151,8 @@ fn explain<T: DeserializeOwned>(text: &[u8], error: &serde_json::Error) -> Probl
     };
     let mut parser = serde_json::Deserializer::from_slice(text);
     let Err(error) = serde_path_to_error::deserialize::<_, T>(&mut parser) else {
-        // The mistake is behind the value.
+        // Report the original error if the value itself parses, because the mistake is then in the text after the
+        // value.
         return invalid_json(error);
     };
     if !error.inner().is_data() {
@@ -170,18 +173,18 @@ fn may_have_unnamed_list(text: &[u8]) -> bool {
 }
 
 /// Rejects a list in place of the body or of one of its lines. serde would fill the fields in their order.
-fn refuse_fields_by_position(body: &Value) -> Result<(), Problem> {
-    let refused = |part: &str| {
+fn reject_fields_by_position(body: &Value) -> Result<(), Problem> {
+    let rejected = |part: &str| {
         let detail = format!("{part} is a list; expected a JSON object with named fields");
         Problem::invalid(detail)
     };
     let Some(fields) = body.as_object() else {
-        return Err(refused("the body"));
+        return Err(rejected("the body"));
     };
     for (name, field) in fields {
         let mut lines = field.as_array().into_iter().flatten();
         if let Some(index) = lines.position(Value::is_array) {
-            return Err(refused(&format!("{name}[{index}]")).in_line(index + 1));
+            return Err(rejected(&format!("{name}[{index}]")).in_line(index + 1));
         }
     }
     Ok(())

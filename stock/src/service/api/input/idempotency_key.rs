@@ -41,7 +41,7 @@ impl<S: Sync> FromRequestParts<S> for SentKeys {
 }
 
 impl SentKeys {
-    /// The request id, from the body or the header. It is required, because many clients repeat a request automatically
+    /// The request id, from the body or the header. It is required, because many clients retry a request automatically
     /// after a 503, and would change the stock twice.
     pub(in crate::service::api) fn request_id(
         &self,

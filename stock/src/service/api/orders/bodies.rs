@@ -16,9 +16,9 @@ use crate::service::problem::Problem;
 
 /// Makes a type for the body of a request: the given fields, and those of every request for an order.
 ///
-/// NOTE: a new field goes last, because generated clients may take the fields by position.
+/// OpenAPI lists the fields sorted by name, so their order here does not reach generated clients.
 macro_rules! body {
-    ($(#[$about:meta])* $name:ident { $($own:tt)* } $(and last { $($last:tt)* })?) => {
+    ($(#[$about:meta])* $name:ident { $($own:tt)* }) => {
         #[derive(Debug, Deserialize, ToSchema)]
         #[serde(deny_unknown_fields, expecting = "a JSON object")]
         $(#[$about])*
@@ -33,7 +33,6 @@ macro_rules! body {
             /// The number of a document. The log keeps it.
             #[schema(min_length = 1, max_length = 64)]
             reference: Option<String>,
-            $($($last)*)?
         }
 
         impl $name {
@@ -69,7 +68,6 @@ body! {
         expires_in: Option<Number>,
         /// The `keep` of lines that have none.
         keep: Option<Number>,
-    } and last {
         /// Makes `lines` all that the order has locked. Without it, they are locked in addition.
         replace: Option<bool>,
     }

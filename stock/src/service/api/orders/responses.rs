@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use crate::domain::hold_row::LostLine;
 use crate::domain::sku::Sku;
 use crate::inventory::{LineStatus, OrderStatus};
-use crate::service::api::answer::{Records, moment};
+use crate::service::api::response::{Records, moment};
 
 /// An order.
 #[derive(Debug, Serialize, ToSchema)]

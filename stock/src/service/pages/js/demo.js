@@ -32,6 +32,7 @@ export function drawDemo(demo, records, lacksQuorum) {
   const states = demo?.instances ?? [];
   byId("demo").hidden = !demo;
   byId("fleet").hidden = states.length === 0;
+  byId("invitation").hidden = !states.includes("writer");
   if (!demo) return;
   const trouble = troubleOf(states, lacksQuorum);
   byId("story").textContent = trouble || demo.text;

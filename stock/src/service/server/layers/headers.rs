@@ -1,4 +1,4 @@
-//! The headers of every answer.
+//! The headers of every response.
 
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, REFERRER_POLICY,
@@ -9,7 +9,10 @@ use axum::http::{HeaderMap, HeaderValue};
 /// The id of a request in logs. The client sends it, or the service makes one.
 const ID: HeaderName = HeaderName::from_static("x-request-id");
 
-/// JSON answers are no pages, so browsers must not load or run anything.
+/// The trace that a request belongs to, as in W3C Trace Context.
+const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+
+/// JSON responses are no pages, so browsers must not load or run anything.
 const NOTHING: &str =
     "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -38,14 +41,14 @@ const fn defaults(cache: &'static str, policy: &'static str) -> Defaults {
     ]
 }
 
-/// The client's id, if it can be logged. Otherwise a new one.
+/// The client's id, if the log can show it without escapes. Otherwise a new one.
 pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
     let is_usable = |id: &&HeaderValue| {
         (1..=128).contains(&id.len())
             && id
                 .as_bytes()
                 .iter()
-                .all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte))
+                .all(|byte| byte.is_ascii_graphic() && !br#""\"#.contains(byte))
     };
     let made = || {
         let id = format!("{:032x}", rand::random::<u128>());
@@ -58,7 +61,23 @@ pub(super) fn request_id(headers: &HeaderMap) -> HeaderValue {
         .unwrap_or_else(made)
 }
 
-/// Adds the id of the request, and the headers that the answer does not have.
+/// The id of the client's trace, from a header such as `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. `None`
+/// if the header is missing or invalid.
+pub(super) fn trace_id(headers: &HeaderMap) -> Option<&str> {
+    let mut fields = headers.get(TRACEPARENT)?.to_str().ok()?.split('-');
+    let mut digits = |length: usize| {
+        let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        let field = fields.next()?;
+        (field.len() == length && field.bytes().all(is_digit)).then_some(field)
+    };
+    let (version, trace, parent, _flags) = (digits(2)?, digits(32)?, digits(16)?, digits(2)?);
+    // Reject version `ff`, and further fields in version `00`, as W3C Trace Context requires.
+    let has_valid_version = version != "ff" && (version != "00" || fields.next().is_none());
+    let is_zero = |id: &str| id.bytes().all(|byte| byte == b'0');
+    (has_valid_version && !is_zero(trace) && !is_zero(parent)).then_some(trace)
+}
+
+/// Adds the id of the request, and the headers that the response does not have.
 pub(super) fn complete(headers: &mut HeaderMap, id: HeaderValue, is_docs: bool) {
     let defaults = if is_docs { &FOR_DOCS } else { &FOR_OTHERS };
     headers.reserve(defaults.len() + 1);
@@ -84,10 +103,32 @@ mod tests {
             let headers = HeaderMap::from_iter([(ID, HeaderValue::from_str(id).unwrap())]);
             request_id(&headers)
         };
-        assert_eq!(with("abc-1.2:3"), "abc-1.2:3");
-        for strange in ["", "a b", "a=\"b\"", &"x".repeat(129)] {
+        for usual in ["abc-1.2:3", "a/b+c==", "Root=1-67;Parent=53", "|4bf.1."] {
+            assert_eq!(with(usual), usual);
+        }
+        for strange in ["", "a b", "a\\b", "a=\"b\"", &"x".repeat(129)] {
             assert_eq!(with(strange).len(), 32, "{strange}");
         }
         assert_ne!(request_id(&HeaderMap::new()), request_id(&HeaderMap::new()));
+    }
+
+    #[test]
+    fn only_a_valid_traceparent_has_a_trace_id() {
+        let (trace, parent) = ("4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7");
+        let zeros = "0".repeat(32);
+        for (header, is_valid) in [
+            (format!("00-{trace}-{parent}-01"), true),
+            (format!("01-{trace}-{parent}-00-more"), true),
+            (format!("00-{trace}-{parent}-01-more"), false),
+            (format!("ff-{trace}-{parent}-01"), false),
+            (format!("00-{zeros}-{parent}-01"), false),
+            (format!("00-{trace}-{}-01", &zeros[16..]), false),
+            (format!("00-{}-{parent}-01", trace.to_uppercase()), false),
+            (format!("00-{trace}0-{parent}-01"), false),
+            (format!("00-{trace}-{parent}"), false),
+        ] {
+            let headers = HeaderMap::from_iter([(TRACEPARENT, header.parse().unwrap())]);
+            assert_eq!(trace_id(&headers), is_valid.then_some(trace), "{header}");
+        }
     }
 }

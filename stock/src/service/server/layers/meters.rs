@@ -16,7 +16,7 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "PUT", "POST", "DELETE", "PATCH", "OP
 #[derive(Debug)]
 pub(super) struct Meters {
     in_flight: Gauge,
-    answers: Mutex<HashMap<Labels, Handles>>,
+    responses: Mutex<HashMap<Labels, Handles>>,
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -38,7 +38,7 @@ impl Meters {
     pub(super) fn new() -> Self {
         Self {
             in_flight: gauge!("stock_http_requests_in_flight"),
-            answers: Mutex::default(),
+            responses: Mutex::default(),
         }
     }
 
@@ -47,8 +47,8 @@ impl Meters {
         Counted::new(self.in_flight.clone())
     }
 
-    /// Counts and times an answer. Requests without a route are counted together.
-    pub(super) fn answered(
+    /// Counts and times a response. Requests without a route are counted together.
+    pub(super) fn count_response(
         &self,
         method: &Method,
         route: Option<&str>,
@@ -63,8 +63,8 @@ impl Meters {
             status,
             code,
         };
-        let mut answers = self.answers.lock();
-        let handles = answers.entry(labels).or_insert_with_key(Handles::new);
+        let mut responses = self.responses.lock();
+        let handles = responses.entry(labels).or_insert_with_key(Handles::new);
         handles.seconds.record(took.as_secs_f64());
         handles.requests.increment(1);
         handles.problems.increment(1);

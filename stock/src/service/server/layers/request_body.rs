@@ -14,13 +14,13 @@ use parking_lot::Mutex;
 
 use crate::service::memory::{Allowance, BodyMemory};
 
-/// How long to wait for the rest of a body after the answer is known.
+/// How long to wait for the rest of a body after the response is known.
 const REST: Duration = Duration::from_secs(1);
 
 /// The body of a request that is being handled.
 pub(super) struct RequestBody {
     body: SharedBody,
-    /// The memory of the body counts until the answer, because the parsed request lives as long.
+    /// The memory of the body counts until the response, because the parsed request lives as long.
     allowance: Allowance,
 }
 
@@ -68,7 +68,8 @@ impl HttpBody for SharedBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let mut body = self.0.lock();
-        // hyper reports the end only after it was polled once more, which would suspend the request.
+        // If all bytes have been read, report the end of the body without polling hyper. hyper would first return
+        // `Pending`, which would suspend the request's task for nothing.
         if body.is_end_stream() {
             return Poll::Ready(None);
         }

@@ -21,11 +21,11 @@ struct State {
     requests: usize,
     /// How many of the requests are probes.
     probes: usize,
-    /// When the last answer ended, or the connection began.
+    /// When the last response ended, or the connection began.
     last: Instant,
 }
 
-/// A request, from its head to the end of its answer.
+/// A request, from its head to the end of its response.
 #[derive(Debug)]
 pub(super) struct InFlight {
     activity: Arc<Activity>,
@@ -33,9 +33,9 @@ pub(super) struct InFlight {
     _slot: Option<OwnedSemaphorePermit>,
 }
 
-/// The body of an answer. Its request is in flight until the body is dropped, so a stream of events is not idle.
+/// The body of a response. Its request is in flight until the body is dropped, so a stream of events is not idle.
 #[derive(Debug)]
-pub(super) struct AnswerBody {
+pub(super) struct ResponseBody {
     body: Body,
     _request: InFlight,
 }
@@ -96,8 +96,8 @@ impl Activity {
 }
 
 impl InFlight {
-    pub(super) fn until_end_of(self, body: Body) -> AnswerBody {
-        AnswerBody {
+    pub(super) fn until_end_of(self, body: Body) -> ResponseBody {
+        ResponseBody {
             body,
             _request: self,
         }
@@ -113,7 +113,7 @@ impl Drop for InFlight {
     }
 }
 
-impl HttpBody for AnswerBody {
+impl HttpBody for ResponseBody {
     type Data = Bytes;
     type Error = axum::Error;
 

@@ -1,7 +1,7 @@
 //! Serves one connection, within the limits for its time and its memory.
 
 use std::convert::Infallible;
-use std::fmt::Display;
+use std::error::Error;
 use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,8 +20,9 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::activity::{Activity, AnswerBody};
+use super::activity::{Activity, ResponseBody};
 use super::slots::{Slot, Slots};
+use crate::error_chain::chain;
 use crate::metrics::Counted;
 use crate::service::server::guard::{HEALTH, Spare};
 use crate::service::server::routes::Routes;
@@ -59,13 +60,13 @@ impl Connection {
     /// Serves the connection to its end. Closes it if the first request does not come in time.
     pub(super) async fn serve(self, stream: TcpStream, tls: Option<TlsAcceptor>) {
         let _open = Counted::new(gauge!("stock_http_connections"));
-        // Answers are small, and clients wait for each.
+        // Turn off Nagle's algorithm, because responses are small and the client waits for each.
         let _ = stream.set_nodelay(true);
         let served = async {
             let Some(tls) = tls else {
                 return self.speak(stream).await;
             };
-            // In a box, so that plain connections do not take the memory of TLS.
+            // Box the TLS future, so that plain connections do not reserve its memory.
             let secure = Box::pin(async {
                 match tls.accept(stream).await {
                     Ok(stream) => self.speak(stream).await,
@@ -81,7 +82,7 @@ impl Connection {
             }
         };
         tokio::select! {
-            // A request that has arrived is read first.
+            // Poll the connection first, so that a request that has arrived is read before the connection is closed.
             biased;
             () = served => {}
             () = silent => tracing::debug!("a connection without a request was closed"),
@@ -93,13 +94,14 @@ impl Connection {
 
     async fn speak(&self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
         let builder = self.builder();
-        let service = service_fn(|request| self.answer(request));
+        let service = service_fn(|request| self.respond(request));
         let mut connection = pin!(builder.serve_connection(TokioIo::new(stream), service));
         let is_idle = tokio::select! {
             biased;
             result = connection.as_mut() => return ended(result),
             () = self.closing.cancelled() => false,
-            // Half a head counts as idle, and so does an answer that the client does not take.
+            // Shut down an idle connection. It also counts as idle while the client has sent only part of its headers,
+            // or does not read the response.
             () = self.activity.idle_for(self.idle_timeout) => true,
         };
         connection.as_mut().graceful_shutdown();
@@ -130,10 +132,10 @@ impl Connection {
 
     /// Passes a request to the routes. Each further request on an HTTP/2 connection takes a slot of its own, because it
     /// needs as much memory as a connection.
-    fn answer(
+    fn respond(
         &self,
         mut request: Request<Incoming>,
-    ) -> impl Future<Output = Result<Response<AnswerBody>, Infallible>> + use<> {
+    ) -> impl Future<Output = Result<Response<ResponseBody>, Infallible>> + use<> {
         let is_further = request.version() == Version::HTTP_2 && self.activity.is_busy();
         let slot = is_further.then(|| self.slots.try_take_regular()).flatten();
         if self.slot.is_spare || (is_further && slot.is_none()) {
@@ -144,14 +146,14 @@ impl Connection {
         }
         let is_probe = HEALTH.contains(&request.uri().path()) && request.body().is_end_stream();
         let in_flight = self.activity.begin(is_probe, slot);
-        let answered = self.routes.current().oneshot(request);
-        answered.map_ok(|answer| answer.map(|body| in_flight.until_end_of(body)))
+        let responded = self.routes.current().oneshot(request);
+        responded.map_ok(|response| response.map(|body| in_flight.until_end_of(body)))
     }
 }
 
 /// After an error, the client has usually disconnected.
-fn ended(result: Result<(), impl Display>) {
+fn ended(result: Result<(), impl Into<Box<dyn Error + Send + Sync>>>) {
     if let Err(error) = result {
-        tracing::debug!(%error, "a connection ended early");
+        tracing::debug!(error = %chain(&*error.into()), "a connection ended early");
     }
 }

@@ -41,7 +41,7 @@ fn raise_limit(needed: u64) -> u64 {
     if current >= needed {
         return current;
     }
-    // macOS has no hard limit, and refuses an unlimited soft one.
+    // Raise the soft limit only to `needed` if there is no hard limit, because macOS rejects an unlimited soft limit.
     let raised = maximum.unwrap_or(needed);
     let limit = Rlimit {
         current: Some(raised),

@@ -47,10 +47,10 @@ impl Backoff {
 }
 
 /// Whether the host responds, and the error lasts until an operator changes a setting.
-fn is_rejection(error: &StoreError) -> bool {
+pub(super) fn is_rejection(error: &StoreError) -> bool {
     match error {
         StoreError::Unavailable(error) => match &**error {
-            // rustls reports a failed handshake as invalid data.
+            // Count `InvalidData` as a rejection, because rustls reports a failed TLS handshake that way.
             sqlx::Error::Io(error) => error.kind() == ErrorKind::InvalidData,
             error => matches!(error, sqlx::Error::Tls(_)),
         },

@@ -91,13 +91,15 @@ impl Setup {
         let variables = topology::variables(&connection.fetch_all(AssertSqlSafe(text)).await?)?;
         let is = |name: &str, value: &str| variables.get(name).is_some_and(|found| found == value);
         if is("wsrep_on", "ON") {
-            // Galera: each statement that reads or writes rows first waits for the commits of the other nodes.
+            // On Galera, make each statement wait for the commits of the other nodes first, so that it never sees
+            // outdated rows.
             connection.execute("SET wsrep_sync_wait = 7").await?;
         } else {
             self.setbacks.note_server(status::server_name(&variables));
         }
         if is("log_bin", "ON") && is("binlog_format", "STATEMENT") {
-            // InnoDB refuses to write under READ COMMITTED then.
+            // Switch this session to row-based logging, because InnoDB rejects writes under READ COMMITTED with
+            // statement-based logging.
             connection
                 .execute("SET binlog_format = 'ROW'")
                 .await
@@ -118,10 +120,13 @@ impl Setup {
         };
         let autocommit = u8::from(self.purpose == Purpose::SingleStatements);
         let silence = self.silence().as_secs();
-        // READ COMMITTED: a locking read does not block new records. lc_messages: some errors differ only in their text.
-        // completion_type 0: COMMIT begins no new transaction. STRICT_ALL_TABLES: a value that does not fit is an error.
-        // unique_checks: a repeated request is always noticed. lock_wait_timeout: `FLUSH TABLES WITH READ LOCK` and changes
-        // of tables are awaited for a shorter time than an answer.
+        // Set everything that the store relies on, whatever the server's defaults are:
+        // - READ COMMITTED keeps a locking read from blocking the insert of new records.
+        // - `lc_messages` selects English, because some errors differ only in their text.
+        // - `completion_type = 0` keeps COMMIT from beginning a new transaction.
+        // - STRICT_ALL_TABLES makes a value that does not fit an error.
+        // - `unique_checks` ensures that the id of a retry is noticed as a duplicate.
+        // - `lock_wait_timeout` ends a wait for a table lock, such as a backup's, before the client's own timeout.
         format!(
             "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, {mode}; \
              SET NAMES utf8mb4, time_zone = '+00:00', lc_messages = 'en_US', \

@@ -1,10 +1,13 @@
 //! Checks the hosts of a URL all the time, and moves the connections to the one that takes writes.
+//!
+//! Each host has a monitor with a connection of its own. A new choice gets new pools, and the statements for a failed host
+//! end at once. A lost COMMIT is then looked up on the new host.
 
 mod choice;
 mod monitor;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::future::join_all;
@@ -17,7 +20,6 @@ use self::monitor::Monitor;
 use super::Chosen;
 use super::connect::Mode;
 use super::pool::Link;
-use super::status::Status;
 use crate::store::db::setbacks::Setbacks;
 use crate::store::db::url::{MySqlUrl, address};
 use crate::store::{Access, StoreError};
@@ -72,18 +74,22 @@ impl Hosts {
         let mut checks: FuturesUnordered<_> = monitors.map(Monitor::check_later).collect();
         while let Some((monitor, status)) = checks.next().await {
             let has_two_writers = matches!(self.chooser.choice(), Some(Choice::Neither(_)));
-            let is_hiccup = status.is_none() && monitor.responded.elapsed() < SPLIT_BRAIN_GRACE;
-            if !(has_two_writers && is_hiccup) {
-                self.note(monitor.host, status);
+            let host = monitor.host;
+            let is_past_grace = |since: Instant| since.elapsed() >= SPLIT_BRAIN_GRACE;
+            if monitor.silent_since.is_some_and(is_past_grace) {
+                self.update(|chooser| chooser.note_stopped(host));
+            } else if status.is_some() || !has_two_writers || is_past_grace(monitor.responded) {
+                self.update(|chooser| chooser.note(host, status));
             }
             checks.push(monitor.check_later());
         }
     }
 
-    fn note(&mut self, host: usize, status: Option<Status>) {
+    /// Lets the chooser take in a check, and moves the connections if its choice changes.
+    fn update(&mut self, note: impl FnOnce(&mut Chooser)) {
         let before = self.chooser.choice().cloned();
         let known = self.chooser.stale_writers();
-        self.chooser.note(host, status);
+        note(&mut self.chooser);
         let stale = self.chooser.stale_writers().into_iter();
         for host in stale.filter(|host| !known.contains(host)) {
             tracing::warn!(
@@ -99,7 +105,8 @@ impl Hosts {
         let Ok(former) = self.chosen.send_replace(self.pools.open(choice)) else {
             return;
         };
-        // Transactions may finish on a Galera node that is synced, or stays in use.
+        // New connections now use the new choice of host. Let open transactions on the old connections finish if their
+        // host is still the writer, or is a Galera node that is still in sync with its cluster. Otherwise abort them.
         let is_healthy = matches!(
             (&before, choice),
             (Some(Choice::Writer { host, .. }), Choice::Writer { host: next, .. })
@@ -149,6 +156,6 @@ impl Pools {
 }
 
 fn unavailable(reason: String) -> StoreError {
-    // The only error of the driver that shows its text unchanged.
+    // Wrap the text in `InvalidArgument`, because only this sqlx error shows its text unchanged.
     StoreError::Unavailable(Arc::new(sqlx::Error::InvalidArgument(reason)))
 }

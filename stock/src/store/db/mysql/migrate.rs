@@ -2,7 +2,9 @@
 //!
 //! These servers commit a change of a table at once, so the change and its row in `_sqlx_migrations` cannot be one
 //! transaction. The row is written first, as unfinished. A start that finds such a row runs the statement again. A
-//! statement is atomic, so the answer "exists already" means that all of it was done.
+//! statement is atomic, so the response "exists already" means that all of it was done.
+//!
+//! A named lock keeps that start waiting while the server still runs the statement of a dead client.
 
 use std::time::Instant;
 
@@ -10,7 +12,7 @@ use sqlx::migrate::{Migrate as _, MigrateError, Migration};
 use sqlx::mysql::{MySqlConnection, MySqlDatabaseError};
 use sqlx::{AssertSqlSafe, Executor as _};
 
-use super::topology::refuses_named_locks;
+use super::topology::rejects_named_locks;
 use crate::store::StoreError;
 use crate::store::db::migrations;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, within};
@@ -57,7 +59,7 @@ async fn lock(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
 async fn try_lock(connection: &mut MySqlConnection) -> Result<bool, sqlx::Error> {
     let query = sqlx::query_scalar::<_, Option<i64>>(LOCK).bind(LOCK_WAIT);
     match within(DATABASE_TIMEOUT, query.fetch_one(connection)).await {
-        Err(error) if refuses_named_locks(&error) => {
+        Err(error) if rejects_named_locks(&error) => {
             tracing::warn!(
                 "the server has no named locks: let only one instance migrate at a time"
             );
@@ -97,8 +99,10 @@ async fn begin(connection: &mut MySqlConnection, migration: &Migration) -> Resul
     let started = Instant::now();
     match execute(connection, migration).await {
         Ok(()) => finish(connection, migration, started).await,
-        // A proxy also answers with an error if it has lost the server, which may still run the statement.
-        Err(error) if is_refusal(&error) => {
+        // The migration has failed. Delete the row that marks it as begun only if the server itself has rejected the
+        // statement. After another error, such as a proxy losing the server, the statement may still be running. The
+        // row must stay in that case, so that the next start finishes the migration.
+        Err(error) if is_rejection(&error) => {
             connection.execute("ROLLBACK").await?;
             let forget = sqlx::query(FORGET).bind(version);
             forget.execute(connection).await?;
@@ -130,7 +134,8 @@ async fn execute(
     migrations::reached("before", migration).await;
     let mut text = format!("BEGIN; {}", migration.sql.as_str());
     if migrations::is_cut_off("during", migration) {
-        // The test has this lock, and ends the process while the server has the statement.
+        // Make the statement wait for a lock that the test holds, so that the test can kill this process while the
+        // server has the statement.
         let gate = format!("CONCAT(DATABASE(), ':{}')", migration.version);
         text = format!("DO GET_LOCK({gate}, 600); {text}");
     }
@@ -152,12 +157,12 @@ async fn finish(
     connection.execute("COMMIT").await.map(drop)
 }
 
-/// Whether the server itself has refused a statement. Clients and proxies use the numbers from 2000 and from 9000.
-fn is_refusal(error: &sqlx::Error) -> bool {
+/// Whether the server itself has rejected a statement. Clients and proxies use the numbers from 2000 and from 9000.
+fn is_rejection(error: &sqlx::Error) -> bool {
     number(error).is_some_and(|number| !matches!(number, 2000..3000 | 9000..10_000))
 }
 
 fn number(error: &sqlx::Error) -> Option<u16> {
-    let answer = error.as_database_error()?;
-    Some(answer.try_downcast_ref::<MySqlDatabaseError>()?.number())
+    let reported = error.as_database_error()?;
+    Some(reported.try_downcast_ref::<MySqlDatabaseError>()?.number())
 }

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::connect::{CONNECT_TIMEOUT, Mode, Purpose, Setup, with_current_certificates};
 use super::status::Status;
-use crate::store::db::refusals::{Latest, Refusals};
+use crate::store::db::rejections::{Latest, Rejections};
 use crate::store::db::setbacks::Setbacks;
 use crate::store::db::timeout::{DATABASE_TIMEOUT, PING_TIMEOUT, within};
 use crate::store::{Access, StoreError};
@@ -30,7 +30,7 @@ pub(super) struct Link {
 #[derive(Debug, Clone)]
 pub(in crate::store) struct Connections {
     pub(super) pool: MySqlPool,
-    pub(in crate::store::db) refusals: Refusals,
+    pub(in crate::store::db) rejections: Rejections,
     setup: Setup,
     abandoned: CancellationToken,
 }
@@ -43,7 +43,7 @@ impl Link {
         mode: Mode,
         setbacks: &Setbacks,
     ) -> Self {
-        let refusals = Refusals::default();
+        let rejections = Rejections::default();
         let abandoned = CancellationToken::new();
         let [transactions, reads] = Purpose::ALL.map(|purpose| {
             let setup = Setup {
@@ -53,8 +53,8 @@ impl Link {
                 setbacks: setbacks.clone(),
             };
             Connections {
-                pool: pool(options, setup.clone(), refusals.clone()),
-                refusals: refusals.clone(),
+                pool: pool(options, setup.clone(), rejections.clone()),
+                rejections: rejections.clone(),
                 setup,
                 abandoned: abandoned.clone(),
             }
@@ -126,7 +126,7 @@ impl Connections {
 pub(super) fn pool(
     options: &MySqlConnectOptions,
     setup: Setup,
-    Refusals(last_refusal): Refusals,
+    Rejections(last_rejection): Rejections,
 ) -> MySqlPool {
     let silence = setup.silence();
     let last_release = Latest::default();
@@ -134,7 +134,7 @@ pub(super) fn pool(
     MySqlPoolOptions::new()
         .max_connections(setup.purpose.share(setup.access))
         .acquire_timeout(CONNECT_TIMEOUT)
-        // Before the server closes them.
+        // Close idle connections before the server's `wait_timeout` does.
         .idle_timeout(silence / 2)
         .test_before_acquire(false)
         .after_release({
@@ -145,15 +145,17 @@ pub(super) fn pool(
             }
         })
         .before_acquire(move |connection, used| {
-            // sqlx resets `idle_for` of all connections each time it checks their idle timeout, so two more conditions
-            // are needed. After a failed ping, other broken connections can stay in the pool for `silence`.
+            // Ping a connection before handing it out, unless both the connection and the pool were used recently.
+            // `idle_for` alone cannot show that, because sqlx resets it each time it checks the idle timeout. After a
+            // failed ping, ping every connection for the duration `silence`, because other broken connections can stay
+            // in the pool that long.
             let is_trusted = used.idle_for < TRUSTED
                 && last_release.is_within(TRUSTED)
                 && !last_failed_ping.is_within(silence);
-            let is_refused = last_refusal.is_within(used.age);
+            let is_rejected = last_rejection.is_within(used.age);
             let last_failed_ping = last_failed_ping.clone();
             Box::pin(async move {
-                Ok(!is_refused
+                Ok(!is_rejected
                     && (is_trusted
                         || within(PING_TIMEOUT, connection.ping())
                             .await

@@ -15,7 +15,7 @@ const MARIADB: (u32, u32, u32) = (10, 6, 0);
 const DURABILITY: &str = "SELECT CAST(@@innodb_flush_log_at_trx_commit AS SIGNED), CAST(@@log_bin AS SIGNED), \
      CAST(@@sync_binlog AS SIGNED)";
 
-/// Refuses a server that is too old, by what `VERSION()` says. Other products claim to be some version of MySQL.
+/// Rejects a server that is too old, by what `VERSION()` says. Other products claim to be some version of MySQL.
 pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
     let needed = if found.contains("MariaDB") {
         MARIADB
@@ -36,7 +36,7 @@ pub(super) fn check_version(found: &str) -> Result<(), StoreError> {
 
 /// The major, minor and patch number of a version.
 pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
-    // Some MariaDB servers put 5.5.5 in front, for old replicas.
+    // Strip the prefix `5.5.5-`, which some MariaDB servers add for the sake of old replicas.
     let numbers = version.strip_prefix("5.5.5-").unwrap_or(version);
     let mut numbers = numbers.split(|character: char| !character.is_ascii_digit());
     let mut next = || {
@@ -48,7 +48,7 @@ pub(super) fn numbers(version: &str) -> (u32, u32, u32) {
     (next(), next(), next())
 }
 
-/// Explains an error with which the server would refuse every write.
+/// Explains an error with which the server would reject every write.
 pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
     let reason = format!(
         "binlog_format is STATEMENT, with which InnoDB refuses these transactions; set it to ROW or MIXED on the server, or \
@@ -61,7 +61,7 @@ pub(super) fn wrong_binlog_format(error: &sqlx::Error) -> sqlx::Error {
 pub(in crate::store) async fn durability_warnings(
     pool: &MySqlPool,
 ) -> Result<Vec<String>, StoreError> {
-    // Detached, because the pool would test it without a time limit when it returns.
+    // Detach the connection from the pool, because the pool would ping it without a time limit on its return.
     let mut connection = pool.acquire().await?.detach();
     let row = within(
         DATABASE_TIMEOUT,
@@ -78,13 +78,15 @@ pub(in crate::store) async fn durability_warnings(
 
 fn judge(flush_log: i64, log_bin: bool, sync_binlog: i64) -> Vec<String> {
     let mut warnings = Vec::new();
-    // MariaDB's 3 syncs once more than 1 does.
+    // With `innodb_flush_log_at_trx_commit` = 1, each commit is synced to disk. Accept MariaDB's value 3 too, which
+    // does the same with one extra sync.
     if !matches!(flush_log, 1 | 3) {
         warnings.push(format!(
             "innodb_flush_log_at_trx_commit is {flush_log}, but durable commits need 1"
         ));
     }
-    // After a crash, transactions that are missing in the binary log are rolled back.
+    // Warn if the binary log is not synced at each commit. After a crash, the server rolls back transactions that this
+    // log lacks.
     if log_bin && sync_binlog != 1 {
         warnings.push(format!(
             "sync_binlog is {sync_binlog}, but durable commits need 1"
@@ -98,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn servers_are_told_apart_and_old_ones_refused() {
+    fn servers_are_told_apart_and_old_ones_rejected() {
         for good in [
             "8.0.13",
             "8.4.0-commercial",

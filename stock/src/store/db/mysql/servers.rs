@@ -10,7 +10,7 @@ use tokio::time::{sleep, sleep_until};
 use super::connect::Setup;
 use super::pool::TRUSTED;
 use super::*;
-use crate::store::db::refusals::Refusals;
+use crate::store::db::rejections::Rejections;
 use crate::store::{DatabaseUrl, Writers};
 
 fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
@@ -19,7 +19,7 @@ fn writers(url: &MySqlUrl, access: Access) -> MySqlPool {
         purpose: Purpose::Transactions,
         ..Setup::default()
     };
-    pool::pool(&url.options, setup, Refusals::default())
+    pool::pool(&url.options, setup, Rejections::default())
 }
 
 /// Other instances rely on these settings too: how long a stopped process keeps its rows, and how long writers wait.
@@ -103,12 +103,12 @@ async fn connections_that_all_broke_while_idle_are_replaced() {
     }
 }
 
-/// The server raises the errors with which clusters answer `GET_LOCK`.
+/// The server raises the errors with which clusters respond to `GET_LOCK`.
 #[tokio::test]
 async fn a_cluster_without_named_locks_is_told_from_other_errors() {
     let database = SqlDatabase::shared().await.unwrap();
     let mut connection = MySqlConnection::connect(&database.url()).await.unwrap();
-    for (number, text, is_refusal) in [
+    for (number, text, is_rejection) in [
         (
             1105,
             "Percona-XtraDB-Cluster prohibits use of GET_LOCK",
@@ -121,6 +121,10 @@ async fn a_cluster_without_named_locks_is_told_from_other_errors() {
         let raise =
             format!("SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = {number}, MESSAGE_TEXT = '{text}'");
         let error = connection.execute(AssertSqlSafe(raise)).await.unwrap_err();
-        assert_eq!(topology::refuses_named_locks(&error), is_refusal, "{text}");
+        assert_eq!(
+            topology::rejects_named_locks(&error),
+            is_rejection,
+            "{text}"
+        );
     }
 }

@@ -7,7 +7,7 @@ use sqlx::{Executor as _, Row as _};
 
 use super::server::numbers;
 
-/// ProxySQL answers exactly this text itself, with its name.
+/// ProxySQL responds to exactly this text itself, with its name.
 const COMMENT: &str = "select @@version_comment limit 1";
 
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
@@ -73,12 +73,13 @@ pub(super) fn variables(rows: &[MySqlRow]) -> Result<HashMap<String, String>, sq
     rows.iter().map(pair).collect()
 }
 
-/// Whether this is the answer of a cluster that has no `GET_LOCK`: Percona's, or some versions of MariaDB's.
-pub(super) fn refuses_named_locks(error: &sqlx::Error) -> bool {
-    let answer = error
+/// Whether this is the response of a cluster that has no `GET_LOCK`: Percona's, or some versions of MariaDB's.
+pub(super) fn rejects_named_locks(error: &sqlx::Error) -> bool {
+    let reported = error
         .as_database_error()
-        .and_then(|answer| answer.try_downcast_ref::<MySqlDatabaseError>());
-    answer.is_some_and(|it| matches!(it.number(), 1105 | 1235) && it.message().contains("GET_LOCK"))
+        .and_then(|reported| reported.try_downcast_ref::<MySqlDatabaseError>());
+    reported
+        .is_some_and(|it| matches!(it.number(), 1105 | 1235) && it.message().contains("GET_LOCK"))
 }
 
 #[cfg(test)]

@@ -51,7 +51,9 @@ pub(super) async fn as_text(
     for text in texts {
         let results = of_mysql(connection.fetch_many(AssertSqlSafe(text)));
         let received = receive(results, &mut responses).await;
-        // If a row was not as it was read, the error of a later statement says no more.
+        // Check the counts of written rows before returning an error from the server. Too few rows mean that another
+        // transaction has changed a row since it was read. Report that conflict, because it may be the reason why a
+        // later statement failed.
         check_written(statements, responses.get(skipped..).unwrap_or_default())?;
         received?;
     }
@@ -135,7 +137,7 @@ where
     values
         .iter()
         .fold(sqlx::query(text), |query, value| match value {
-            // All numbers are below 2^63.
+            // The fallback is never used, because all stored numbers are below 2^63.
             Value::Number(number) => {
                 query.bind(number.map(|number| i64::try_from(number).unwrap_or(i64::MAX)))
             }

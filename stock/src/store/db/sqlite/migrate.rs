@@ -17,7 +17,7 @@ pub(in crate::store) async fn migrate(
     let mut connection = writer.acquire().await?;
     let migrated = apply_all(&mut connection, first).await;
     if migrated.is_err() {
-        // A transaction may be open.
+        // Keep the connection out of the pool, because the failed migration may have left a transaction open.
         connection.close_on_drop();
     }
     migrated
@@ -28,7 +28,7 @@ async fn apply_all(
     first: Option<u64>,
 ) -> Result<(), StoreError> {
     let Some(first) = first else {
-        // The future of `run` is not `Send`: its trait is too general for the compiler.
+        // Call `run_direct` instead of `run`, because the compiler cannot prove that the future of `run` is `Send`.
         let compared = migrations::SQLITE.run_direct(None, connection, false);
         return Ok(compared.await?);
     };
@@ -36,7 +36,8 @@ async fn apply_all(
         if migration.version.cast_unsigned() < first {
             continue;
         }
-        // Each attempt waits some seconds. Another process may need longer to change a large table.
+        // Retry for as long as the file is locked. Each attempt waits some seconds, but another process may need longer
+        // to migrate a large table.
         while let Err(error) = apply(connection, migration).await {
             if !matches!(error, StoreError::Conflict(_)) {
                 return Err(error);

@@ -37,7 +37,7 @@ fn sqlite_files_are_taken_by_any_spelling() {
 }
 
 #[test]
-fn what_cannot_work_is_refused_with_the_reason() {
+fn what_cannot_work_is_rejected_with_the_reason() {
     assert!(error("sqlite::memory:").contains("in-memory"));
     assert!(error("sqlite:").contains("names no file"));
     assert!(error("postgres://h/d").contains("`postgres`"));

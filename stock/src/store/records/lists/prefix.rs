@@ -53,7 +53,8 @@ impl PrefixSearch<'_> {
             Some(_) => MAX_PAGE,
             None => size.get(),
         };
-        // The first was on the previous page, and one more shows that a page follows.
+        // Read two extra SKUs: the first SKU may belong to the previous page, and one more shows whether another page
+        // follows.
         wanted as usize + 2
     }
 

@@ -228,3 +228,29 @@ async fn the_sellable_units_of_any_system_leave_out_its_orders() {
     let said = shop.import(count, &["--column", "quantity=Found"]).await;
     said.complains("invalid: line 2", "would be sold again");
 }
+
+#[tokio::test]
+async fn available_units_under_any_header_load_with_the_flag_of_the_message() {
+    for others in ["Physical;Reserved", "Physical;Reserved stock"] {
+        let shop = Shop::sqlite();
+        let file = |row| format!("SKU;{others};Free\n{row}\n");
+        let chosen = ["--column", "quantity=Free"];
+        let said = shop.apply_with(file("A;10;2;8"), &chosen).await;
+        let flags = [&advised(&said, "--column"), &chosen[..]].concat();
+        for (row, units) in [("A;10;2;8", 8), ("A;10;3;7", 7)] {
+            shop.apply_with(file(row), &flags).await.is_clean();
+            assert_eq!(shop.levels().await, levels(&[("A", units)]));
+        }
+    }
+
+    // `Reserved stock` is also a header of `stock export`.
+    let shop = Shop::sqlite();
+    let file = "SKU;Stock;Reserved stock;Sellable\nA;10;2;8\n";
+    let both = ["--column=available=Sellable", "--column=quantity=Stock"];
+    let said = shop.apply_with(file, &both).await;
+    said.complains("", "give only one of them");
+    let said = shop.apply(file).await;
+    let flags = advised(&said, "--column");
+    shop.apply_with(file, &flags).await.is_clean();
+    assert_eq!(shop.levels().await, levels(&[("A", 8)]));
+}

@@ -25,6 +25,7 @@ async fn the_file_of_each_system_gives_its_records_with_the_flags_of_the_manual(
     for (system, file, warehouse_of_pen) in [
         ("`stock export`", fixture!("export"), 2),
         ("Shopify", fixture!("shopify"), 2),
+        ("Shopify, by location", fixture!("shopify-locations"), 0),
         ("Magento", fixture!("magento"), 2),
         ("WooCommerce", fixture!("woocommerce"), 0),
         ("WooCommerce", fixture!("woocommerce-attributes"), 0),

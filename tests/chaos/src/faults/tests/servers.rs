@@ -133,7 +133,12 @@ async fn member(record: &Arc<Record>) -> Arc<Member> {
 async fn members_are_paused_stop_themselves_and_die() {
     let record = Arc::new(Record::new());
     let member = member(&record).await;
-    let stands_still = async || member.child().await.is_some_and(|child| child.is_stopped());
+    let stands_still = async || {
+        member
+            .child()
+            .await
+            .is_some_and(|child| child.process().is_paused())
+    };
     for how in [MemberHow::Pause, MemberHow::PauseAt("a-moment")] {
         let fault = MemberFault {
             member: member.clone(),
@@ -151,7 +156,7 @@ async fn members_are_paused_stop_themselves_and_die() {
         how: MemberHow::PauseAt("never"),
     };
     assert!(!never.bites().await, "the process is not paused");
-    let first = member.child().await.unwrap().id();
+    let first = member.child().await.unwrap().process().id();
     let fault = MemberFault {
         member: member.clone(),
         how: MemberHow::Kill,
@@ -159,7 +164,7 @@ async fn members_are_paused_stop_themselves_and_die() {
     fault.inject().await.unwrap();
     assert!(member.child().await.is_none() && fault.bites().await);
     fault.undo().await.unwrap();
-    assert_ne!(member.child().await.unwrap().id(), first);
+    assert_ne!(member.child().await.unwrap().process().id(), first);
     MemberFault {
         member: member.clone(),
         how: MemberHow::DropFutures,

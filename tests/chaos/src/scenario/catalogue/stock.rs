@@ -14,8 +14,8 @@ use super::{anywhere, containers};
 use crate::faults::clock;
 use crate::instance::Kind;
 use crate::invariants::Invariant::{
-    self, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder, Recovery,
-    StaleWrites, Sums, WholeOrders,
+    self, Checkout, ExactlyOnce, Holds, Losses, NothingNegative, OrdersOnce, RealTimeOrder,
+    Recovery, StaleWrites, Sums, WholeOrders,
 };
 use crate::plan::Step;
 
@@ -36,6 +36,18 @@ const HOLDS: &[Invariant] = &[
     ExactlyOnce,
     RealTimeOrder,
     Holds,
+    Recovery,
+];
+
+/// For scenarios with the checkout that the manual advises.
+const CHECKOUTS: &[Invariant] = &[
+    StaleWrites,
+    NothingNegative,
+    Sums,
+    ExactlyOnce,
+    RealTimeOrder,
+    Holds,
+    Checkout,
     Recovery,
 ];
 
@@ -80,7 +92,7 @@ const WHOLE_RESIDENT: &[Invariant] = &[
     Recovery,
 ];
 
-/// A repository in a process of this suite, with short leases.
+/// A repository in a process of this suite, with short leases. Only for scenarios that stop it at chosen points.
 const BARE: Instance = Instance::Bare(Kind::Redlock);
 
 /// The service as in production.
@@ -106,7 +118,8 @@ fn stage(plan: fn(&StockWorld, u64, Duration) -> Vec<Step>) -> StockStage {
         records: 3,
         opening: 50,
         work: Work::Everything,
-        settles: false,
+        settles: None,
+        paced: false,
         plan,
     }
 }
@@ -130,6 +143,29 @@ fn scenario(name: &'static str, about: &'static str, seconds: u64, stage: StockS
         holds,
         stage: Stage::Stock(stage),
         needs: anywhere,
+    }
+}
+
+/// Checkouts and single operations at two services. Their leases are short, so that a round outlasts several.
+fn checkouts(
+    name: &'static str,
+    about: &'static str,
+    seconds: u64,
+    mut stage: StockStage,
+) -> Scenario {
+    stage.instances = &[SERVICE, SERVICE];
+    // The default guard is ten seconds even with shorter leases, because another instance may have the default time.
+    stage.settings = if stage.quarantine {
+        &[("STOCK_LOCK_TTL", "2"), ("REDLOCK_RESTART_GUARD", "3")]
+    } else {
+        &[("STOCK_LOCK_TTL", "2")]
+    };
+    stage.work = Work::Checkouts;
+    // So few units that the records sell out at once, also on a slow machine.
+    stage.opening = 10;
+    Scenario {
+        holds: CHECKOUTS,
+        ..scenario(name, about, seconds, stage)
     }
 }
 
@@ -164,13 +200,13 @@ pub(super) fn all() -> Vec<Scenario> {
                 ..stage(plans::headline)
             },
         ),
-        scenario(
+        checkouts(
             "stock-nodes",
             "up to two of five lock nodes die, hang or forget",
             8,
             stage(plans::nodes),
         ),
-        scenario(
+        checkouts(
             "stock-cut-off",
             "up to two of five lock nodes are cut off from all instances, in one direction or both",
             10,
@@ -179,18 +215,23 @@ pub(super) fn all() -> Vec<Scenario> {
                 ..stage(plans::cut_off)
             },
         ),
-        scenario(
+        checkouts(
             "stock-database",
             "the database is killed in the middle of COMMITs, and hangs",
-            14,
-            stage(plans::database),
-        ),
-        scenario(
-            "stock-cut",
-            "COMMITs never arrive, answers to them are lost, connections break",
             12,
             StockStage {
+                paced: true,
+                ..stage(plans::database)
+            },
+        ),
+        checkouts(
+            "stock-cut",
+            "COMMITs never arrive, answers to them are lost, connections break",
+            10,
+            StockStage {
                 link: true,
+                settles: Some(plans::cut_commit),
+                paced: true,
                 ..stage(plans::cut)
             },
         ),
@@ -200,7 +241,7 @@ pub(super) fn all() -> Vec<Scenario> {
             10,
             StockStage {
                 work: Work::Changes,
-                settles: true,
+                settles: Some(plans::kill_in_commit),
                 ..services(plans::commit)
             },
         ),
@@ -327,7 +368,7 @@ pub(super) fn all() -> Vec<Scenario> {
         ),
         Scenario {
             needs: clock::available,
-            ..scenario(
+            ..checkouts(
                 "stock-clocks",
                 "clocks of most lock nodes are pushed ahead, back, too fast and too slow",
                 8,
@@ -340,7 +381,7 @@ pub(super) fn all() -> Vec<Scenario> {
         },
         Scenario {
             needs: containers,
-            ..scenario(
+            ..checkouts(
                 "stock-containers",
                 "MySQL 9 and lock nodes in containers are paused, killed and taken off the network",
                 12,
@@ -348,6 +389,7 @@ pub(super) fn all() -> Vec<Scenario> {
                     nodes: 3,
                     servers: Servers::Containers,
                     container: true,
+                    paced: true,
                     ..stage(plans::in_containers)
                 },
             )

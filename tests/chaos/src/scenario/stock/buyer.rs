@@ -95,6 +95,7 @@ impl Buyer {
         }
         match self.rng.random_range(0..10) {
             0 if self.work == Work::Everything => Question::Read { variant },
+            0 if self.work == Work::Checkouts => Question::List { variant },
             1 if self.records > 1 => {
                 let other = variant % self.records + 1;
                 let quantity = self.rng.random_range(1..=3);
@@ -119,10 +120,7 @@ impl Buyer {
 
     /// Chooses the next step of the order, and waits. Some orders are paid in time, some too late or never.
     async fn goes_on(&mut self, op: &Op) {
-        let is_done = op
-            .told
-            .as_ref()
-            .is_some_and(|told| matches!(told.verdict, Verdict::Done { .. }));
+        let is_done = matches!(op.verdict(), Verdict::Done { .. });
         let order = self.order.take().filter(|_| is_done);
         self.order = order.and_then(|order| order.next(&mut self.rng));
         if let Some(order) = &self.order {

@@ -6,7 +6,7 @@ mod lines;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use self::http::{Http, Service};
+pub(crate) use self::http::Http;
 pub(crate) use self::lines::Lines;
 use crate::instance::{Outcome, Question};
 

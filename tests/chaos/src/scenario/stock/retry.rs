@@ -29,6 +29,9 @@ const PASSING: [&str; 7] = [
 ];
 
 /// Repeats a request until there is a definite answer, or no use in asking. It goes to the counter `first` first.
+///
+/// A checkout also retries after a temporary error, as the manual advises. Other buyers take that error as a rejection,
+/// so that the invariants check that it has changed nothing.
 pub(super) async fn carry_through(
     buyer: u64,
     question: Question,
@@ -39,17 +42,22 @@ pub(super) async fn carry_through(
     let at = now();
     let until = Instant::now() + PERSISTENCE;
     let (mut attempts, mut counter) = (0, first);
+    let is_checkout = matches!(question, Question::Checkout(_));
+    let is_temporary = |code: &str| PASSING.contains(&code);
+    // An attempt without a response may still wait in the queue of a paused instance.
+    let mut is_in_doubt = false;
     let verdict = loop {
         attempts += 1;
         match counters[counter].ask(question.clone(), PATIENCE).await {
             Ok(Outcome::Done { records }) => break Verdict::Done { records },
-            Ok(Outcome::Refused { code }) if attempts == 1 => break Verdict::Refused { code },
-            // An earlier attempt may still wait in the queue of a paused instance.
-            Ok(Outcome::Refused { code }) if !PASSING.contains(&code.as_str()) => {
-                break Verdict::Unknown;
-            }
-            _ if Instant::now() > until => break Verdict::Unknown,
-            _ => {}
+            Ok(Outcome::Refused { code })
+                if is_temporary(&code) && (is_checkout || is_in_doubt) => {}
+            Ok(Outcome::Refused { .. }) if is_in_doubt => break Verdict::Unknown,
+            Ok(Outcome::Refused { code }) => break Verdict::Refused { code },
+            Ok(Outcome::Unknown { .. }) | Err(_) => is_in_doubt = true,
+        }
+        if Instant::now() > until {
+            break Verdict::Unknown;
         }
         sleep(Duration::from_millis(rng.random_range(20..150))).await;
         counter = rng.random_range(0..counters.len());
@@ -57,6 +65,7 @@ pub(super) async fn carry_through(
     let asked = match question {
         Question::Change { id, parts } => Asked::Change { id, parts },
         Question::Order(order) => Asked::Order(order),
+        Question::Checkout(checkout) => Asked::Checkout(checkout),
         _ => Asked::Read,
     };
     Op {

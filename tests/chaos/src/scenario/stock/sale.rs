@@ -64,10 +64,7 @@ pub(super) async fn rush(
                 expires_in: None,
             });
             let op = carry_through(buyer, question, &counters, instance, &mut rng).await;
-            let is_done = matches!(
-                op.told.as_ref().map(|told| &told.verdict),
-                Some(Verdict::Done { .. })
-            );
+            let is_done = matches!(op.verdict(), Verdict::Done { .. });
             record.takes(op);
             if !is_done {
                 break;

@@ -40,8 +40,7 @@ impl Twins {
         let mut running: FuturesUnordered<_> = (0..2).map(twin).collect();
         let (mut done, mut ended) = (Some(done), Vec::new());
         while let Some(op) = running.next().await {
-            if let Some(done) = done.take_if(|_| matches!(verdict(&op), Some(Verdict::Done { .. })))
-            {
+            if let Some(done) = done.take_if(|_| matches!(op.verdict(), Verdict::Done { .. })) {
                 let _ = done.send(());
             }
             ended.push(op);
@@ -67,27 +66,23 @@ impl Twins {
     }
 
     fn disagree(&self, kept: &Op, dropped: &Op) -> bool {
-        let Some(Verdict::Done { records }) = verdict(kept) else {
+        let Verdict::Done { records } = kept.verdict() else {
             return false;
         };
-        match verdict(dropped) {
-            Some(Verdict::Done { .. }) if self.is_resident && kept.asked.may_be_promised() => false,
-            Some(Verdict::Done { records: others }) => records != others,
-            Some(Verdict::Refused { code }) => NOT_FOR_TWINS.contains(&code.as_str()),
-            Some(Verdict::Unknown) | None => false,
+        match dropped.verdict() {
+            Verdict::Done { .. } if self.is_resident && kept.asked.may_be_promised() => false,
+            Verdict::Done { records: others } => records != others,
+            Verdict::Refused { code } => NOT_FOR_TWINS.contains(&code.as_str()),
+            Verdict::Unknown => false,
         }
     }
 }
 
-fn verdict(op: &Op) -> Option<&Verdict> {
-    op.told.as_ref().map(|told| &told.verdict)
-}
-
 /// The twin with the smaller rank has the outcome of both. A request counts as refused only if both were.
 fn rank(op: &Op) -> u8 {
-    match verdict(op) {
-        Some(Verdict::Done { .. }) => 0,
-        Some(Verdict::Unknown) | None => 1,
-        Some(Verdict::Refused { .. }) => 2,
+    match op.verdict() {
+        Verdict::Done { .. } => 0,
+        Verdict::Unknown => 1,
+        Verdict::Refused { .. } => 2,
     }
 }

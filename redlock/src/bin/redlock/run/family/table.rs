@@ -36,7 +36,8 @@ pub(super) enum Source {
 impl Source {
     /// Returns the source that works here.
     pub(super) fn find() -> Option<Self> {
-        // A `/proc` of another PID namespace has other processes under the same numbers.
+        // Use `/proc` only if it shows our own pid. A `/proc` from another PID namespace lists
+        // other processes under the same numbers.
         match read_stat("self") {
             Some(this) => (this.pid == getpid()).then_some(Self::Proc),
             None => Self::Ps.process(getpid()).map(|_| Self::Ps),
@@ -46,7 +47,7 @@ impl Source {
     pub(super) fn processes(self) -> Option<Vec<Process>> {
         match self {
             Self::Proc => read_proc(),
-            // The `PATH` of a job need not have the system's programs.
+            // Fall back to `/bin/ps`, because the job's `PATH` may lack the system directories.
             Self::Ps => run_ps("ps").or_else(|| run_ps("/bin/ps")),
         }
     }
@@ -69,7 +70,8 @@ fn read_proc() -> Option<Vec<Process>> {
 }
 
 fn read_stat(name: &str) -> Option<Process> {
-    // The name of the process may be cut inside a character.
+    // Read bytes and decode them lossily, because the kernel may cut the process name inside a
+    // UTF-8 character.
     let stat = fs::read(format!("/proc/{name}/stat")).ok()?;
     parse_stat(&String::from_utf8_lossy(&stat))
 }

@@ -45,7 +45,7 @@ mod linux {
         }
 
         pub(in crate::run::signals) async fn next(&mut self) -> Arrival {
-            // This fails only without a runtime.
+            // Wait until a signal can be read. `readable` fails only if the runtime has shut down.
             while self.readiness.readable().await.is_ok() {
                 let read = || read(&self.file).ok_or_else(|| io::ErrorKind::WouldBlock.into());
                 if let Ok(arrival) = self.readiness.try_io(read) {

@@ -58,7 +58,9 @@ impl Forwarding {
         let is_custom = |signal: &Signal| Meaning::of(*signal) == Meaning::Custom;
         match exit {
             Exit::Signal(_) => false,
-            // A command that succeeds after USR1 has taken it for something else than a request to end.
+            // After a successful exit, disregard a forwarded SIGUSR1 or SIGUSR2. Programs give
+            // these signals their own meaning, such as reopening a log, and the success shows that
+            // the signal did not end the command.
             Exit::Status(0) => self.forwarded.iter().all(is_custom),
             Exit::Status(_) => self.forwarded.is_empty(),
         }

@@ -41,8 +41,9 @@ impl Watchdog {
         let children = unix::signal(SignalKind::child())?;
         let (ours, theirs) = UnixStream::pair()?;
         let mut link = Link::new(ours)?;
-        // Safe Rust can take over only the standard streams. So the link becomes the watchdog's
-        // standard input, and the real one travels as a copy that is inherited.
+        // Duplicate our standard input, so that the watchdog inherits it under another descriptor
+        // and can pass it on to the job. The watchdog's own standard input must be the socket to
+        // us, because safe Rust can take ownership of no other inherited descriptor.
         let input = rustix::io::dup(io::stdin())?;
         let mut watchdog = Command::new(this_program());
         for (name, value) in environment {
@@ -56,7 +57,7 @@ impl Watchdog {
             .args([ARGUMENT, &input.as_raw_fd().to_string()])
             .stdin(OwnedFd::from(theirs))
             .spawn()?;
-        // It has a copy of the watchdog's end of the link.
+        // The `Command` holds the watchdog's end of the socket. Drop it, or we never see EOF.
         drop(watchdog);
         link.send(&Order::Prepare(command.to_vec())).await;
         Ok(Self {
@@ -103,7 +104,7 @@ impl Watchdog {
         match report {
             Some(Report::Refused(errno)) => {
                 let error = io::Error::from_raw_os_error(errno);
-                Err(child::refusal(&self.program, &error))
+                Err(child::start_failure(&self.program, &error))
             }
             Some(
                 report @ Report::Started {
@@ -149,7 +150,8 @@ impl Watchdog {
 
 /// Returns the file of this program.
 fn this_program() -> PathBuf {
-    // This name still works after an upgrade has replaced the file.
+    // Prefer `/proc/self/exe`, because it still leads to this program after an upgrade has replaced
+    // the file.
     let running = PathBuf::from("/proc/self/exe");
     if running.exists() {
         return running;

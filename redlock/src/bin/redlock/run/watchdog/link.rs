@@ -39,7 +39,7 @@ pub(crate) enum Report {
     Refused(i32),
     /// This signal has stopped the command.
     Stopped(i32),
-    /// [`Order::Suspend`] is carried out.
+    /// [`Order::Suspend`] has been applied.
     Suspended,
     /// The command has ended.
     Ended(Exit),
@@ -57,7 +57,8 @@ pub(crate) struct Moment(Duration);
 
 impl Moment {
     pub(crate) fn now() -> Self {
-        // Like a lease, this clock runs while the computer sleeps.
+        // Use a clock that keeps running while the computer is suspended, because the lease keeps
+        // expiring then.
         #[cfg(target_os = "linux")]
         let clock = ClockId::Boottime;
         #[cfg(not(target_os = "linux"))]

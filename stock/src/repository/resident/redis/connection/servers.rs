@@ -11,7 +11,7 @@ use super::Connector;
 
 const SOON: Duration = Duration::from_secs(5);
 
-/// Once a command was answered on a new connection, nothing can arrive on the old one any more.
+/// Once a command has got its response on a new connection, nothing can arrive on the old one any more.
 #[tokio::test]
 async fn a_broken_connection_is_ended_before_the_next_is_used() {
     let redis = RedisServer::start().await.unwrap();
@@ -28,12 +28,12 @@ async fn a_broken_connection_is_ended_before_the_next_is_used() {
         .await
         .unwrap_err();
     assert!(redis.keys("late").await.is_empty());
-    // A second caller that lost its answer on the old one does not harm the new one.
+    // Let a second caller report the old connection as broken. The new connection must stay in use.
     old.report(&lost());
     assert_eq!(connector.get().await.unwrap().number, new.number);
 }
 
-/// The client notices the end of a server before it sends anything. That tells a refusal from an unknown outcome.
+/// The client notices the end of a server before it sends anything. That tells a rejection from an unknown outcome.
 #[tokio::test]
 async fn an_ended_connection_is_not_used() {
     let redis = RedisServer::start().await.unwrap();
@@ -55,8 +55,8 @@ async fn a_server_that_has_become_a_replica_is_left() {
         .await
         .unwrap();
     let script = redis::Script::new("return redis.call('SET', 'a', '1')");
-    let refused: redis::RedisResult<()> = script.invoke_async(&mut old.link.commands).await;
-    old.report(&refused.unwrap_err());
+    let rejected: redis::RedisResult<()> = script.invoke_async(&mut old.link.commands).await;
+    old.report(&rejected.unwrap_err());
     assert!(
         connector
             .get()

@@ -31,7 +31,7 @@ pub(super) struct Chooser {
 
 #[derive(Debug, Default)]
 struct Host {
-    /// `None` if it does not answer.
+    /// `None` if it does not respond.
     status: Option<Status>,
     standing: Standing,
     /// Whether it was read-only, and has responded to each check since.
@@ -113,22 +113,35 @@ impl Chooser {
 
     /// Takes in the result of a check.
     pub(super) fn note(&mut self, host: usize, status: Option<Status>) {
-        let is_chosen =
-            matches!(self.choice, Some(Choice::Writer { host: chosen, .. }) if chosen == host);
-        if is_chosen && let Some(writer) = self.settled_writer().cloned() {
-            match status.as_ref().map(|status| status.role) {
-                Some(Role::ReadOnly) => self.trust_promoted_replicas(),
-                // Only a new response of the writer proves that two hosts take writes at once.
-                Some(Role::Writer) => self.suspect_rivals_of(&writer),
-                Some(Role::NotSynced) | None => {}
+        if self.is_last_writer(host) {
+            let role = status.as_ref().map(|status| status.role);
+            match (role, self.settled_writer().cloned()) {
+                (Some(Role::ReadOnly), _) => self.trust_promoted_replicas(),
+                // The host that this instance writes to has just confirmed that it is still writable. So any other
+                // writable host outside its cluster is a second primary, and must not be trusted. Without this
+                // confirmation, the other host could be the result of a normal failover.
+                (Some(Role::Writer), Some(writer)) => self.suspect_rivals_of(&writer),
+                _ => {}
             }
         }
         self.hosts[host].note(status);
         self.choose();
     }
 
-    /// In a planned switchover, a replica may be made writable before the writer steps down. A host that came back
-    /// writable after an outage is no such successor: it lacks the changes that were made meanwhile.
+    /// Takes in a failed check of a host that has been silent for so long that it counts as stopped.
+    pub(super) fn note_stopped(&mut self, host: usize) {
+        if self.is_last_writer(host) {
+            self.trust_promoted_replicas();
+        }
+        self.note(host, None);
+    }
+
+    fn is_last_writer(&self, host: usize) -> bool {
+        matches!(self.last_writer, Some((writer, _)) if writer == host)
+    }
+
+    /// A replica may be made writable before the writer steps down or is stopped. A host that came back writable after
+    /// an outage is no such successor: it lacks the changes that were made meanwhile.
     fn trust_promoted_replicas(&mut self) {
         for host in &mut self.hosts {
             if host.standing == Standing::Rival && host.was_replica {
@@ -140,7 +153,7 @@ impl Chooser {
     fn suspect_rivals_of(&mut self, writer: &str) {
         for host in &mut self.hosts {
             match host.writes_as() {
-                // A node of the writer's own cluster has all its changes.
+                // Trust a node of the writer's own cluster, because it has all of the writer's changes.
                 Some(name) if name == writer => host.standing = Standing::Trusted,
                 Some(_) => host.suspect(),
                 None => {}
@@ -219,8 +232,8 @@ impl Chooser {
 
     fn with_role(&self, role: Role) -> impl Iterator<Item = (usize, &Status)> {
         let hosts = self.hosts.iter().enumerate();
-        let answering = hosts.filter_map(|(place, host)| Some((place, host.status.as_ref()?)));
-        answering.filter(move |(_, status)| status.role == role)
+        let responding = hosts.filter_map(|(place, host)| Some((place, host.status.as_ref()?)));
+        responding.filter(move |(_, status)| status.role == role)
     }
 }
 

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use metrics::gauge;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection};
 
+use crate::error_chain::chain;
 use crate::store::StoreError;
-use crate::store::db::mysql::backoff::Backoff;
+use crate::store::db::mysql::backoff::{Backoff, is_rejection};
 use crate::store::db::mysql::check_server;
 use crate::store::db::mysql::connect::connect;
 use crate::store::db::mysql::status::{Role, Status};
@@ -22,7 +23,10 @@ const CHECK_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Has a connection of its own. A restart of the server breaks the connection, so it is always noticed.
 pub(super) struct Monitor {
     pub(super) host: usize,
+    /// When a check last succeeded.
     pub(super) responded: Instant,
+    /// Since when the host has said nothing, not even an error. A host that rejects this instance may serve others.
+    pub(super) silent_since: Option<Instant>,
     options: MySqlConnectOptions,
     connection: Option<MySqlConnection>,
     is_failing: bool,
@@ -34,6 +38,7 @@ impl Monitor {
         Self {
             host,
             responded: Instant::now(),
+            silent_since: None,
             options,
             connection: None,
             is_failing: false,
@@ -48,15 +53,18 @@ impl Monitor {
     }
 
     pub(super) async fn check(&mut self) -> Result<Status, StoreError> {
+        let began = Instant::now();
         let status = self.status().await;
+        let is_silent = status.as_ref().is_err_and(|error| !is_response(error));
+        self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(began));
         let host = address(&self.options);
         self.backoff.note(status.as_ref().err());
-        // A host that was down can come back with a wrong certificate, so each failed handshake is logged.
+        // Log the first failure. Log later ones only if the host rejects us, as in a failed TLS handshake, because a
+        // host that was down can come back with a wrong certificate. Only such a rejection lengthens the backoff's pause.
         if let Err(error) = &status
             && (!self.is_failing || self.backoff.pause() > CHECK_INTERVAL)
         {
-            let error = error as &dyn std::error::Error;
-            tracing::warn!(host, error, "a database host cannot be used");
+            tracing::warn!(host, error = %chain(error), "a database host cannot be used");
         }
         self.is_failing = status.is_err();
         let is_up = status.as_ref().is_ok_and(|it| it.role != Role::NotSynced);
@@ -76,5 +84,13 @@ impl Monitor {
         self.connection = Some(connection);
         self.responded = Instant::now();
         Ok(status)
+    }
+}
+
+/// Whether `error` comes from a server that runs, such as "too many connections".
+fn is_response(error: &StoreError) -> bool {
+    match error {
+        StoreError::Unavailable(driver) if driver.as_database_error().is_some() => true,
+        error => is_rejection(error),
     }
 }

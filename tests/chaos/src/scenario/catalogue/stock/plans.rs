@@ -124,6 +124,20 @@ pub(super) fn commit(world: &StockWorld, seed: u64, length: Duration) -> Vec<Ste
     )
 }
 
+pub(super) fn kill_in_commit(world: &StockWorld) -> Step {
+    let fault = DatabaseFault {
+        server: world.database.clone(),
+        how: DatabaseHow::KillInCommit,
+    };
+    Step {
+        lane: 0,
+        // Long enough that earlier outcomes have been looked up.
+        at: Duration::from_millis(500),
+        lasts: Duration::ZERO,
+        fault: Box::new(fault),
+    }
+}
+
 /// An instance is killed early, because its leases last ten seconds. Then the others have its work to do.
 pub(super) fn holds(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {
     let menu = [
@@ -194,36 +208,32 @@ pub(super) fn cut(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> 
         trouble(500..=1_000, Trouble::Slow(Duration::from_millis(20))),
     ];
     let mut steps = random(seed, length, 1, &menu);
-    // This part does not depend on chance: the instance is paused right before COMMIT, disconnected, and resumed.
+    // Add a short cut each second, because only some cuts meet a COMMIT.
     let mut at = 2 * SECOND;
-    for number in 0.. {
-        if at + 3 * SECOND > length {
-            break;
-        }
-        let member = world.instances[number % world.instances.len()].clone();
-        let stop = MemberFault {
-            member,
-            how: MemberHow::PauseAt("redlocked-before-commit"),
-        };
-        let reset = LinkFault {
-            links: world.link.iter().cloned().collect(),
-            trouble: Trouble::Reset,
-        };
+    while at + 2 * SECOND <= length {
         steps.push(Step {
-            lane: 1,
             at,
-            lasts: SECOND,
-            fault: Box::new(stop),
+            ..cut_commit(world)
         });
-        steps.push(Step {
-            lane: 2,
-            at: at + SECOND / 2,
-            lasts: SECOND / 100,
-            fault: Box::new(reset),
-        });
-        at += 3 * SECOND;
+        at += SECOND;
     }
     steps
+}
+
+/// Holds back the next statement of each transaction, and then resets the connections. A COMMIT among these statements
+/// never arrives.
+pub(super) fn cut_commit(world: &StockWorld) -> Step {
+    let fault = LinkFault {
+        links: world.link.iter().cloned().collect(),
+        trouble: Trouble::NoRequestsThenReset,
+    };
+    Step {
+        lane: 0,
+        // Long enough that the instances have new connections.
+        at: Duration::from_millis(200),
+        lasts: Duration::from_millis(80),
+        fault: Box::new(fault),
+    }
 }
 
 pub(super) fn paused(world: &StockWorld, seed: u64, length: Duration) -> Vec<Step> {

@@ -1,8 +1,6 @@
-//! `stock serve` as a process, with requests over HTTP.
+//! The client of a `stock serve`, with requests over HTTP.
 
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
@@ -11,10 +9,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::child::Child;
-use crate::faults::client::Member;
-use crate::instance::{Key, Levels, Line, Outcome, Part, Question, WholeOrder};
-use crate::record::Record;
+use crate::instance::{
+    Call, Cart, Checkout, Key, Levels, Line, Outcome, Part, Question, WholeOrder,
+};
 
 /// How long a service may take to become ready. Restarted lock nodes do not vote during a lease.
 const READY_WITHIN: Duration = Duration::from_secs(40);
@@ -24,18 +21,6 @@ const FIGURES_WITHIN: Duration = Duration::from_secs(2);
 
 /// The error codes after which the outcome is unknown.
 const UNKNOWN: [&str; 3] = ["outcome_unknown", "timeout", "internal"];
-
-/// The command and the settings of `stock serve`.
-#[derive(Debug, Clone)]
-pub(crate) struct Service {
-    pub(crate) name: String,
-    /// The program `stock`, built with the bugs that can be planted.
-    pub(crate) program: PathBuf,
-    /// Its settings, as variables.
-    pub(crate) settings: Vec<(&'static str, String)>,
-    /// The settings that differ after its first process.
-    pub(crate) later: Vec<(&'static str, String)>,
-}
 
 /// The client of a service, with all its successive processes.
 #[derive(Debug, Default)]
@@ -71,9 +56,10 @@ pub(crate) struct Change {
     pub(crate) version: u64,
 }
 
-/// The records after a batch.
+/// The records after a batch, or those of a list.
 #[derive(Deserialize)]
 struct AllSaid {
+    #[serde(alias = "items")]
     records: Vec<Said>,
 }
 
@@ -126,34 +112,9 @@ impl Http {
         })
     }
 
-    /// The service behind this client, with all its successive processes.
-    pub(crate) async fn member(
-        self: Arc<Self>,
-        service: Service,
-        record: Arc<Record>,
-    ) -> anyhow::Result<Arc<Member>> {
-        let name = service.name.clone();
-        let start = move |life| {
-            let (way, mut service, record) = (self.clone(), service.clone(), record.clone());
-            if life > 0 {
-                service.settings.append(&mut service.later);
-            }
-            Box::pin(async move { way.one_life(&service, record).await }) as _
-        };
-        Member::start(name, Box::new(start)).await
-    }
-
-    async fn one_life(&self, service: &Service, record: Arc<Record>) -> anyhow::Result<Arc<Child>> {
-        let mut command = Command::new(&service.program);
-        // The service gets only these variables, and none of the user's.
-        command
-            .arg("serve")
-            .env_clear()
-            .envs(service.settings.clone())
-            .stderr(Stdio::inherit());
-        let child = Child::serve(command, &service.name, record).await?;
-        *self.url.lock().unwrap_or_else(PoisonError::into_inner) = child.place().to_owned();
-        Ok(child)
+    /// Sends all further requests to the process with this URL.
+    pub(crate) fn set_url(&self, url: String) {
+        *self.url.lock().unwrap_or_else(PoisonError::into_inner) = url;
     }
 
     /// Waits until the service is ready, and its lock nodes vote.
@@ -181,9 +142,18 @@ impl Http {
         &self,
         names: [&str; N],
     ) -> anyhow::Result<[f64; N]> {
-        let response = self.get("/metrics").timeout(FIGURES_WITHIN).send().await?;
-        let page = response.error_for_status()?.text().await?;
+        let page = self.metrics(FIGURES_WITHIN).await?;
         Ok(names.map(|name| sum(&page, name)))
+    }
+
+    /// One metric, for a caller that can wait for a busy machine.
+    pub(crate) async fn figure(&self, name: &str) -> anyhow::Result<f64> {
+        Ok(sum(&self.metrics(READY_WITHIN).await?, name))
+    }
+
+    async fn metrics(&self, within: Duration) -> anyhow::Result<String> {
+        let response = self.get("/metrics").timeout(within).send().await?;
+        Ok(response.error_for_status()?.text().await?)
     }
 
     /// Whether the database has all answered orders. The log is read only after that.
@@ -194,6 +164,17 @@ impl Http {
             .send()
             .await;
         asked.is_ok_and(|response| response.status() == StatusCode::OK)
+    }
+
+    /// Gives a variant the SKU by which a checkout names it. `stock` is the present stock of its record.
+    pub(crate) async fn give_sku(&self, variant: u64, stock: u64) -> anyhow::Result<()> {
+        let record =
+            json!({"sku": sku(variant), "variant_id": variant, "product_id": 1, "stock": stock});
+        let request = self.post("/v1/stocks", &json!({"records": [record]}));
+        let response = request.timeout(READY_WITHIN).send().await?;
+        let is_done = response.status().is_success();
+        ensure!(is_done, "no SKU is given: {}", response.text().await?);
+        Ok(())
     }
 
     /// The changes after a cursor.
@@ -215,6 +196,10 @@ impl Http {
             Question::Change { id, parts } => self.change(&id, &parts)?,
             Question::Order(order) => (self.order(&order), true),
             Question::Read { variant } => (self.get(&format!("/v1/stocks/{variant}/0")), false),
+            Question::Checkout(checkout) => (self.checkout(&checkout), true),
+            Question::List { variant } => {
+                (self.get(&format!("/v1/stocks?variant_id={variant}")), true)
+            }
             other => bail!("a service is not asked {other:?}"),
         };
         let response = request.timeout(within).send().await.context("no answer")?;
@@ -275,6 +260,23 @@ impl Http {
         self.post(&format!("/v1/orders/{}/{}", order.order, order.verb), &body)
     }
 
+    fn checkout(&self, Checkout { id, order, call }: &Checkout) -> RequestBuilder {
+        let lines = |cart: &Cart| -> Value {
+            let line = |(variant, quantity): (&u64, &u32)| json!({"sku": sku(*variant), "quantity": quantity});
+            cart.iter().map(line).collect()
+        };
+        let mut body = match call {
+            Call::SetCart { cart, seconds } => {
+                json!({"replace": true, "expires_in": seconds, "lines": lines(cart)})
+            }
+            Call::Extend { seconds } => json!({"expires_in": seconds}),
+            Call::Pay { cart, reference } => json!({"reference": reference, "lines": lines(cart)}),
+            Call::EmptyCart | Call::Cancel => json!({}),
+        };
+        body["request_id"] = json!(id);
+        self.post(&format!("/v1/orders/{order}/{}", call.endpoint()), &body)
+    }
+
     fn get(&self, place: &str) -> RequestBuilder {
         self.client.get(self.at(place))
     }
@@ -289,6 +291,10 @@ impl Http {
             self.url.lock().unwrap_or_else(PoisonError::into_inner)
         )
     }
+}
+
+fn sku(variant: u64) -> String {
+    format!("ARTICLE-{variant}")
 }
 
 fn add_order(body: &mut Value, part: &Part) {

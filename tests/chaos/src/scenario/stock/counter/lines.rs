@@ -94,7 +94,7 @@ impl Lines {
         lock(&self.pending).insert(number, sender);
         let line = serde_json::to_string(&Ask { number, question })?;
         let answered = timeout(within, async move {
-            child.say(&line).await?;
+            child.process().say(&line).await?;
             // A waiting request must not keep the process alive.
             drop((child, member));
             answer.await.context("the instance died")

@@ -1,7 +1,7 @@
 //! Each history is a list of steps: the hosts, and the choice that follows.
 //!
-//! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `G` is a synced node of a Galera
-//! cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
+//! A host is `W` if it takes writes, `r` if it is read-only, and `-` if it is silent. `x` has been silent for the grace.
+//! `G` is a synced node of a Galera cluster, `d` a donor, `j` one that is joining, and `H` a node of another cluster.
 
 use super::*;
 
@@ -27,8 +27,11 @@ fn assert_history(steps: &[(&'static str, &str)]) {
     let statuses = |hosts: &'static str| hosts.char_indices().map(|(host, it)| status(host, it));
     let mut chooser = Chooser::new(statuses(steps[0].0));
     for (hosts, expected) in steps {
-        for (host, status) in statuses(hosts).enumerate() {
-            chooser.note(host, status);
+        for (host, letter) in hosts.char_indices() {
+            match letter {
+                'x' => chooser.note_stopped(host),
+                _ => chooser.note(host, status(host, letter)),
+            }
         }
         let choice = match chooser.choice() {
             Some(Choice::Writer { host, .. }) => format!("write {host}"),
@@ -60,6 +63,44 @@ fn an_instance_stays_while_its_host_takes_writes() {
 #[test]
 fn a_replica_may_be_promoted_before_the_failure_of_the_primary_is_noticed() {
     assert_history(&[("Wr", "write 0"), ("WW", "write 0"), ("-W", "write 1")]);
+}
+
+#[test]
+fn a_replica_that_was_promoted_beside_the_primary_is_used_once_the_primary_is_gone() {
+    let promoted = [("Wr", "write 0"), ("WW", "write 0"), ("WW", "write 0")];
+    for rest in [
+        // The old primary stops, and later comes back writable. The instance must stay on the promoted replica.
+        &[
+            ("-W", "write 0"),
+            ("xW", "write 1"),
+            ("WW", "write 1"),
+            ("Wx", "write 1"),
+        ][..],
+        // The old primary restarts read-only within the grace period, so the instance moves to the promoted replica.
+        &[("-W", "write 0"), ("rW", "write 1")],
+        &[
+            ("-W", "write 0"),
+            ("WW", "neither [0, 1]"),
+            ("xW", "write 1"),
+        ],
+        // The promoted replica was unreachable in between, so it may be a former primary. The instance must not move to
+        // it.
+        &[("W-", "write 0"), ("WW", "write 0"), ("xW", "write 0")],
+    ] {
+        assert_history(&[&promoted, rest].concat());
+    }
+}
+
+#[test]
+fn only_the_end_of_the_writer_lets_a_second_host_in() {
+    assert_history(&[
+        ("Wrr", "write 0"),
+        ("WWr", "write 0"),
+        ("WWr", "write 0"),
+        ("-Wx", "write 0"),
+    ]);
+    // An instance that starts after the failover must not move to the old primary when that host returns.
+    assert_history(&[("-W", "write 1"), ("WW", "write 1"), ("Wx", "write 1")]);
 }
 
 #[test]
@@ -95,9 +136,9 @@ fn a_former_primary_is_used_only_after_it_was_a_replica() {
         ("r-", "write 1"),
         ("W-", "write 0"),
     ]);
-    // It has restarted read-only, and was then made writable.
+    // Host 0 has restarted read-only, and is then made writable beside host 1. The instance must stay on host 1.
     assert_history(&[("rW", "write 1"), ("WW", "write 1"), ("W-", "write 1")]);
-    // The instance has started after the failover.
+    // An instance that starts after the failover must never write to the former primary, host 0.
     assert_history(&[
         ("-W", "write 1"),
         ("WW", "write 1"),
@@ -124,9 +165,11 @@ fn a_former_primary_stays_out_while_its_successor_is_read_only() {
         ("WW", "write 1"),
         ("Wr", "write 0"),
     ]);
-    // The instance has started after the failover.
+    // This instance starts after a failover from host 0 to host 1. When host 0 returns writable, the instance must not
+    // write to it, even after host 1 has become read-only.
     assert_history(&[("-W", "write 1"), ("WW", "write 1"), ("Wr", "read 1")]);
-    // The former primary was a replica for a while, and has restarted writable.
+    // Host 0 is demoted to a replica, stops, and restarts writable. The instance must not write to it, even after host
+    // 1 has become read-only.
     assert_history(&[
         ("Wr", "write 0"),
         ("rW", "write 1"),

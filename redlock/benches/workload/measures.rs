@@ -1,0 +1,32 @@
+//! What the workloads measure.
+
+use testkit::measure::{Measure, Unit};
+
+pub(crate) const RATE: Measure = Measure::new("locks a second", Unit::Number);
+pub(crate) const ACQUIRE_P50: Measure = Measure::new("acquire p50", Unit::Seconds);
+pub(crate) const ACQUIRE_P99: Measure = Measure::new("acquire p99", Unit::Seconds);
+pub(crate) const RELEASE_P50: Measure = Measure::new("release p50", Unit::Seconds);
+pub(crate) const RELEASE_P99: Measure = Measure::new("release p99", Unit::Seconds);
+/// The time from the call of a function that takes a lock to its return, without its work.
+pub(crate) const SCOPE: Measure = Measure::new("time beside the work p50", Unit::Seconds);
+pub(crate) const PING: Measure = Measure::new("PING p50", Unit::Seconds);
+/// Attempts that failed although the lock was free.
+pub(crate) const REJECTED: Measure = Measure::new("rejected attempts", Unit::Number);
+
+pub(crate) const CLIENT: Measure = Measure::new("client CPU a lock", Unit::Seconds);
+pub(crate) const NODE: Measure = Measure::new("CPU of a node a lock", Unit::Seconds);
+/// Includes the commands that scripts call.
+pub(crate) const COMMANDS: Measure = Measure::new("commands of a node a lock", Unit::Number);
+
+pub(crate) const WAIT_P50: Measure = Measure::new("wait p50", Unit::Seconds);
+pub(crate) const WAIT_P99: Measure = Measure::new("wait p99", Unit::Seconds);
+pub(crate) const WAIT_MAX: Measure = Measure::new("wait max", Unit::Seconds);
+/// The share of the time in which a task held the lock and worked.
+pub(crate) const BUSY: Measure = Measure::new("busy", Unit::Share);
+/// The locks of the task that got the fewest, relative to the mean.
+pub(crate) const LEAST: Measure = Measure::new("least served task", Unit::Share);
+pub(crate) const SERVED: Measure = Measure::new("all served", Unit::Seconds);
+
+pub(crate) const LOST: Measure = Measure::new("leases lost", Unit::Number);
+pub(crate) const CORES: Measure = Measure::new("cores of the client", Unit::Number);
+pub(crate) const MEMORY: Measure = Measure::new("memory a lease", Unit::Bytes);

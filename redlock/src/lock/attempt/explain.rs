@@ -1,0 +1,79 @@
+//! The error of a failed attempt, from the responses of the nodes.
+
+use super::Attempt;
+use crate::error::{Cause, LockError, NodeError, NodeFailure};
+use crate::node::{Reply, Response};
+use crate::protocol::quorum::{Outcome, on_quorum};
+use crate::protocol::resource::{FULL, SHARED, owner_of};
+use crate::round::Verdict;
+
+impl Attempt<'_> {
+    /// Returns the error of a failed round: contended or unavailable, by what made the quorum impossible.
+    pub(super) fn explain(&self, verdict: &Verdict) -> LockError {
+        let held = || verdict.held();
+        if held().next().is_none()
+            || verdict.tally.outcome() == Outcome::Pending
+            || verdict.tally.crippled()
+            || verdict.lacks_nodes_beside_data()
+        {
+            return self.unavailable(verdict);
+        }
+        let limits = &self.acquisition.shared.nodes.limits;
+        let is_full = |value: &[u8]| value == FULL.as_bytes();
+        let holders = held().map(|(value, _)| {
+            if is_full(value) {
+                SHARED.as_bytes()
+            } else {
+                value
+            }
+        });
+        LockError::Contended {
+            resource: self.acquisition.name.to_owned(),
+            retry_after: held()
+                .filter_map(|(_, remaining)| remaining)
+                .min()
+                .unwrap_or(limits.max_ttl),
+            holder: on_quorum(holders, verdict.responses.len()).map(owner_of),
+            never_expires: verdict.is_blocked_by_data(),
+            too_many_readers: held().any(|(value, _)| is_full(value)),
+        }
+    }
+
+    /// Returns an error if a cluster has rejected this attempt because of the attempt's own key.
+    /// Then another node is the same cluster. A cluster has no run id, by which a connection would
+    /// notice that.
+    pub(super) fn one_cluster_twice(&self, verdict: &Verdict) -> Option<LockError> {
+        let nodes = &self.acquisition.shared.nodes;
+        let clusters = || {
+            let all = nodes.names().zip(&verdict.responses).zip(nodes.statuses());
+            all.filter_map(|(node, status)| status.hides_restarts.then_some(node))
+        };
+        let own = self.claim.value().as_bytes();
+        let has_met_own_key = |response: &Option<Response>| matches!(response, Some(Ok(Reply::Held { value, .. })) if value == own);
+        if !verdict.responses.iter().any(has_met_own_key) {
+            return None;
+        }
+        let (twin, _) = clusters().find(|(_, response)| has_met_own_key(response))?;
+        let may_have_granted = |response: &Option<Response>| {
+            matches!(response, None | Some(Ok(Reply::Granted { .. })))
+        };
+        let (other, _) = clusters().find(|(_, response)| may_have_granted(response))?;
+        let other = other.to_owned();
+        let advice = "a cluster is one node, so name its servers in one URL";
+        let error = NodeError::new(Cause::SameServer { other }, advice);
+        Some(LockError::Unavailable {
+            resource: self.acquisition.name.to_owned(),
+            nodes: vec![NodeFailure::new(twin, &error)],
+            is_lasting: true,
+        })
+    }
+
+    pub(super) fn unavailable(&self, verdict: &Verdict) -> LockError {
+        let nodes = verdict.failures(&self.acquisition.shared.nodes);
+        LockError::Unavailable {
+            resource: self.acquisition.name.to_owned(),
+            nodes,
+            is_lasting: verdict.is_hopeless(),
+        }
+    }
+}

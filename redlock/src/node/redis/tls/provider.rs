@@ -1,0 +1,45 @@
+//! Chooses the crypto provider of rustls. The provider of the process always comes first.
+
+use std::sync::Arc;
+
+use redis::{ErrorKind, RedisResult};
+use rustls::crypto::CryptoProvider;
+
+use crate::node::redis::errors::NO_PROVIDER;
+
+/// Returns the provider for a connection that this crate opens.
+pub(super) fn get() -> RedisResult<Arc<CryptoProvider>> {
+    let installed = CryptoProvider::get_default().cloned();
+    let missing = || (ErrorKind::InvalidClientConfig, NO_PROVIDER).into();
+    installed.or_else(fallback).ok_or_else(missing)
+}
+
+/// Installs a provider for the process, unless it has one. Only connections that the redis crate
+/// opens need this. That crate makes rustls install a provider anyway, and rustls then panics if
+/// several are compiled in.
+pub(in crate::node::redis) fn install() -> RedisResult<()> {
+    // Ignore the error, which only means that the process has a provider already.
+    let _ = Arc::unwrap_or_clone(get()?).install_default();
+    Ok(())
+}
+
+/// Returns ring. It is not installed, so the application can still install its own provider.
+#[cfg(feature = "tls")]
+#[allow(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but builds quickly"
+)]
+fn fallback() -> Option<Arc<CryptoProvider>> {
+    Some(Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+/// Lets rustls install the provider of its crate features, as every other client of rustls does.
+/// `None` if the features name no provider, or several.
+#[cfg(not(feature = "tls"))]
+fn fallback() -> Option<Arc<CryptoProvider>> {
+    static TRIED: std::sync::Once = std::sync::Once::new();
+    // Catch the panic by which rustls reports that it has no provider. It would otherwise end the
+    // node's connection task.
+    TRIED.call_once(|| drop(std::panic::catch_unwind(rustls::ClientConfig::builder)));
+    CryptoProvider::get_default().cloned()
+}

@@ -1,0 +1,38 @@
+//! Parses `redis+cluster://` URLs.
+
+use redis::ConnectionInfo;
+
+use super::invalid;
+use super::parts::Parts;
+use crate::error::ConfigError;
+
+const EXPECTED: &str = "expected redis+cluster://[user:password@]host[:port][,host[:port]…]";
+const DEFAULT_PORT: u16 = 6379;
+
+/// Some servers of a cluster.
+pub(in crate::node::redis) struct ClusterUrl {
+    /// The URL without its login.
+    pub(in crate::node::redis) name: String,
+    /// At least one. All have the same login and kind of TLS.
+    pub(in crate::node::redis) seeds: Vec<ConnectionInfo>,
+}
+
+impl ClusterUrl {
+    pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
+        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
+    }
+
+    fn read(url: &str) -> Result<Self, String> {
+        let parts = Parts::of(url, DEFAULT_PORT)?;
+        if !matches!(parts.path, "" | "0") {
+            return Err("it has a path, but a cluster has only the database 0".to_owned());
+        }
+        if !parts.query.is_empty() {
+            return Err("it has a parameter, but a cluster takes none".to_owned());
+        }
+        Ok(Self {
+            name: parts.name(),
+            seeds: parts.servers()?,
+        })
+    }
+}

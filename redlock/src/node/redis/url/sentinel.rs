@@ -1,0 +1,120 @@
+//! Parses `redis+sentinel://` URLs.
+
+use redis::{ConnectionInfo, RedisConnectionInfo};
+
+use super::invalid;
+use super::parts::Parts;
+use crate::error::ConfigError;
+
+const EXPECTED: &str = "expected redis+sentinel://[user:password@]host[:port][,host[:port]…]\
+    /service[/database][?sentinel_username=…&sentinel_password=…]";
+const DEFAULT_PORT: u16 = 26379;
+
+/// Sentinels, and the service whose primary they know.
+pub(in crate::node::redis) struct SentinelUrl {
+    /// The URL without logins and database.
+    pub(in crate::node::redis) name: String,
+    /// At least one, with the login of the parameters.
+    pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
+    pub(in crate::node::redis) service: String,
+    /// The login and the database on the primary.
+    pub(in crate::node::redis) primary: RedisConnectionInfo,
+}
+
+impl SentinelUrl {
+    pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
+        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
+    }
+
+    fn read(url: &str) -> Result<Self, String> {
+        let parts = Parts::of(url, DEFAULT_PORT)?;
+        let (service, database) = parts.path.split_once('/').unwrap_or((parts.path, "0"));
+        if service.is_empty() {
+            return Err("the name of the service is missing".to_owned());
+        }
+        // Reject a path with `=`, because the user has probably left out the `?` before
+        // `sentinel_password=…`. The password would become part of the service's name, which error
+        // messages show.
+        if parts.path.contains('=') {
+            return Err("the first parameter lacks its `?`".to_owned());
+        }
+        let database: u32 = database
+            .parse()
+            .map_err(|_| "the database behind the service is no number")?;
+        let login = login_of_sentinels(parts.query)?;
+        let servers = parts.servers()?;
+        let primary = servers[0].redis_settings().clone().set_db(database.into());
+        let sentinel = |server: ConnectionInfo| server.set_redis_settings(login.clone());
+        Ok(Self {
+            name: format!("{}/{service}", parts.name()),
+            sentinels: servers.into_iter().map(sentinel).collect(),
+            service: decoded(service),
+            primary,
+        })
+    }
+}
+
+fn login_of_sentinels(query: &str) -> Result<RedisConnectionInfo, String> {
+    let mut login = RedisConnectionInfo::default();
+    for parameter in query.split('&').filter(|it| !it.is_empty()) {
+        login = match parameter.split_once('=') {
+            // Ignore an empty user or password, which an unset variable in a template leaves
+            // behind.
+            Some(("sentinel_username" | "sentinel_password", "")) => login,
+            Some(("sentinel_username", name)) => login.set_username(decoded(name)),
+            Some(("sentinel_password", password)) => login.set_password(decoded(password)),
+            // Do not name an unknown parameter behind the password, because it may be the rest of a
+            // password that contains `&`.
+            _ if login.password().is_some() => {
+                let reason = "the parameter behind sentinel_password is unknown; in a password \
+                    write `&` as %26";
+                return Err(reason.to_owned());
+            }
+            Some((name, _))
+                if name
+                    .bytes()
+                    .all(|it| it.is_ascii_alphabetic() || it == b'_') =>
+            {
+                return Err(format!("the parameter `{name}` is unknown"));
+            }
+            _ => return Err("a parameter is not `name=value`".to_owned()),
+        };
+    }
+    if login.username().is_some() && login.password().is_none() {
+        return Err("sentinel_username needs a sentinel_password".to_owned());
+    }
+    Ok(login)
+}
+
+/// Decodes `%XX`. A `+` stays, as in the password before the hosts.
+fn decoded(text: &str) -> String {
+    let pair = format!("={}", text.replace('+', "%2B").replace('&', "%26"));
+    let pairs = ::url::form_urlencoded::parse(pair.as_bytes());
+    pairs.map(|(_, value)| value).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_primary_and_the_sentinels_each_get_their_own_login() {
+        let url = "redis+sentinel://me:a%2Fb@one, [::1]:7/my%20locks/3\
+            ?sentinel_password=c+/%26,=&sentinel_username=watcher";
+        let url = SentinelUrl::parse(url).unwrap();
+        assert_eq!(url.name, "redis+sentinel://one:26379,[::1]:7/my%20locks");
+        assert_eq!(url.service, "my locks");
+        let primary = &url.primary;
+        assert_eq!(
+            (primary.username(), primary.password(), primary.db()),
+            (Some("me"), Some("a/b"), 3)
+        );
+        assert_eq!(url.sentinels.len(), 2);
+        for login in url.sentinels.iter().map(ConnectionInfo::redis_settings) {
+            assert_eq!(
+                (login.username(), login.password(), login.db()),
+                (Some("watcher"), Some("c+/&,="), 0)
+            );
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! URLs as text, which may be invalid: splits lists, and hides everything that may be a secret.
+
+use std::net::Ipv6Addr;
+
+use crate::protocol::resource::shorten;
+
+/// Splits a list of URLs at its commas. A comma remains if no URL begins behind it, as in a
+/// password or between the hosts of a cluster.
+pub fn split_urls(list: &str) -> Vec<&str> {
+    let mut urls = Vec::new();
+    let mut start = 0;
+    for (comma, _) in list.match_indices(',') {
+        let next = list[comma..].trim_start_matches(|it: char| it == ',' || it.is_whitespace());
+        if next.is_empty() || scheme(next).is_some() {
+            urls.push(list[start..comma].trim());
+            start = comma + 1;
+        }
+    }
+    urls.push(list[start..].trim());
+    urls
+}
+
+/// Returns a list of URLs as messages may show it: without user, password and parameters.
+#[must_use]
+pub fn mask_urls(list: &str) -> String {
+    split_urls(list)
+        .into_iter()
+        .map(masked)
+        .collect::<Vec<_>>()
+        .join(",")
+}
+
+/// Whether the scheme of `url` asks for TLS.
+#[must_use]
+pub fn has_tls(url: &str) -> bool {
+    let scheme = url.trim_start().split([':', '+']).next();
+    let scheme = scheme.unwrap_or_default();
+    scheme.eq_ignore_ascii_case("rediss") || scheme.eq_ignore_ascii_case("valkeys")
+}
+
+/// Returns what stands before `://`, if it can be a scheme.
+pub(super) fn scheme(url: &str) -> Option<&str> {
+    let (scheme, _) = url.split_once("://")?;
+    scheme
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"+.-".contains(&byte))
+        .then_some(scheme)
+}
+
+/// Splits `host[:port]`. `None` if `address` has another form. The port may still be too large.
+pub(super) fn host_and_port(address: &str) -> Option<(&str, Option<&str>)> {
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => (host, Some(port)),
+        _ => (address, None),
+    };
+    let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_host = match host.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+        Some(bracketed) => bracketed.parse::<Ipv6Addr>().is_ok(),
+        None => !host.is_empty() && host.bytes().all(is_name),
+    };
+    let is_port = |port: &str| port.len() <= 5 && port.bytes().all(|byte| byte.is_ascii_digit());
+    (is_host && port.is_none_or(is_port)).then_some((host, port))
+}
+
+/// Whether `text` is surely one `host[:port]`, or several with commas between them. In `me:12,ab` a
+/// host without a port follows one with a port, so this may be a user and a password.
+pub(super) fn are_addresses(text: &str) -> bool {
+    let has_port = |address: &str| Some(host_and_port(address.trim())?.1.is_some());
+    let ports: Option<Vec<bool>> = text.split(',').map(has_port).collect();
+    ports.is_some_and(|ports| ports.is_sorted())
+}
+
+/// Shows scheme, hosts, ports and path of `url`. Hides what stands before the last `@`, parameters,
+/// and a port that is no number, which may be a password without a host.
+pub(super) fn masked(url: &str) -> String {
+    let scheme = scheme(url).map_or(0, |scheme| scheme.len() + 3);
+    let (scheme, rest) = url.split_at(scheme);
+    let (login, place) = rest
+        .rsplit_once('@')
+        .map_or((None, rest), |(login, place)| (Some(login), place));
+    let has_parameter =
+        |login: &str| login.contains('?') && login.contains('=') || login.contains("password=");
+    if login.is_some_and(has_parameter) {
+        // Hide everything after the scheme. The `@` may be inside a password parameter, so the text
+        // after it may be secret too.
+        return format!("{scheme}***");
+    }
+    // Hide the parameters. Cut at `=` too, because the user may have left out the `?`.
+    let (place, parameters) =
+        match place.split_at(place.find(['?', '#', '=']).unwrap_or(place.len())) {
+            (place, "") => (place, ""),
+            (place, hidden) if hidden.starts_with('=') => (place, "=***"),
+            (place, _) => (place, "?***"),
+        };
+    let hosts = place.split('/').next().unwrap_or(place);
+    match place.split_once(':') {
+        _ if login.is_some() => shorten(&format!("{scheme}***@{place}{parameters}")),
+        Some((host, _)) if !are_addresses(hosts) => shorten(&format!("{scheme}{host}:***")),
+        _ => shorten(&format!("{scheme}{place}{parameters}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_are_split_at_commas_between_urls() {
+        assert_eq!(
+            split_urls("redis://a, rediss://b:1"),
+            ["redis://a", "rediss://b:1"]
+        );
+        assert_eq!(
+            split_urls("redis://:p,w@a,unix:///b"),
+            ["redis://:p,w@a", "unix:///b"]
+        );
+        assert_eq!(
+            split_urls("redis://a,,redis://b,"),
+            ["redis://a", "", "redis://b", ""]
+        );
+        assert_eq!(
+            split_urls("redis+cluster://a,b:1,redis+sentinel://c, d/locks,redis://e"),
+            [
+                "redis+cluster://a,b:1",
+                "redis+sentinel://c, d/locks",
+                "redis://e"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_list_is_shown_with_its_hosts_and_ports_only() {
+        for (list, shown) in [
+            ("redis://h:1,,", "redis://h:1,,"),
+            ("redis://me:12,cret", "redis://me:***"),
+            (
+                "redis://:a,b@h:1,rediss://me:c@i/2",
+                "redis://***@h:1,rediss://***@i/2",
+            ),
+            (
+                "redis+sentinel://h:1,[::1]:2/locks?sentinel_password=a,,b",
+                "redis+sentinel://h:1,[::1]:2/locks?***",
+            ),
+        ] {
+            assert_eq!(mask_urls(list), shown);
+        }
+    }
+}

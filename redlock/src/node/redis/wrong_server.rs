@@ -1,0 +1,54 @@
+//! The errors for a plain URL that leads to a server of a cluster, or to a Sentinel.
+
+use redis::aio::{ConnectionLike as _, MultiplexedConnection};
+use redis::{ConnectionAddr, RedisError, Value};
+
+use super::{errors, introspect, url};
+use crate::error::{Cause, NodeError};
+use crate::node::connection::CallError;
+
+/// Classifies the error of a whole call on `connection`, which leads to `address`.
+///
+/// `MOVED` has two meanings, so the server is asked for its role. A primary has only a part of a
+/// cluster, and that lasts. A replica is usually the old primary after a failover, and a new
+/// connection may lead to the new one.
+pub(super) async fn call_error(
+    error: RedisError,
+    mut connection: MultiplexedConnection,
+    address: &ConnectionAddr,
+) -> CallError {
+    if error.code() != Some("MOVED") {
+        return errors::call_error(&error, false);
+    }
+    for question in introspect::role_questions() {
+        let response = connection.req_packed_command(&question).await;
+        match response.and_then(Value::extract_error) {
+            Ok(response) if introspect::is_replica(&response) => {
+                return CallError::Rejected(NodeError::new(Cause::Replica, error.to_string()));
+            }
+            Ok(_) => break,
+            Err(other) if errors::node_error(&other, None, false).is_lasting() => {}
+            Err(other) => return errors::call_error(&other, false),
+        }
+    }
+    let advice = format!("write {}", url::name_as("cluster", address));
+    CallError::Rejected(errors::node_error(&error, None, false).with_advice(&advice))
+}
+
+/// Fails if the server at `address` is a Sentinel. `response` is its `INFO`, or a list that begins
+/// with it.
+pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Result<(), NodeError> {
+    let first = response.as_sequence().and_then(<[Value]>::first);
+    let info = first.unwrap_or(response);
+    if !introspect::is_sentinel(info) {
+        return Ok(());
+    }
+    let services = introspect::services(info);
+    let service = match &services[..] {
+        [only] => only,
+        _ => "SERVICE",
+    };
+    let url = url::name_as("sentinel", address);
+    let detail = format!("the server is a Sentinel, which holds no locks; write {url}/{service}");
+    Err(NodeError::new(Cause::Protocol, detail).into_lasting())
+}

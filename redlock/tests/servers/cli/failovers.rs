@@ -1,0 +1,106 @@
+//! A standby in `run --wait forever` waits through a failover, and gets the lock afterwards.
+
+use std::fs::File;
+
+use redlock::{Cause, LockError};
+use testkit::{Proxy, RedisCluster, RedisServer, eventually};
+use tokio::process::Child;
+
+use crate::support::cli::{Notes, ended, stdout};
+use crate::support::topologies::{Sentinel, primary_and_replica, until_replication_shows};
+use crate::support::users::{user, with_url};
+use crate::support::{SECOND, command, unguarded, warm_up};
+
+/// A process that waits for the lock `job`.
+struct Standby {
+    process: Child,
+    notes: Notes,
+}
+
+impl Standby {
+    /// Gives the lock to a leader on `primary`, and returns when the standby waits for it.
+    async fn start(url: &str, primary: &RedisServer) -> Self {
+        command(primary, &["SET", "job", "the leader", "EX", "600"]).await;
+        let notes = Notes::new();
+        let mut run = with_url(
+            url,
+            &["run", "job", "--wait", "forever", "--", "echo", "ran"],
+        );
+        run.stderr(File::create(notes.path("log")).unwrap());
+        let process = run.spawn().unwrap();
+        let standby = Self { process, notes };
+        standby.until_it_says("held by").await;
+        standby
+    }
+
+    async fn until_it_says(&self, words: &str) {
+        eventually(30 * SECOND, || async {
+            self.notes.read("log").contains(words)
+        })
+        .await;
+    }
+
+    /// Ends the leader's lock on the new `primary`, and checks that the standby gets it there.
+    async fn takes_over(mut self, primary: &RedisServer) {
+        let status = self.process.try_wait().unwrap();
+        assert_eq!(status, None, "{}", self.notes.read("log"));
+        assert_eq!(command(primary, &["DEL", "job"]).await.int(), Some(1));
+        let output = ended(self.process).await;
+        assert!(output.status.success(), "{}", self.notes.read("log"));
+        assert_eq!(stdout(&output), "ran\n");
+        assert_eq!(primary.keys("redlock:fence:{job}").await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn behind_sentinel() {
+    let [primary, replica] = primary_and_replica().await;
+    let sentinel = Sentinel::of(&primary).await;
+    let standby = Standby::start(&sentinel.service_url(), &primary).await;
+    primary.kill().await.unwrap();
+    standby.until_it_says("waiting for lock nodes").await;
+    sentinel.fail_over(&replica).await;
+    standby.takes_over(&replica).await;
+}
+
+/// The first shard has the slot of `job`, and is the first host of the URL.
+#[tokio::test]
+async fn on_a_cluster() {
+    let mut cluster = RedisCluster::start().await.unwrap();
+    let replica = cluster.add_replica(0).await.unwrap();
+    let primary = &cluster.shards()[0];
+    let standby = Standby::start(&cluster.url(), primary).await;
+    primary.kill().await.unwrap();
+    command(&replica, &["CLUSTER", "FAILOVER", "TAKEOVER"]).await;
+    until_replication_shows(&replica, "role:master").await;
+    standby.takes_over(&replica).await;
+}
+
+/// The old primary keeps its connections, and responds with `MOVED` until the address leads to the new one.
+#[tokio::test]
+async fn on_a_cluster_of_one_shard_behind_one_address() {
+    let mut cluster = RedisCluster::of_one_shard().await.unwrap();
+    let replica = cluster.add_replica(0).await.unwrap();
+    let primary = &cluster.shards()[0];
+    let address = Proxy::start(primary.addr()).await;
+    let without_info = user(primary, &["~*", "&*", "+@all", "-info"]).await;
+    let without_info = unguarded().nodes([without_info]).build().unwrap();
+    warm_up(&without_info).await;
+    let standby = Standby::start(&format!("redis://{}", address.addr()), primary).await;
+
+    command(&replica, &["CLUSTER", "FAILOVER"]).await;
+    until_replication_shows(primary, "role:slave").await;
+    let error = without_info.try_lock("other").await.unwrap_err();
+    let LockError::Unavailable {
+        nodes,
+        is_lasting: false,
+        ..
+    } = &error
+    else {
+        panic!("{error:?}")
+    };
+    assert_eq!(nodes[0].cause, Cause::Replica, "{error}");
+    standby.until_it_says("replica").await;
+    address.lead_to(replica.addr());
+    standby.takes_over(&replica).await;
+}

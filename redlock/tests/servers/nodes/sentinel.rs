@@ -1,0 +1,82 @@
+//! A node by a `redis+sentinel://` URL.
+
+use redlock::LockError;
+use testkit::{Mode, Port, Proxy, RedisServer};
+
+use crate::support::topologies::{Sentinel, primary_and_replica};
+use crate::support::{SECOND, unguarded};
+
+#[tokio::test]
+async fn the_node_follows_a_failover() {
+    let [primary, replica] = primary_and_replica().await;
+    let sentinel = Sentinel::of(&primary).await;
+    let builder = unguarded().nodes([sentinel.service_url()]);
+    let redlock = builder.wait(60 * SECOND).build().unwrap();
+    let first = redlock.lock("before").await.unwrap();
+    assert_eq!(primary.keys("before").await, ["before"]);
+    first.release().await.unwrap();
+
+    sentinel.fail_over(&replica).await;
+    primary.kill().await.unwrap();
+    let _second = redlock.lock("after").await.unwrap();
+    assert_eq!(replica.keys("after").await, ["after"]);
+}
+
+/// The only good Sentinel is the last and the slowest to respond.
+#[tokio::test]
+async fn sentinels_that_are_dead_hung_or_out_of_date_do_not_matter() {
+    let [primary, replica] = primary_and_replica().await;
+    let dead = Port::draw().unwrap();
+    let ignorant = Sentinel::start("").await;
+    let stale = Sentinel::of(&replica).await;
+    let good = Sentinel::of(&primary).await;
+    let (hung, slow) = tokio::join!(Proxy::start(good.addr()), Proxy::start(good.addr()));
+    hung.set(Mode::BlackHole);
+    slow.set(Mode::Delay(SECOND / 20));
+    let hosts = [
+        dead.addr(),
+        hung.addr(),
+        ignorant.addr(),
+        stale.addr(),
+        slow.addr(),
+    ];
+    let url = format!(
+        "redis+sentinel://{}/locks/3",
+        hosts.map(|it| it.to_string()).join(",")
+    );
+    let redlock = unguarded().nodes([url]).build().unwrap();
+    let _guard = redlock.lock("job").await.unwrap();
+    let keyspace = primary.command(&["INFO", "keyspace"]).await.unwrap();
+    assert!(keyspace.text().unwrap().contains("db3:"), "{keyspace:?}");
+}
+
+/// The dead Sentinel may know the service, and a dead primary may be replaced.
+#[tokio::test]
+async fn an_error_lasts_only_if_no_server_can_end_it() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::of(&primary).await;
+    let dead = Port::draw().unwrap();
+    primary.kill().await.unwrap();
+    let both = format!("{},{}", sentinel.addr(), dead.addr());
+    for (place, words, expected) in [
+        (
+            format!("{}/other", sentinel.addr()),
+            "`other` is unknown",
+            true,
+        ),
+        (format!("{both}/other"), "`other` is unknown", false),
+        (
+            format!("{both}/locks"),
+            &*format!("primary {}", primary.url()),
+            false,
+        ),
+    ] {
+        let builder = unguarded().nodes([format!("redis+sentinel://{place}")]);
+        let error = builder.build().unwrap().try_lock("job").await.unwrap_err();
+        assert!(error.to_string().contains(words), "{error}");
+        assert!(
+            matches!(error, LockError::Unavailable { is_lasting, .. } if is_lasting == expected),
+            "{error:?}"
+        );
+    }
+}

@@ -1,0 +1,43 @@
+//! A task that finds its name unused asks at once. Tasks that arrive during this attempt wait behind it.
+
+use futures_util::FutureExt as _;
+use tokio::time::{sleep, timeout};
+
+use crate::support::simulated::{process, three_nodes};
+use crate::support::{SECOND, millis};
+
+#[tokio::test(start_paused = true)]
+async fn a_task_keeps_its_place_when_its_first_attempt_fails() {
+    let nodes = three_nodes();
+    let (redlock, other) = (process(&nodes, 1), process(&nodes, 2));
+    let held = other.lock("job").await.unwrap();
+    let token = async || redlock.lock("job").await.unwrap().fence();
+    let releasing = async {
+        sleep(SECOND).await;
+        held.release().await.unwrap();
+    };
+    let (first, second, third, ()) = tokio::join!(biased; token(), token(), token(), releasing);
+    assert!(first < second && second < third);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_next_task_asks_as_soon_as_a_first_attempt_is_dropped() {
+    let redlock = process(&three_nodes(), 1);
+    redlock.lock("warm-up").await.unwrap().abandon();
+    let mut first = redlock.lock("job");
+    assert!((&mut first).now_or_never().is_none());
+    let second = tokio::spawn(redlock.lock("job"));
+    sleep(millis(50)).await;
+    drop(first);
+    // Much sooner than the task would check its turn by itself.
+    let second = timeout(millis(50), second).await.unwrap();
+    drop(second.unwrap().unwrap());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_first_attempt_that_is_no_longer_polled_keeps_the_name_for_one_ttl() {
+    let redlock = process(&three_nodes(), 1);
+    let mut first = redlock.lock("job").ttl(2 * SECOND);
+    assert!((&mut first).now_or_never().is_none());
+    drop(redlock.lock("job").wait(4 * SECOND).await.unwrap());
+}

@@ -1,0 +1,54 @@
+//! When transactions must search for unique keys that a frozen process has inserted, and not committed.
+//!
+//! Such a key is a request's id, a customer's turn, or a cart's revision. An insert of the same key waits, and with it
+//! all jobs of its transaction. After the first such wait, each transaction searches for its keys before it writes. A job
+//! with a taken key leaves the transaction, and tries again later. The search costs a round trip, so it ends when the
+//! frozen transaction must have ended.
+
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::timing::LEASE;
+
+/// The pause before a job with a taken key tries again.
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(50);
+
+/// The longest time of one search. It needs a connection for reads, and slow reads may have all of them.
+pub(super) const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How long the search goes on after the last taken key. By then the server has ended a silent session.
+const SEARCH_TIME: Duration = LEASE.saturating_add(Duration::from_secs(1));
+
+/// Remembers when a transaction has last met a key of another transaction.
+#[derive(Debug, Default)]
+pub(super) struct StuckKeys {
+    met_at: Mutex<Option<Instant>>,
+}
+
+impl StuckKeys {
+    /// Notes that an insert has timed out, or that a search has found a taken key.
+    pub(super) fn note(&self, now: Instant) {
+        *self.met_at.lock() = Some(now);
+    }
+
+    /// Whether a transaction must search for its keys before it writes.
+    pub(super) fn may_exist(&self, now: Instant) -> bool {
+        self.met_at.lock().is_some_and(|at| now < at + SEARCH_TIME)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_lasts_from_a_taken_key_until_a_frozen_transaction_has_ended() {
+        let keys = StuckKeys::default();
+        let start = Instant::now();
+        assert!(!keys.may_exist(start));
+        keys.note(start);
+        assert!(keys.may_exist(start + LEASE));
+        assert!(!keys.may_exist(start + 2 * LEASE));
+    }
+}

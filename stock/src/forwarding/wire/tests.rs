@@ -1,0 +1,308 @@
+//! Pins the texts that other versions read: the messages between instances, and what the database stores of a request.
+//!
+//! NOTE: never edit a line of the files in `tests/`. Released versions send and store exactly these texts.
+
+use super::*;
+use crate::domain::hold::Held;
+use crate::domain::note::{Reason, Reference};
+use crate::domain::operation::{Operation, Quantity};
+use crate::domain::order::{OrderLine, OrderRequest, Verb};
+use crate::domain::record::StockRow;
+use crate::domain::request::{Change, ExpiresIn, OrderId, RequestId};
+use crate::domain::unit_of_work::UnitOfWork;
+use crate::store::StoreError;
+use crate::store::conflict::Cause;
+
+/// The records of the orders.
+const KEYS: [Key; 3] = [[1, 0], [1, 2], [3, 0]];
+
+/// The record of a stock take.
+const COUNTED: Key = [4, 0];
+
+#[test]
+fn each_request_is_forwarded_as_its_pinned_text() {
+    let mut lines = Vec::new();
+    for request in requests() {
+        let job = WireJob {
+            fence: 7,
+            millis: 900,
+            request: WireRequest::of(&request),
+        };
+        let text = serde_json::to_string(&job).unwrap();
+        let received: WireJob = serde_json::from_str(&text).unwrap();
+        assert_eq!(received.request.parse(), Some(request), "{text}");
+        lines.push(text);
+    }
+    assert_pinned("requests.txt", &lines);
+}
+
+#[test]
+fn each_verdict_is_returned_as_its_pinned_text() {
+    let request = &requests()[0];
+    let text_of = |verdict: Verdict| serde_json::to_string(&Reply::from(verdict)).unwrap();
+    let lines = Vec::from_iter(verdicts().into_iter().map(text_of));
+    assert_pinned("replies.txt", &lines);
+
+    for text in lines {
+        let reply: Reply = serde_json::from_str(&text).unwrap();
+        let is_decided = !matches!(
+            reply,
+            Reply::OtherFence(_) | Reply::Returned | Reply::Unknown
+        );
+        let received = reply.verdict(request).map(text_of);
+        assert_eq!(received, is_decided.then_some(text));
+    }
+}
+
+#[test]
+fn each_request_is_stored_as_its_pinned_text_and_its_retry_is_recognized() {
+    let mut work = UnitOfWork::default();
+    for key in KEYS.into_iter().chain([COUNTED]) {
+        work.put_row(row(key), None);
+    }
+    let requests = requests();
+    for is_retry in [false, true] {
+        for request in &requests {
+            let id = &request.request_id;
+            let done = work.decide(request);
+            let done = done.unwrap_or_else(|rejected| panic!("{id}: {rejected:?}"));
+            assert_eq!(done.replayed, is_retry, "{id}");
+        }
+    }
+
+    let changeset = work.finish();
+    let mut lines = Vec::new();
+    for request in &requests {
+        let id = &request.request_id;
+        let entries = changeset.entries.iter();
+        for entry in entries.filter(|entry| entry.change.request_id == *id) {
+            lines.push(format!(
+                "{id}: {} {} of {:?}, reason {:?}, reference {:?}, asked {:?}",
+                entry.change.action.name(),
+                entry.change.quantity.get(),
+                of_key(entry.change.key),
+                entry.note.reason.as_ref().map(Reason::as_str),
+                entry.note.reference.as_ref().map(Reference::as_str),
+                entry.note.asked,
+            ));
+        }
+    }
+    for row in &changeset.customer_rows {
+        lines.push(format!(
+            "customer row {:?} {}: {:?}, turn and limit {:?}",
+            row.order_id.as_str(),
+            row.position,
+            row.customer.as_str(),
+            row.check.map(|check| (check.turn, check.limit)),
+        ));
+    }
+    assert_pinned("stored.txt", &lines);
+}
+
+fn assert_pinned(file: &str, lines: &[String]) {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/forwarding/wire/tests");
+    let pinned = std::fs::read_to_string(format!("{folder}/{file}")).unwrap();
+    let actual = lines.join("\n");
+    assert!(pinned.lines().eq(lines), "{file} differs from:\n{actual}\n");
+}
+
+/// Every kind of request, in a sequence in which each succeeds.
+fn requests() -> Vec<Request> {
+    let orders = [whole_orders(), orders_in_parts(), carts()].concat();
+    let request = |order: OrderRequest| {
+        let mut request = order.request().unwrap();
+        request.lock_also(&KEYS.map(stock_key));
+        request
+    };
+    orders.into_iter().map(request).chain(baskets()).collect()
+}
+
+fn whole_orders() -> Vec<OrderRequest> {
+    let plain = || lock(vec![line(1, &[0], 2), line(3, &[0], 1)], None);
+    let choosy = vec![
+        line(1, &[2, 0], 2).keep(units(5)),
+        line(3, &[0], 1).keep(units(4)),
+    ];
+    vec![
+        order("lock", "a", plain()),
+        order("extend", "a", Verb::Extend(seconds(60))),
+        noted(order("extend-noted", "a", Verb::Extend(seconds(90)))),
+        order("reserve", "a", Verb::Reserve),
+        noted(order("deduct-noted", "a", Verb::Deduct)),
+        noted(order("lock-choosy", "b", lock(choosy, Some(900)))),
+        order("unlock", "b", Verb::Unlock),
+        order("cancel-nothing", "b", Verb::Cancel),
+        of_customer(order("lock-customer", "c", plain())),
+        of_customer(order("lock-limit", "c", lock(limited_lines(), None))),
+        noted(order("reserve-noted", "c", Verb::Reserve)),
+        order("release", "c", Verb::Release),
+    ]
+}
+
+fn orders_in_parts() -> Vec<OrderRequest> {
+    let part = |id, verb, line| OrderRequest {
+        lines: Some(vec![line]),
+        ..order(id, "d", verb)
+    };
+    let paid = line(1, &[2, 0], 6).keep(units(1));
+    vec![
+        order("lock-nine", "d", lock(vec![line(1, &[0], 9)], Some(900))),
+        part("reserve-lines", Verb::Reserve, paid),
+        part("unlock-lines", Verb::Unlock, line(1, &[], 1)),
+        part("release-lines", Verb::Release, line(1, &[0], 1)),
+        noted(part("deduct-lines", Verb::Deduct, line(1, &[], 3))),
+        part("return", Verb::Return, line(1, &[], 1)),
+        noted(part("return-noted", Verb::Return, line(1, &[0], 1))),
+        noted(order("cancel-noted", "d", Verb::Cancel)),
+    ]
+}
+
+fn carts() -> Vec<OrderRequest> {
+    let cart = |id, order_id: &str, lines, expires_in| OrderRequest {
+        replace: true,
+        ..order(id, order_id, lock(lines, expires_in))
+    };
+    let choosy = || vec![line(1, &[2, 0], 2).keep(units(5))];
+    let full = cart("replace-full", "e", limited_lines(), Some(900));
+    vec![
+        cart("replace", "e", vec![line(3, &[0], 3)], None),
+        cart("replace-choosy", "e", choosy(), Some(60)),
+        cart("replace-same", "e", choosy(), Some(60)),
+        noted(of_customer(full)),
+        order("cancel", "e", Verb::Cancel),
+        cart("replace-long-id", &"x".repeat(64), choosy(), None),
+    ]
+}
+
+fn baskets() -> Vec<Request> {
+    let key = stock_key([3, 0]);
+    let change = |operation, count| Change::new(key, operation, units(count));
+    let held = change(Operation::Lock, 2).order(OrderId::new("f").unwrap());
+    let counted = Change {
+        expected_stock: Some(100),
+        version: Some(0),
+        ..Change::new(stock_key(COUNTED), Operation::Reset, units(50))
+    };
+    let basket = |id, changes| Request::with_id(RequestId::new(id).unwrap(), changes);
+    vec![
+        basket("add", vec![change(Operation::Add, 1)]),
+        basket("hold", vec![held.expires_in(seconds(60)).keep(units(1))]),
+        basket("stock-take", vec![counted, Change::remove(key, units(1))]),
+    ]
+}
+
+/// A verdict for every kind of reply.
+fn verdicts() -> Vec<Verdict> {
+    let key = stock_key([1, 2]);
+    let records = vec![record((102, 11, [1, 2], [3, 4, 5], 6)).unwrap()];
+    let request_id = RequestId::new("lock").unwrap();
+    let done = |replayed, lost_lines| {
+        let answer = Answer {
+            request_id: request_id.clone(),
+            records: records.clone(),
+            replayed,
+        };
+        Ok(Done { answer, lost_lines })
+    };
+    let lost = [Some(2), None].map(|quantity| LostLine { key, quantity });
+    let mut verdicts = vec![done(false, Vec::new()), done(true, lost.to_vec())];
+    verdicts.extend(shortages().map(|shortage| {
+        let rejected = Rejection::refused(key, shortage).at(1);
+        Err(Failure::rejected(rejected, records.clone()))
+    }));
+    let needs_rows = Failure::NeedsRows {
+        order_id: OrderId::new("a").unwrap(),
+        keys: vec![key],
+    };
+    let lost_commit = StoreError::Unknown(Box::new(Cause::RowChanged.into()));
+    verdicts.extend([
+        Err(needs_rows),
+        Err(Failure::OtherFence(8)),
+        Err(Rejection::NotFound { key }.into()),
+        Err(lost_commit.into()),
+    ]);
+    verdicts
+}
+
+fn shortages() -> [Refusal; 4] {
+    let available = 3;
+    let quantity = 5;
+    [
+        Refusal::Levels(LevelsError::InsufficientStock {
+            available,
+            quantity,
+        }),
+        Refusal::Kept {
+            available,
+            quantity,
+            keep: 2,
+        },
+        Refusal::NoWarehouse { quantity, most: 4 },
+        Refusal::LimitExceeded {
+            product_id: Id::new(11).unwrap(),
+            limit: 6,
+            units: 7,
+        },
+    ]
+}
+
+fn order(request_id: &str, order_id: &str, verb: Verb) -> OrderRequest {
+    OrderRequest::new(OrderId::new(order_id).unwrap(), verb).id(RequestId::new(request_id).unwrap())
+}
+
+fn noted(order: OrderRequest) -> OrderRequest {
+    OrderRequest {
+        reason: Some(Reason::new("phone").unwrap()),
+        reference: Some(Reference::new("note \"7\"").unwrap()),
+        ..order
+    }
+}
+
+fn of_customer(order: OrderRequest) -> OrderRequest {
+    OrderRequest {
+        customer: Some("customer-1".to_owned()),
+        ..order
+    }
+}
+
+fn lock(lines: Vec<OrderLine>, expires_in: Option<u64>) -> Verb {
+    let expires_in = expires_in.map(seconds);
+    Verb::Lock { lines, expires_in }
+}
+
+fn limited_lines() -> Vec<OrderLine> {
+    let limited = OrderLine {
+        limit: Some(units(20)),
+        ..line(1, &[0, 2], 1)
+    };
+    vec![limited, line(3, &[0], 1)]
+}
+
+fn line(variant: u64, warehouses: &[u64], count: u64) -> OrderLine {
+    let warehouse_ids = warehouses.iter().map(|&id| Id::new(id).unwrap());
+    OrderLine::new(stock_key([variant, 0]), units(count)).warehouses(warehouse_ids)
+}
+
+fn row([variant, warehouse]: Key) -> StockRow {
+    let id = variant * 100 + warehouse;
+    let levels = [100, 0, 0];
+    StockRow {
+        record: record((id, variant + 10, [variant, warehouse], levels, 0)).unwrap(),
+        fence: 0,
+        held: Held::default(),
+        pruned_version: 0,
+        resident_epoch: None,
+    }
+}
+
+fn stock_key(numbers: Key) -> StockKey {
+    key(numbers).unwrap()
+}
+
+fn units(count: u64) -> Quantity {
+    Quantity::new(count).unwrap()
+}
+
+fn seconds(count: u64) -> ExpiresIn {
+    ExpiresIn::seconds(count).unwrap()
+}

@@ -1,0 +1,47 @@
+//! Reads records by SKU through the cache.
+
+use futures_util::future::try_join_all;
+
+use super::Inventory;
+use super::error::Error;
+use crate::domain::operation::{Id, StockKey};
+use crate::domain::record::{StockRecord, StockRow};
+use crate::domain::sku::{Sku, WithSku};
+
+impl Inventory {
+    /// Returns the records of these SKUs in one warehouse, oldest first. SKUs without a record there are left out.
+    ///
+    /// The absence of a SKU or a record is not cached, because no message announces a creation to other instances.
+    pub(crate) async fn levels(
+        &self,
+        skus: &[Sku],
+        warehouse_id: Id,
+    ) -> Result<Vec<WithSku<StockRecord>>, Error> {
+        let key = |variant_id| StockKey {
+            variant_id,
+            warehouse_id,
+        };
+        let mut keys = Vec::from_iter(self.variants_of(skus).await?.into_values().map(key));
+        // Remove duplicate keys. After a rename the old SKU still works, so two SKUs can name the same record.
+        keys.sort_unstable();
+        keys.dedup();
+        let mut records = match self.instance.cache() {
+            Some(cache) => cache.read_many(&keys).await?,
+            None => Box::pin(self.read_without_cache(&keys)).await?,
+        };
+        records.sort_unstable_by_key(|record| record.id);
+        self.with_skus(records, |record| record.key).await
+    }
+
+    /// Reads for the resident repository. The row of a resident record lacks the orders that wait in Redis.
+    async fn read_without_cache(&self, keys: &[StockKey]) -> Result<Vec<StockRecord>, Error> {
+        let rows = self.store().read_together(keys).await?;
+        let read = |row: StockRow| async move {
+            if row.resident_epoch.is_none() {
+                return Ok(row.record);
+            }
+            self.repository().get(row.record.key).await
+        };
+        Ok(try_join_all(rows.into_iter().map(read)).await?)
+    }
+}

@@ -1,0 +1,43 @@
+//! Remembers when a server rejected work, so that its connections are replaced.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use crate::store::StoreError;
+
+/// The time of the latest event of one kind. All clones share the same time.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Latest(Arc<Mutex<Option<Instant>>>);
+
+impl Latest {
+    pub(super) fn set(&self) {
+        *self.0.lock() = Some(Instant::now());
+    }
+
+    pub(super) fn is_within(&self, time: Duration) -> bool {
+        self.0.lock().is_some_and(|latest| latest.elapsed() <= time)
+    }
+}
+
+/// The time at which the server last rejected work, although it responded.
+///
+/// After a failover the old server may be read-only, and keep its connections. New ones lead to the new server. So older
+/// connections are not used again.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Rejections(pub(super) Latest);
+
+impl Rejections {
+    /// Each connection is replaced at most once a second, also if there is no other server.
+    const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
+
+    pub(super) fn note(&self, error: &StoreError) {
+        let (StoreError::ReadOnly(source) | StoreError::Unavailable(source)) = error else {
+            return;
+        };
+        if source.as_database_error().is_some() && !self.0.is_within(Self::REPLACEMENT_INTERVAL) {
+            self.0.set();
+        }
+    }
+}

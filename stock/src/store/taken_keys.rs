@@ -1,0 +1,91 @@
+//! Finds the unique keys of a changeset that other transactions have inserted, committed or not.
+//!
+//! An insert waits for a transaction that has inserted the same key, and has no form that skips such a key. So the
+//! search is a read of its own, which sees uncommitted rows and locks nothing.
+//!
+//! The other unique keys of a changeset contain a record, so the lock on the record's row guards them.
+
+use std::collections::HashSet;
+
+use super::db::statement::{Hex, Sql, Statement, unhex};
+use super::{Store, StoreError};
+use crate::domain::request::Request;
+use crate::domain::unit_of_work::Changeset;
+
+/// Only for MySQL and MariaDB. SQLite has one writer at a time.
+const SEARCH: Sql = Sql::same(concat!(
+    "SELECT 'request' AS kind, request_id AS name
+    FROM JSON_TABLE(?, '$[*]' COLUMNS (i VARCHAR(128) CHARACTER SET ascii PATH '$[0]')) AS ids
+    STRAIGHT_JOIN product_stock_logs FORCE INDEX (product_stock_logs_request)
+        ON position = 0 AND request_id = ", unhex!(ascii, "ids.i"), "
+    UNION ALL SELECT 'order', order_id
+    FROM JSON_TABLE(?, '$[*]' COLUMNS (o VARCHAR(128) CHARACTER SET ascii PATH '$[0]', p BIGINT PATH '$[1]')) AS positions
+    STRAIGHT_JOIN stock_customer_orders FORCE INDEX (PRIMARY)
+        ON position = positions.p AND order_id = ", unhex!(ascii, "positions.o"), "
+    UNION ALL SELECT 'customer', customer
+    FROM JSON_TABLE(?, '$[*]' COLUMNS (c VARCHAR(128) CHARACTER SET ascii PATH '$[0]', t BIGINT PATH '$[1]')) AS turns
+    STRAIGHT_JOIN stock_customer_orders FORCE INDEX (stock_customer_orders_turn)
+        ON turn = turns.t AND customer = ", unhex!(ascii, "turns.c")
+));
+
+/// The requests, orders and customers for which another transaction has inserted a key first.
+#[derive(Debug, Default)]
+pub(crate) struct TakenKeys {
+    request_ids: HashSet<String>,
+    /// Also has the names under which carts store their revisions.
+    orders: HashSet<String>,
+    customers: HashSet<String>,
+}
+
+impl TakenKeys {
+    /// Whether the request has one of these ids, orders or customers.
+    pub(crate) fn concern(&self, request: &Request) -> bool {
+        let has_order = request.order.as_ref().is_some_and(|order| {
+            self.orders.contains(order.order_id.as_str())
+                || self.orders.contains(order.order_id.of_revisions().as_str())
+        });
+        let has_customer = request
+            .customer()
+            .is_some_and(|customer| self.customers.contains(customer.as_str()));
+        has_order || has_customer || self.request_ids.contains(request.request_id.as_str())
+    }
+}
+
+impl Store {
+    /// Returns which keys of the changeset are taken. Waits for no transaction.
+    pub(crate) async fn taken_keys(&self, changeset: &Changeset) -> Result<TakenKeys, StoreError> {
+        let mut taken = TakenKeys::default();
+        if changeset.entries.is_empty() && changeset.customer_rows.is_empty() {
+            return Ok(taken);
+        }
+        let mut session = self.reads.session().await?;
+        let found = session.all_uncommitted(&search(changeset)).await?;
+        session.back();
+        for row in found {
+            let names = match row.string("kind")?.as_str() {
+                "request" => &mut taken.request_ids,
+                "order" => &mut taken.orders,
+                _ => &mut taken.customers,
+            };
+            names.insert(row.string("name")?);
+        }
+        // If another transaction has inserted a key for a customer first, also report that customer's orders in this
+        // changeset. A request may name only the order and not its customer, and `concern` must still match it.
+        for row in &changeset.customer_rows {
+            if taken.customers.contains(row.customer.as_str()) {
+                taken.orders.insert(row.order_id.as_str().to_owned());
+            }
+        }
+        Ok(taken)
+    }
+}
+
+fn search(changeset: &Changeset) -> Statement<'static> {
+    let changes = changeset.entries.iter().map(|entry| &entry.change);
+    let firsts = changes.filter(|change| change.position == 0);
+    let rows = || changeset.customer_rows.iter();
+    Statement::new(&SEARCH, [])
+        .rows(firsts.map(|change| [Hex(change.request_id.as_str())]))
+        .rows(rows().map(|row| (Hex(row.order_id.as_str()), row.position)))
+        .rows(rows().filter_map(|row| Some((Hex(row.customer.as_str()), row.check?.turn))))
+}

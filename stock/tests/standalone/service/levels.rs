@@ -1,0 +1,66 @@
+//! `GET /v1/levels`: what it returns, and what it rejects.
+
+use serde_json::json;
+
+use crate::support::service::Running;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn levels_are_the_items_of_the_list() {
+    let running = Running::start().await;
+    let client = &running.client;
+    let records = json!([
+        {"sku": "MUG", "variant_id": 9, "stock": 1},
+        {"sku": "MUG", "warehouse_id": 3, "stock": 2},
+    ]);
+    let later = json!([{"sku": "TEE M/ü&", "variant_id": 1, "stock": 3}]);
+    let skus = "sku=TEE+M%2F%C3%BC%26&sku=CUP&sku=MUG&sku=MUG&sku=unknown";
+    for (path, body, in_warehouse_0) in [
+        ("stocks", json!({"records": records}), 1),
+        ("stocks", json!({"records": later}), 2),
+        (
+            "orders/1/lock",
+            json!({"lines": [{"sku": "MUG", "quantity": 1}]}),
+            2,
+        ),
+        ("skus/rename", json!({"from": "MUG", "to": "CUP"}), 2),
+    ] {
+        client.post(&format!("/v1/{path}"), body).await.ok();
+        for (parameter, warehouse, count) in [
+            ("", 0, in_warehouse_0),
+            ("&warehouse_id=3", 3, 1),
+            ("&warehouse_id=4", 4, 0),
+        ] {
+            let levels = client.get(&format!("/v1/levels?{skus}{parameter}")).await;
+            let list = format!("/v1/stocks?{skus}&warehouse_id={warehouse}");
+            let items = client.get(&list).await.ok()["items"].take();
+            assert_eq!(items.as_array().unwrap().len(), count, "{path}: {items}");
+            assert_eq!(levels.ok(), json!({"items": items}), "after {path}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bad_parameters_get_their_limit() {
+    let running = Running::start().await;
+    let get = async |query: &str| running.client.get(&format!("/v1/levels{query}")).await;
+    let skus = |count| format!("?{}", vec!["sku=A"; count].join("&"));
+    assert_eq!(get(&skus(100)).await.ok(), json!({"items": []}));
+    let ids = "warehouse_id: expected whole numbers from 0 to 9223372036854775807";
+    for (query, detail) in [
+        ("", "sku: 0 values; expected 1 to 100"),
+        ("?warehouse_id=0", "sku: 0 values; expected 1 to 100"),
+        (&skus(101), "sku: 101 values; expected 1 to 100"),
+        ("?sku=", "is empty; expected 1 to 128 bytes"),
+        ("?sku=A&warehouse_id=", ids),
+        ("?sku=A&warehouse_id=-1", ids),
+        ("?sku=A&warehouse_id=Berlin", ids),
+        ("?sku=A&warehouse_id=9223372036854775808", ids),
+        ("?sku=A&warehouse_id=0&warehouse_id=1", "warehouse_id"),
+        ("?sku=A&cursor=1", "`cursor`"),
+    ] {
+        let answer = get(query).await;
+        answer.is_problem(422, "invalid_request");
+        let said = answer.body["detail"].as_str().unwrap();
+        assert!(said.contains(detail), "{query}: {said}");
+    }
+}

@@ -1,0 +1,155 @@
+//! Starts the instances of a scenario.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use futures_util::future::{BoxFuture, try_join_all};
+use testkit::StockServer;
+
+use super::counter::Lines;
+use super::writer::Linked;
+use super::{Counter, DATABASE, Http, StockStage, StockWorld};
+use crate::child::Child;
+use crate::faults::client::Member;
+use crate::instance::{Kind, Orders};
+use crate::record::Record;
+use crate::scenario::Settings;
+use crate::scenario::locks::TTL;
+use crate::scenario::world::urls_of;
+
+/// An instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Instance {
+    /// A repository in a process of this suite, which can be paused at dangerous points. Its leases are short.
+    Bare(Kind),
+    /// `stock serve` with this repository, over HTTP.
+    Service(&'static str),
+    /// `stock serve` on the first half of the lock nodes, and after a restart on the second half.
+    Moving,
+    /// `stock serve` whose connections from other instances and to the database can fail.
+    Linked,
+}
+
+/// Settings of `stock serve`. If a name appears twice, the later value counts.
+type Variables = Vec<(&'static str, String)>;
+
+/// Resolves to an instance and its client when the instance is ready.
+type Starting = BoxFuture<'static, anyhow::Result<(Arc<Member>, Counter)>>;
+
+/// Starts all instances at once, waits until they are ready, and adds them to the world.
+pub(super) async fn start(
+    stage: &StockStage,
+    settings: &Settings,
+    world: &mut StockWorld,
+) -> anyhow::Result<()> {
+    let nodes = if stage.node_links {
+        urls_of(&world.node_links)
+    } else {
+        world.nodes.urls()
+    };
+    let database = match &world.link {
+        Some(link) => format!("mysql://root@{}/{DATABASE}", link.proxy.addr()),
+        None => world.database.url(DATABASE),
+    };
+    let mut starting = Vec::new();
+    for (number, instance) in (1..).zip(stage.instances) {
+        let (name, record) = (format!("instance {number}"), world.record.clone());
+        let mut variables = variables(stage, settings, world);
+        variables.push(("DATABASE_URL", database.clone()));
+        variables.push(("REDLOCK_NODES", nodes.join(",")));
+        let mut after_restart = Variables::new();
+        match *instance {
+            Instance::Bare(kind) => {
+                let orders = Orders {
+                    name,
+                    database: database.clone(),
+                    nodes: nodes.clone(),
+                    kind,
+                    ttl_ms: u64::try_from(TTL.as_millis())?,
+                    bug: settings.bug.clone(),
+                };
+                starting.push(bare(settings.program.clone(), orders, record));
+                continue;
+            }
+            Instance::Service(repository) => {
+                variables.push(("STOCK_REPOSITORY", repository.to_owned()));
+            }
+            Instance::Linked => {
+                let linked = Linked::new(&name, &world.database).await?;
+                variables.extend(linked.settings());
+                world.linked.push(Arc::new(linked));
+            }
+            Instance::Moving => {
+                let (old, new) = nodes.split_at(nodes.len() / 2);
+                variables.push(("REDLOCK_NODES", old.join(",")));
+                after_restart.push(("REDLOCK_NODES", new.join(",")));
+            }
+        }
+        let program = settings.service();
+        starting.push(service(name, program, variables, after_restart, record));
+    }
+    let (members, counters): (_, Vec<_>) = try_join_all(starting).await?.into_iter().unzip();
+    world.instances = members;
+    world.counters = counters.into();
+    Ok(())
+}
+
+/// The settings that all services of a scenario have, except for the database and the lock nodes.
+fn variables(stage: &StockStage, settings: &Settings, world: &StockWorld) -> Variables {
+    let guard = if stage.quarantine { "max-ttl" } else { "off" };
+    let mut variables = vec![
+        ("STOCK_DRAIN", "0".to_owned()),
+        ("REDLOCK_RESTART_GUARD", guard.to_owned()),
+        // Servers fail all the time here, so the log is of no use.
+        ("RUST_LOG", "off".to_owned()),
+        ("STOCK_BUGS", settings.bug.clone().unwrap_or_default()),
+    ];
+    if let Some(levels) = &world.levels {
+        variables.extend([
+            ("REDIS_HOST", "127.0.0.1".to_owned()),
+            ("REDIS_PORT", levels.server.port().to_string()),
+        ]);
+    }
+    for (name, value) in stage.settings {
+        variables.push((name, (*value).to_owned()));
+    }
+    variables
+}
+
+fn bare(program: PathBuf, orders: Orders, record: Arc<Record>) -> Starting {
+    Box::pin(async move {
+        let lines = Arc::new(Lines::default());
+        let member = lines.clone().member(program, orders, record).await?;
+        lines.serve(&member);
+        Ok((member, Counter::Lines(lines)))
+    })
+}
+
+fn service(
+    name: String,
+    program: PathBuf,
+    variables: Variables,
+    after_restart: Variables,
+    record: Arc<Record>,
+) -> Starting {
+    Box::pin(async move {
+        let http = Arc::new(Http::new()?);
+        let (client, process_name) = (http.clone(), name.clone());
+        let start = move |life| {
+            let mut command = StockServer::command(&program);
+            command.envs(variables.clone());
+            if life > 0 {
+                command.envs(after_restart.clone());
+            }
+            let (client, name, record) = (client.clone(), process_name.clone(), record.clone());
+            Box::pin(async move {
+                let server = StockServer::start(&mut command).await?;
+                client.set_url(server.url());
+                Ok(Child::of_service(server, &name, record))
+            }) as _
+        };
+        let member = Member::start(name, Box::new(start)).await?;
+        http.ready().await?;
+        Ok((member, Counter::Http(http)))
+    })
+}

@@ -1,5 +1,0 @@
-//! Tests that need Rust alone.
-
-mod eventually;
-mod port;
-mod proxy;

@@ -96,7 +96,11 @@ impl Browser {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         });
-        assert!(waited.await.is_ok(), "not within {within:?}: {expression}");
+        assert!(
+            waited.await.is_ok(),
+            "not within {within:?}: {expression}\nthe console has: {:#?}",
+            self.complaints().await
+        );
     }
 
     /// Errors and warnings on the console.

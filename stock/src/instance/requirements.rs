@@ -90,8 +90,8 @@ async fn agree(nodes: &[String], store: &Store, database: &DatabaseUrl) -> anyho
         return Ok(());
     }
     let reason = format!(
-        "the instances on {database} have agreed on other lock nodes. Use their list. To change the list, run \
-         `stock locks adopt` with the new REDLOCK_NODES, and restart the instances one after another"
+        "the instances on {database} have agreed on other lock nodes, or on none. Use their list. To change \
+         the list, run `stock locks adopt` with the new REDLOCK_NODES, and restart the instances one after another"
     );
     Err(match nodes {
         [] => SettingsError::NotSet {

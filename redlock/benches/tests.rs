@@ -7,7 +7,7 @@ use testkit::measure::{Test, missing_rows, run_bench};
 pub(crate) const ALL: &[Test] =
     testkit::tests![every_documented_run_of_the_lock_bench_measures_the_lock];
 
-/// Makes a run short. These options come last, so they replace those of the page.
+/// The options that make a run short. They come last, so they override the options in benchmarks.md.
 const BRIEFLY: [&str; 4] = ["--rounds=1", "--seconds=0.1", "--leases=100", "--hold=0.5"];
 
 fn every_documented_run_of_the_lock_bench_measures_the_lock() {

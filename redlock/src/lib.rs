@@ -28,7 +28,7 @@
 //! renewal needs a quorum of all N nodes that still hold the value. A lease that is not renewed in time is lost:
 //! [`Lease::lost`] resolves, and [`LockRequest::run`] cancels the work.
 //!
-//! Every lease has a *fencing token* ([`Lease::fence`]), larger than that of every earlier lease of
+//! Every lease has a *fencing token* ([`Lease::fence`]), larger than all earlier tokens of
 //! the resource. Only the token stops a holder that was paused for longer than its lease: the
 //! protected data stores the largest token it has seen, and rejects smaller ones.
 //!

@@ -29,7 +29,7 @@ pub(crate) struct Free {
     pub(crate) kind: Kind,
     pub(crate) load: Load,
     pub(crate) time: Duration,
-    /// Whether the URLs are those of one Redis Cluster.
+    /// Whether all URLs lead to one Redis Cluster.
     pub(crate) is_cluster: bool,
 }
 

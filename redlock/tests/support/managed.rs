@@ -1,4 +1,4 @@
-//! Stand-ins for managed services, whose `INFO` differs from that of a plain server.
+//! Stand-ins for managed services, which respond to `INFO` differently than a plain server does.
 
 use testkit::{Delivery, Direction, Proxy, RedisCluster, RedisServer};
 

@@ -72,7 +72,7 @@ impl Consumers {
     }
 }
 
-/// Reads all changes up to that of the last request. Returns their delays.
+/// Reads the feed until the last request's change has arrived. Returns the delay of each change.
 async fn follow(
     mut connection: Connection,
     mut cursor: String,

@@ -158,7 +158,7 @@ fn cause_of_code(code: &str) -> Option<Cause> {
     }
 }
 
-/// Why a server rejects a command, whatever its arguments are.
+/// What is missing when a server rejects every use of a command: the user's permission, or the command itself.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Missing {
     Permission,

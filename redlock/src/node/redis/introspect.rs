@@ -10,7 +10,7 @@ pub(super) fn role_questions() -> [Cmd; 2] {
     [info, redis::cmd("HELLO")]
 }
 
-/// Whether the response to one of the [`role_questions`] is that of a replica.
+/// Whether the server says that it is a replica, in its response to one of the [`role_questions`].
 pub(super) fn is_replica(response: &Value) -> bool {
     let role = match response.as_map_iter() {
         Some(mut fields) => fields
@@ -21,7 +21,7 @@ pub(super) fn is_replica(response: &Value) -> bool {
     matches!(role.as_deref(), Some("slave" | "replica"))
 }
 
-/// Whether the response to `INFO` is that of a Sentinel.
+/// Whether the server says that it is a Sentinel, in its response to `INFO`.
 pub(super) fn is_sentinel(info: &Value) -> bool {
     let info = text(info);
     field(&info, "redis_mode").or_else(|| field(&info, "server_mode")) == Some("sentinel")

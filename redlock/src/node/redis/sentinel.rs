@@ -1,7 +1,7 @@
 //! Connects to the primary that the Sentinels of a `redis+sentinel://` URL name.
 //!
-//! The steps are those of <https://redis.io/docs/latest/develop/reference/sentinel-clients/>: ask
-//! for the address, connect, and check the role. The redis crate has a client for this. But its errors
+//! The node follows <https://redis.io/docs/latest/develop/reference/sentinel-clients/>: it asks for
+//! the address, connects, and checks the role. The redis crate has a client for this. But its errors
 //! tell neither an unknown service from a dead primary, nor which of the two logins was rejected.
 
 use futures_util::StreamExt as _;

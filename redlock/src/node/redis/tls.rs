@@ -223,8 +223,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 
     // Accept every signature, because a signature by an unchecked certificate proves nothing. A
-    // check would only reject certificates that rustls cannot parse, such as those of X.509 version
-    // 1.
+    // check would only reject certificates that rustls cannot parse, such as X.509 v1 certificates.
     fn verify_tls12_signature(
         &self,
         _message: &[u8],

@@ -49,7 +49,7 @@ async fn a_held_lock_survives_a_new_password_and_the_loss_of_all_connections() {
     guard.release().await.unwrap();
 }
 
-/// The application uses database 0, and staging has the number after that of operating.md.
+/// The application uses database 0. The locks use the database that operating.md names, and staging uses the next one.
 #[tokio::test]
 async fn a_database_of_its_own_keeps_locks_from_a_flush_and_from_the_max_ttl_of_others() {
     let page = Document::read("redlock/docs/operating.md");

@@ -45,6 +45,15 @@ impl Sentinel {
         Self::start(&format!("sentinel monitor locks 127.0.0.1 {port} 1")).await
     }
 
+    /// Waits until the primary has told of a replica. A dead primary can no longer do so.
+    pub(crate) async fn until_it_knows_a_replica(&self) {
+        eventually(90 * SECOND, || async {
+            let replicas = self.command(&["SENTINEL", "REPLICAS", "locks"]).await;
+            matches!(replicas, Reply::List(known) if !known.is_empty())
+        })
+        .await;
+    }
+
     /// Promotes `replica`, and returns when it is a primary.
     pub(crate) async fn fail_over(&self, replica: &RedisServer) {
         // The Sentinel refuses until it has met the replica.

@@ -19,8 +19,10 @@ struct Standby {
 
 impl Standby {
     /// Gives the lock to a leader on `primary`, and returns when the standby waits for it.
-    async fn start(url: &str, primary: &RedisServer) -> Self {
+    async fn start(url: &str, primary: &RedisServer, replica: &RedisServer) -> Self {
         command(primary, &["SET", "job", "the leader", "EX", "600"]).await;
+        // Replication is asynchronous, so an early failover would lose the leader's lock.
+        eventually(30 * SECOND, async || replica.keys("job").await == ["job"]).await;
         let notes = Notes::new();
         let mut run = with_url(
             url,
@@ -56,7 +58,8 @@ impl Standby {
 async fn behind_sentinel() {
     let [primary, replica] = primary_and_replica().await;
     let sentinel = Sentinel::of(&primary).await;
-    let standby = Standby::start(&sentinel.service_url(), &primary).await;
+    let standby = Standby::start(&sentinel.service_url(), &primary, &replica).await;
+    sentinel.until_it_knows_a_replica().await;
     primary.kill().await.unwrap();
     standby.until_it_says("waiting for lock nodes").await;
     sentinel.fail_over(&replica).await;
@@ -69,7 +72,7 @@ async fn on_a_cluster() {
     let mut cluster = RedisCluster::start().await.unwrap();
     let replica = cluster.add_replica(0).await.unwrap();
     let primary = &cluster.shards()[0];
-    let standby = Standby::start(&cluster.url(), primary).await;
+    let standby = Standby::start(&cluster.url(), primary, &replica).await;
     primary.kill().await.unwrap();
     command(&replica, &["CLUSTER", "FAILOVER", "TAKEOVER"]).await;
     until_replication_shows(&replica, "role:master").await;
@@ -86,7 +89,8 @@ async fn on_a_cluster_of_one_shard_behind_one_address() {
     let without_info = user(primary, &["~*", "&*", "+@all", "-info"]).await;
     let without_info = unguarded().nodes([without_info]).build().unwrap();
     warm_up(&without_info).await;
-    let standby = Standby::start(&format!("redis://{}", address.addr()), primary).await;
+    let url = format!("redis://{}", address.addr());
+    let standby = Standby::start(&url, primary, &replica).await;
 
     command(&replica, &["CLUSTER", "FAILOVER"]).await;
     until_replication_shows(primary, "role:slave").await;

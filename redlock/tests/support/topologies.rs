@@ -45,7 +45,8 @@ impl Sentinel {
         Self::start(&format!("sentinel monitor locks 127.0.0.1 {port} 1")).await
     }
 
-    /// Waits until the primary has told of a replica. A dead primary can no longer do so.
+    /// Waits until the Sentinel has discovered a replica. It finds replicas in the primary's `INFO`,
+    /// so call this before killing the primary.
     pub(crate) async fn until_it_knows_a_replica(&self) {
         eventually(90 * SECOND, || async {
             let replicas = self.command(&["SENTINEL", "REPLICAS", "locks"]).await;

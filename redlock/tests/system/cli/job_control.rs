@@ -126,7 +126,6 @@ async fn a_job_under_timeout_can_use_the_terminal_before_and_after_ctrl_z() {
     // the next keys arrive, its open `read` takes the first of them before the stop takes effect.
     // So wait for the stop itself: `until_stopped` would also accept one that is pending.
     jobs.until_state("ask", Some('T')).await;
-    jobs.until_stopped("redlock").await;
     shell.press("fg\nno\nfor the caller\n").await;
     assert_eq!(shell.prompt().await, 0);
     assert_eq!(jobs.log(), ["yes", "no", "for the caller"]);

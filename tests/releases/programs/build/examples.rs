@@ -7,8 +7,8 @@ use anyhow::{Context, ensure};
 
 use crate::entries;
 
-/// The declarations for the recording in this folder.
-pub(crate) fn modules(release: &Path) -> anyhow::Result<String> {
+/// The declarations for the recording in this folder. Copies of sources go into `out`.
+pub(crate) fn modules(release: &Path, out: &Path) -> anyhow::Result<String> {
     let folder = release.join("examples");
     let programs = programs(&folder).with_context(|| folder.display().to_string())?;
     ensure!(!programs.is_empty(), "{} has no program", folder.display());
@@ -17,9 +17,27 @@ pub(crate) fn modules(release: &Path) -> anyhow::Result<String> {
         let name = program.strip_prefix(release.parent().context("no parent")?)?;
         let name = name.to_string_lossy();
         let name = name.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
-        code += &format!("#[path = {program:?}]\nmod release_{name};\n");
+        let module = format!("release_{name}");
+        let program = if program.ends_with("src/main.rs") {
+            copy_package(&program, &module, out)?
+        } else {
+            program
+        };
+        code += &format!("#[path = {program:?}]\nmod {module};\n");
     }
     Ok(code)
+}
+
+/// Copies the files beside `main`, so that their paths from `crate::` lead into `module`. Returns the copy of `main`.
+fn copy_package(main: &Path, module: &str, out: &Path) -> anyhow::Result<PathBuf> {
+    let copy = out.join(module);
+    fs::create_dir_all(&copy)?;
+    for file in entries(main.parent().context("no parent")?)? {
+        let source = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
+        let source = source.replace("crate::", &format!("crate::examples::{module}::"));
+        fs::write(copy.join(file.file_name().context("no name")?), source)?;
+    }
+    Ok(copy.join("main.rs"))
 }
 
 /// The files with a function `main`, at any depth.

@@ -10,10 +10,11 @@ fn main() -> anyhow::Result<()> {
     let root = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("../../..");
     let root = root.canonicalize()?;
     let releases = entries(&watched(root.join("tests/releases/recorded")))?;
+    let out = PathBuf::from(env::var("OUT_DIR")?);
 
     let mut examples = String::new();
     for release in &releases {
-        examples += &examples::modules(release)?;
+        examples += &examples::modules(release, &out)?;
     }
 
     let mut futures = String::new();
@@ -28,7 +29,6 @@ fn main() -> anyhow::Result<()> {
         futures += &futures::calls(name, &listing)?;
     }
 
-    let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("examples.rs"), examples)?;
     Ok(fs::write(out.join("futures.rs"), futures)?)
 }

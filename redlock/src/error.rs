@@ -6,6 +6,7 @@ mod node;
 use std::time::Duration;
 
 pub use self::config::ConfigError;
+pub(crate) use self::node::TOOK_OVER;
 pub use self::node::{Cause, NodeError, NodeFailure, join_failures};
 use crate::protocol::limits::TtlProblem;
 use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS};
@@ -298,7 +299,7 @@ fn held(
 }
 
 /// Writes a time for people: whole seconds, rounded up, or milliseconds below one second.
-fn shown(time: Duration) -> String {
+pub(crate) fn shown(time: Duration) -> String {
     if time < Duration::from_secs(1) {
         return format!("{} ms", time.as_millis());
     }

@@ -1,15 +1,27 @@
-//! Deliberate bugs that tests can switch on. The simulation must find each of them.
+//! Deliberate bugs that tests can switch on. The simulation, a seeded test or a chaos scenario must find each of them.
 //!
 //! Without the feature `failpoints` this module does nothing.
 
 /// Whether the bug called `name` is planted in this process.
-#[cfg(feature = "failpoints")]
+#[cfg(all(feature = "failpoints", not(test)))]
 pub(crate) fn planted(name: &str) -> bool {
     fail::eval(name, |_| ()).is_some()
 }
 
 /// Always false without the feature.
-#[cfg(not(feature = "failpoints"))]
+#[cfg(not(any(feature = "failpoints", test)))]
 pub(crate) const fn planted(_name: &str) -> bool {
     false
+}
+
+#[cfg(test)]
+thread_local! {
+    /// The bug of a unit test. Unit tests share their process, so each plants a bug only in its own thread.
+    pub(crate) static PLANTED: std::cell::Cell<&'static str> = const { std::cell::Cell::new("") };
+}
+
+/// Whether the bug called `name` is planted in this thread.
+#[cfg(test)]
+pub(crate) fn planted(name: &str) -> bool {
+    PLANTED.get() == name
 }

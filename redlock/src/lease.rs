@@ -4,6 +4,7 @@ mod expiring;
 mod extend;
 mod gaps;
 mod grant;
+mod moves;
 mod open_rounds;
 mod readers;
 pub(crate) mod renewals;
@@ -226,6 +227,13 @@ impl Lease {
         let due = grant
             .start
             .after(state.pace.interval(state.ttl, &nodes.rng));
+        drop(state);
+        self.renew_by(due);
+    }
+
+    /// Brings the next renewal forward to `due`, if the lease is renewed at all.
+    fn renew_by(&self, due: Moment) {
+        let mut state = self.inner.state.lock();
         state.renew_at = state.renew_at.map(|at| at.min(due));
         drop(state);
         self.inner.renewals.schedule(self);

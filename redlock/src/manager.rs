@@ -8,6 +8,7 @@ pub(crate) mod inspect;
 pub(crate) mod list;
 pub(crate) mod lock_state;
 pub(crate) mod preflight;
+mod sentinels;
 pub(crate) mod votes;
 pub(crate) mod watch;
 

@@ -3,6 +3,8 @@
 mod connection;
 mod eligibility;
 mod info;
+mod peers;
+mod primary;
 #[cfg(feature = "redis")]
 pub(crate) mod redis;
 mod request;
@@ -18,9 +20,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-pub use self::eligibility::Peers;
 pub use self::info::{NodeInfo, Role};
 pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
+pub use self::peers::Peers;
+pub(crate) use self::primary::{CONFIRMATION, NO_MAJORITY};
 #[cfg(feature = "tls-no-provider")]
 #[doc(hidden)]
 pub use self::redis::TlsFiles;
@@ -120,9 +123,15 @@ pub struct NodeStatus {
     pub is_unverified: bool,
     /// How long the latest response took. The default node timeout follows it.
     pub(crate) response_time: Duration,
+    /// What an operator should know about the node's Sentinels.
+    pub(crate) warnings: Option<Arc<[String]>>,
 }
 
 impl NodeStatus {
+    pub(crate) fn warnings(&self) -> &[String] {
+        self.warnings.as_deref().unwrap_or_default()
+    }
+
     /// Returns the status of a node that rejects new locks with `rejection`, or votes.
     fn of(rejection: Option<&NodeError>) -> Self {
         Self {

@@ -33,8 +33,9 @@ use crate::lease::Lease;
 use crate::protocol::resource::Claim;
 use crate::round::nodes::Nodes;
 
-/// The longest wait of an attempt for its permit.
-const PERMIT_WAIT: Duration = Duration::from_secs(1);
+/// The longest wait of an attempt for its permit. A future that has one may never be polled again, so an attempt then
+/// runs without.
+pub(crate) const PERMIT_WAIT: Duration = Duration::from_secs(1);
 
 /// The lock keys of a resource.
 pub(crate) type Keys = Arc<[String]>;

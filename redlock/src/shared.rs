@@ -7,20 +7,17 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::key_cache::KeyCache;
 use crate::lease::renewals::Renewals;
-use crate::node::Request;
+use crate::node::{Peers, Request};
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
 use crate::protocol::resource::{Claim, owner_value};
-use crate::queue::{FirstReaders, Keys, WaitQueue};
+use crate::queue::{FirstReaders, Keys, PERMIT_WAIT, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
 
 /// Most attempts at a time. With more, a burst of attempts delays all responses past their
 /// timeouts: 1,024 on two cores sometimes did.
 const ATTEMPTS: usize = 256;
-
-/// Longest wait for a permit. A future that has one may never be polled again, so an attempt then runs without.
-const PERMIT: Duration = Duration::from_secs(1);
 
 /// What all handles, guards and requests of one manager share.
 pub(crate) struct Shared {
@@ -38,12 +35,18 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    pub(crate) fn new(nodes: Nodes, prefix: String, owner: String, wait: Option<Duration>) -> Self {
+    pub(crate) fn new(
+        nodes: Nodes,
+        peers: &Peers,
+        prefix: String,
+        owner: String,
+        wait: Option<Duration>,
+    ) -> Self {
         let nodes = Arc::new(nodes);
         Self {
             queue: WaitQueue::new(&nodes),
             first_readers: FirstReaders::default(),
-            renewals: Renewals::new(nodes.clock),
+            renewals: Renewals::new(nodes.clock, peers.moves()),
             nodes,
             prefix,
             owner,
@@ -62,7 +65,7 @@ impl Shared {
             tokio::task::coop::consume_budget().await;
             return Some(permit);
         }
-        let most = left.map_or(PERMIT, |left| left.min(PERMIT));
+        let most = left.map_or(PERMIT_WAIT, |left| left.min(PERMIT_WAIT));
         tokio::time::timeout(most, self.attempts.acquire())
             .await
             .ok()?

@@ -16,6 +16,7 @@ pub(crate) mod recipes;
 mod redis;
 pub(crate) mod rollouts;
 pub(crate) mod secrets;
+pub(crate) mod sentinels;
 pub(crate) mod simulated;
 mod time;
 pub(crate) mod tls;

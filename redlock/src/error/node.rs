@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use super::shown;
 
+/// The start of the detail of a quarantine after a failover. [`Cause`] has one variant for a restart and a failover.
+pub(crate) const TOOK_OVER: &str = "a replica took over recently";
+
 /// Why a node did not vote.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -22,7 +25,7 @@ pub enum Cause {
     /// Redisson keeps a hash there.
     #[error("wrong type")]
     WrongType,
-    /// The server was started so recently that it may have forgotten a lease that still stands.
+    /// The server was started or promoted so recently that it may lack a lease that still stands.
     #[error("started recently, does not vote for another {}", shown(*remaining))]
     Quarantined {
         /// How long the node still does not vote.
@@ -84,10 +87,9 @@ impl NodeFailure {
 
     /// Returns the cause and the detail, for people.
     pub(crate) fn reason(&self) -> String {
-        if self.detail.is_empty() {
-            self.cause.to_string()
-        } else {
-            format!("{} ({})", self.cause, self.detail)
+        match in_words(&self.cause, &self.detail) {
+            (cause, "") => cause,
+            (cause, detail) => format!("{cause} ({detail})"),
         }
     }
 }
@@ -95,6 +97,20 @@ impl NodeFailure {
 impl fmt::Display for NodeFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.node, self.reason())
+    }
+}
+
+/// Returns the text of `cause`, and what `detail` adds to it.
+fn in_words<'a>(cause: &Cause, detail: &'a str) -> (String, &'a str) {
+    match (cause, detail.strip_prefix(TOOK_OVER)) {
+        (Cause::Quarantined { remaining }, Some(rest)) => {
+            let text = format!(
+                "{TOOK_OVER}, does not vote for another {}",
+                shown(*remaining)
+            );
+            (text, rest.trim_start_matches("; "))
+        }
+        _ => (cause.to_string(), detail),
     }
 }
 
@@ -155,6 +171,11 @@ impl NodeError {
             sent: false,
             ..self
         }
+    }
+
+    /// The same failure for a request that the node may have got earlier.
+    pub(crate) fn into_sent(self) -> Self {
+        Self { sent: true, ..self }
     }
 
     /// The same failure, which no retry can fix. A failure with [`Cause::Auth`] always is one.
@@ -218,11 +239,9 @@ impl NodeError {
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.cause)?;
-        if self.detail.is_empty() {
-            Ok(())
-        } else {
-            write!(f, ": {}", self.detail)
+        match in_words(&self.cause, &self.detail) {
+            (cause, "") => f.write_str(&cause),
+            (cause, detail) => write!(f, "{cause}: {detail}"),
         }
     }
 }

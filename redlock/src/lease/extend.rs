@@ -77,20 +77,23 @@ impl Lease {
             ttl: ttl.max(self.left_to_keep()),
             token: grant.range.top,
         };
-        let round = {
-            // Check the validity and send under the `sending` lock, so that no extension follows a
-            // release. With `hold_at_least` the keys outlive the release, and a late extension
-            // would prolong them.
-            let _sending = self.inner.sending.lock();
-            let ask = || self.inner.nodes.ask(|_| Some(request.clone()));
-            self.is_valid().then(ask)
-        };
+        let round = self.send_unless_over(&request);
         // No request was sent if the lease is already lost. Look up the reason only here, after the
         // `sending` mutex is unlocked, because `loss` may write to the log, which can block.
         let round =
             round.ok_or_else(|| ExtendError::Lost(self.loss().unwrap_or(LossReason::Deadline)))?;
         self.note_asked(&round, |_| true);
         Ok(round)
+    }
+
+    /// Sends `request` to all nodes, unless the lease is over.
+    pub(super) fn send_unless_over(&self, request: &Request) -> Option<Arc<Round>> {
+        // Check the validity and send under the `sending` lock, so that no extension follows a
+        // release. With `hold_at_least` the keys outlive the release, and a late extension
+        // would prolong them.
+        let _sending = self.inner.sending.lock();
+        let ask = || self.inner.nodes.ask(|_| Some(request.clone()));
+        self.is_valid().then(ask)
     }
 
     /// Moves the deadline, and plans the next renewal.
@@ -104,7 +107,7 @@ impl Lease {
     }
 
     /// Ends every lease under the claim, because no quorum holds it. Returns why this one ended.
-    fn lose_claim(&self) -> LossReason {
+    pub(super) fn lose_claim(&self) -> LossReason {
         for other in self.other_readers() {
             other.end(other.inner.state.lock(), LossReason::Quorum);
         }

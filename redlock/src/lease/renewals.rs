@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::stream::{FuturesUnordered, StreamExt};
+use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::AbortHandle;
@@ -30,6 +30,8 @@ pub(crate) struct Renewals {
     clock: Clock,
     schedule: Mutex<Schedule>,
     changed: Notify,
+    /// Notified when a node has moved to another primary.
+    moves: Arc<Notify>,
 }
 
 #[derive(Default)]
@@ -41,11 +43,12 @@ struct Schedule {
 }
 
 impl Renewals {
-    pub(crate) fn new(clock: Clock) -> Arc<Self> {
+    pub(crate) fn new(clock: Clock, moves: Arc<Notify>) -> Arc<Self> {
         Arc::new(Self {
             clock,
             schedule: Mutex::default(),
             changed: Notify::new(),
+            moves,
         })
     }
 
@@ -141,6 +144,7 @@ async fn run(renewals: Arc<Renewals>) {
     // size is limited. A heal waits for every node, so with one silent node the heals would fill
     // `rounds` and hold up the renewals.
     let mut heals = FuturesUnordered::new();
+    let mut checks = FuturesUnordered::new();
     loop {
         while rounds.len() < RENEWALS
             && let Some(lease) = renewals.take_due()
@@ -170,6 +174,11 @@ async fn run(renewals: Arc<Renewals>) {
                 }
             }
             Some(()) = heals.next() => {}
+            Some(()) = checks.next() => {}
+            () = renewals.moves.notified() => {
+                let leases = stream::iter(renewals.leases(usize::MAX));
+                checks.push(leases.for_each_concurrent(RENEWALS, Lease::check_after_move));
+            }
             () = renewals.changed.notified() => {}
             () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
         }

@@ -32,12 +32,14 @@ impl<'a> Mark<'a> {
         if planted("writers-leave-no-mark") {
             return;
         }
-        self.remove();
-        let mark = Request::mark(&self.claim, LENGTH);
-        self.shared.nodes.ask(|_| Some(mark.clone()));
+        for request in Request::refresh_mark(&self.claim, LENGTH) {
+            self.shared.nodes.ask(|_| Some(request.clone()));
+        }
     }
+}
 
-    fn remove(&self) {
+impl Drop for Mark<'_> {
+    fn drop(&mut self) {
         let release = || Request::Release {
             claim: Arc::clone(&self.claim),
             notify: false,
@@ -45,11 +47,5 @@ impl<'a> Mark<'a> {
             ttl: LENGTH,
         };
         self.shared.nodes.ask(|_| Some(release()));
-    }
-}
-
-impl Drop for Mark<'_> {
-    fn drop(&mut self) {
-        self.remove();
     }
 }

@@ -243,6 +243,7 @@ impl Builder {
         crate::metrics::describe();
         let shared = Shared::new(
             Nodes::new(nodes, limits, clock, rng),
+            &peers,
             self.key_prefix,
             owner,
             wait,

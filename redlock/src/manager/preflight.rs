@@ -8,8 +8,8 @@ use self::trial::{Report, Trial, TrialResult};
 use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
-use crate::error::{Cause, NodeFailure};
-use crate::node::{NodeInfo, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER};
+use crate::error::{Cause, NodeFailure, shown};
+use crate::node::{NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER};
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
 
@@ -63,7 +63,8 @@ impl Preflight {
 impl Redlock {
     /// Checks every node: role, version, run_id, persistence, eviction, memory and clock. Then tries
     /// a lock with a short-lived key, which shows missing permissions and notices, shards of a
-    /// cluster, and nodes that exceed the node timeout. The warnings say what to fix.
+    /// cluster, and nodes that exceed the node timeout. Behind Sentinels, it checks the conditions of the
+    /// [promise across a failover](crate::safety). The warnings say what to fix.
     ///
     /// Waits for connections to come up, at most two seconds longer than the node timeout. A slow
     /// node adds a few node timeouts.
@@ -91,8 +92,7 @@ impl Redlock {
                 report,
                 outcome,
                 rejection,
-                is_unverified: status.is_unverified,
-                is_cluster: status.hides_restarts,
+                status,
             };
             preflight.warnings.extend(self.warnings(node, &findings));
             preflight.nodes.push(findings.into_state(node));
@@ -137,6 +137,14 @@ impl Redlock {
                 let detail = &failure.detail;
                 problems.push(format!("does not vote, because it is too slow: {detail}"));
             }
+            TrialResult::Failed(failure)
+                if failure.cause == Cause::Refused && !findings.is_explained() =>
+            {
+                problems.push(format!("does not vote: {}", failure.reason()));
+            }
+            TrialResult::SomeShardsFail(failure) => {
+                problems.push(format!("some names cannot be locked: {}", failure.reason()));
+            }
             TrialResult::Failed(failure) if !findings.is_explained() => {
                 let detail = &failure.detail;
                 problems.push(format!(
@@ -151,16 +159,17 @@ impl Redlock {
             )),
             // A release normally publishes a notice that wakes waiting clients. Do not warn that
             // the notice is missing on a cluster, because no permission would enable it there.
-            TrialResult::LockedWithoutNotice if findings.is_cluster => {}
+            TrialResult::LockedWithoutNotice if findings.status.hides_restarts => {}
             TrialResult::LockedWithoutNotice => problems.push(NO_NOTICES.to_owned()),
             TrialResult::Failed(_) | TrialResult::Locked | TrialResult::NotTried => {}
         }
-        problems.extend(findings.is_unverified.then(|| UNVERIFIED.to_owned()));
-        if findings.is_cluster {
+        problems.extend(findings.status.is_unverified.then(|| UNVERIFIED.to_owned()));
+        if findings.status.hides_restarts {
             problems.push(WHOLE_CLUSTER.to_owned());
         } else {
             problems.extend(NodeInfo::problems(info, self.max_ttl));
         }
+        problems.extend_from_slice(findings.status.warnings());
         let named = |problem| format!("{node}: {problem}");
         problems.into_iter().map(named).collect()
     }
@@ -172,8 +181,7 @@ struct Findings {
     outcome: TrialResult,
     /// Why the handle rejects new locks by itself.
     rejection: Option<NodeFailure>,
-    is_unverified: bool,
-    is_cluster: bool,
+    status: NodeStatus,
 }
 
 impl Findings {
@@ -265,6 +273,10 @@ impl fmt::Display for NodePreflight {
             }
         }
         match &self.ineligible {
+            // The warning says whether the server has started or was promoted.
+            Some(Cause::Quarantined { remaining }) => {
+                write!(f, "; does not vote for another {}", shown(*remaining))
+            }
             Some(cause) => write!(f, "; does not vote: {cause}"),
             None => Ok(()),
         }

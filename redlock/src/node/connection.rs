@@ -1,6 +1,35 @@
 //! The handle of a node's connection. It keeps requests in order, bounds their number, and never blocks the caller.
 //!
 //! One task, the [`Worker`], owns the connection. Handle and worker share a channel and the [`State`].
+//!
+//! # The way of a request
+//!
+//! 1. [`Connection::send`] takes a slot in the [backlog], and puts the request into the channel as a [`Pending`].
+//! 2. The [worker] connects, by [attempts] with a time limit. Requests wait in its [inbox], or fail at once during an outage.
+//! 3. The [exchange] of an open connection checks that the node may apply the request. It sends all ready requests as one
+//!    *call* over the [transport], without waiting for earlier [calls]. On a cluster, the requests for one hash tag wait in one
+//!    of the [lanes], which has one open call at a time.
+//! 4. The exchange gives the response to the caller. Behind Sentinels, it first waits until they confirm the server.
+//!
+//! | if a call | its requests |
+//! |---|---|
+//! | finds no script, or is rejected for one of its keys | are sent again by the [replay], with those of all later calls |
+//! | is rejected for now, as with `BUSY` | fail. A release is [postponed], and sent again |
+//! | loses its connection | are sent once more on the next connection. A release is sent until its keys have expired |
+//! | gets no response | wait in a [stall], during which [spares] look for a connection that works |
+//!
+//! A request that is sent again may have run already. So an acquire is then preceded by its own release, the *undo*.
+//!
+//! # Invariants
+//!
+//! - Each request gets exactly one response, and then leaves the backlog.
+//! - No key outlives its release. An acquire never runs after its release, and a failed release is sent again.
+//! - No earlier release deletes a key whose grant was reported. So an undo is never postponed, and neither is the release
+//!   with which a writer refreshes its mark.
+//! - An acquire does not find the key of an earlier release, unless that release has failed.
+//!
+//! A call that a cluster runs after the client has given up on it can leave a key until its ttl ends. `tests/seeded.rs` checks
+//! the invariants under random faults.
 
 mod attempts;
 mod backlog;
@@ -41,6 +70,7 @@ pub(crate) use self::transport::CallLimits;
 pub(crate) use self::transport::{Call, CallError, Notice, Session, Transport};
 use self::worker::Worker;
 use crate::background;
+use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::eligibility::Eligibility;
 use crate::node::{ConnectionState, NodeInfo, NodeStatus, Peers, Request, Responder, Subscriber};
@@ -57,6 +87,7 @@ pub(crate) struct Connection<S> {
 pub(crate) struct State {
     name: Arc<str>,
     is_cluster: bool,
+    clock: Clock,
     known: Mutex<Known>,
     subscriptions: Mutex<Subscriptions>,
     /// Wakes the worker when subscriptions have changed.
@@ -100,6 +131,7 @@ impl<S: Session + 'static> Connection<S> {
         let state = State {
             name,
             is_cluster: transport.is_cluster,
+            clock: transport.clock,
             known: Mutex::new(known),
             subscriptions: Mutex::default(),
             resubscribe: Notify::new(),

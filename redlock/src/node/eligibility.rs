@@ -2,20 +2,15 @@
 //!
 //! Real and simulated nodes share it, so a simulation runs the rules that real nodes keep.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
-use crate::clock::Clock;
-use crate::error::{Cause, NodeError};
+use crate::clock::{Clock, Moment};
+use crate::error::{Cause, NodeError, TOOK_OVER};
 use crate::failpoint::planted;
-use crate::node::{NodeInfo, Request, Role, WHOLE_CLUSTER};
-use crate::protocol::limits::Limits;
+use crate::node::primary::{CONFIRMATION, Primary};
+use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER};
 use crate::protocol::resource::MAX_TTL_KEY;
-use crate::protocol::restart::{Quarantine, RestartGuard};
+use crate::protocol::restart::Quarantine;
 
 /// The right to vote of one node, as its handle knows it.
 pub(crate) struct Eligibility {
@@ -27,6 +22,16 @@ pub(crate) struct Eligibility {
     is_replica: bool,
     /// The error for new locks, if the user may not run a command that they need.
     pub(crate) missing_permission: Option<NodeError>,
+    /// The latest connection, if Sentinels have named its server.
+    following: Option<Following>,
+}
+
+/// A connection to a server that Sentinels have named.
+struct Following {
+    primary: Primary,
+    since: Moment,
+    /// Whether the connection before it led to another server.
+    has_moved: bool,
 }
 
 impl Eligibility {
@@ -38,6 +43,7 @@ impl Eligibility {
             prolonged_by: None,
             is_replica: false,
             missing_permission: None,
+            following: None,
         }
     }
 
@@ -56,13 +62,54 @@ impl Eligibility {
         self.peers.as_ref().map(Peers::max_ttl)
     }
 
+    /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A fresh promotion counts like a
+    /// fresh start.
+    pub(crate) fn follow(&mut self, name: &str, primary: Primary, info: Option<&NodeInfo>) {
+        let now = self.clock.now();
+        let age = primary.age;
+        let is_new = |address| !primary.addresses.contains(address);
+        let former = self.following.take();
+        let has_moved = former
+            .as_ref()
+            .is_some_and(|it| it.primary.addresses.iter().all(is_new));
+        if has_moved && age.is_some() {
+            // The Sentinels tell when the server took over, so judge it as a new process would.
+            (self.quarantine, self.is_replica) = (Quarantine::default(), false);
+        } else if has_moved {
+            self.demoted();
+        }
+        self.following = Some(Following {
+            primary,
+            since: now,
+            has_moved,
+        });
+        self.update(name, info);
+        if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
+            self.quarantine.promoted(age, now);
+        }
+        let may_lack_keys = has_moved || former.is_some() && self.quarantine.is_on();
+        if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
+            peers.moves().notify_one();
+        }
+    }
+
     /// Updates the state with the `INFO` of the node called `name`. Without one, restarts and changes of role cannot be
     /// recognised, and the node votes.
     pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
-        let (Some(peers), Some(info)) = (&self.peers, info) else {
+        // Sentinels show a promotion also to a user who may not run `INFO`.
+        let silent = self.following.as_ref().map(|_| NodeInfo::default());
+        let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {
             (self.quarantine, self.is_replica) = (Quarantine::default(), false);
             return;
         };
+        let now = self.clock.now();
+        let standing = self.following.as_ref().map(|it| &it.primary.standing);
+        if let Some(agreed_at) = standing.and_then(|it| it.borrow().agreed_at)
+            && self.quarantine.is_on()
+        {
+            // Other clients could use the old primary until the majority agreed.
+            self.quarantine.promoted(now.since(agreed_at), now);
+        }
         // The quarantine is how long a restarted server may not vote, and it must cover the longest
         // lease of any client. Read its length before `meet` replaces the server's last report,
         // because a restarted server has forgotten the longer leases that it reported earlier.
@@ -73,7 +120,7 @@ impl Eligibility {
         if let Some(length) = peers.quarantine().max(before) {
             let was_promoted = was_replica && !self.is_replica;
             self.quarantine
-                .observe(info.start(), was_promoted, length, self.clock.now());
+                .observe(info.start(), was_promoted, length, now);
         }
         let longer = longer_before.max(peers.longer_max_ttl());
         self.prolonged_by = self.quarantined().and(self.prolonged_by.max(longer));
@@ -132,12 +179,27 @@ impl Eligibility {
         match request {
             Request::Release { .. } | Request::Inspect { .. } | Request::Info { .. } => None,
             Request::Acquire { .. } => self.ineligible(name),
+            Request::Extend { ttl, .. } if !ttl.is_zero() && self.old_primary_may_grant() => {
+                let detail = format!("{TOOK_OVER}, and renews no lease yet");
+                Some(NodeError::unsent(Cause::NotReady, detail))
+            }
             _ => self.unusable(
                 self.peers
                     .as_ref()
                     .and_then(|peers| peers.earlier_name(name)),
             ),
         }
+    }
+
+    /// Whether another client may still count a grant of the former primary. A renewal on the new one would then keep a lease
+    /// alive whose key has expired on the former one.
+    fn old_primary_may_grant(&self) -> bool {
+        let Some(following) = self.following.as_ref().filter(|_| self.quarantine.is_on()) else {
+            return false;
+        };
+        let standing = following.primary.standing.borrow();
+        let since = standing.agreed_at.unwrap_or(following.since);
+        standing.is_disputed || self.clock.now() < since.after(CONFIRMATION)
     }
 
     /// Returns why the node is no independent master, if it is a replica or has a `duplicate`.
@@ -150,199 +212,24 @@ impl Eligibility {
 
     fn in_quarantine(&self) -> Option<NodeError> {
         let remaining = self.quarantined()?;
-        let detail = self.prolonged_by.map(|max_ttl| {
+        let took_over = self
+            .quarantine
+            .is_after_promotion()
+            .then(|| match &self.following {
+                Some(following) if !following.has_moved => {
+                    format!("{TOOK_OVER}; a start or reset of most Sentinels looks the same")
+                }
+                _ => TOOK_OVER.to_owned(),
+            });
+        let prolonged = self.prolonged_by.map(|max_ttl| {
             format!(
                 "another client has a max_ttl of {max_ttl:?}; if that is a mistake, stop that \
                  client, wait until its leases are over, delete the key {MAX_TTL_KEY} on every \
                  node, and restart this client"
             )
         });
+        let detail: Vec<_> = took_over.into_iter().chain(prolonged).collect();
         let cause = Cause::Quarantined { remaining };
-        Some(NodeError::unsent(cause, detail.unwrap_or_default()))
-    }
-}
-
-/// The nodes of one manager: which server each of them is, and how long a restarted one does not vote.
-#[derive(Clone, Debug)]
-pub struct Peers {
-    limits: Limits,
-    guard: RestartGuard,
-    /// Whether the manager takes no locks.
-    is_observer: bool,
-    servers: Arc<Mutex<BTreeMap<String, Server>>>,
-    /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
-    /// lock.
-    has_duplicates: Arc<AtomicBool>,
-}
-
-// Declare `Peers` unwind-safe despite its mutex, because a panic cannot leave an update of
-// `servers` half done.
-impl std::panic::UnwindSafe for Peers {}
-impl std::panic::RefUnwindSafe for Peers {}
-
-/// What a server has reported last.
-#[derive(Debug)]
-struct Server {
-    run_id: Option<String>,
-    /// The order in which the nodes have reached their present servers.
-    rank: u64,
-    max_ttl: Duration,
-}
-
-impl Peers {
-    pub(crate) fn new(limits: Limits, guard: RestartGuard) -> Self {
-        Self {
-            limits,
-            guard,
-            is_observer: false,
-            servers: Arc::default(),
-            has_duplicates: Arc::default(),
-        }
-    }
-
-    /// Makes these the nodes of a manager that takes no locks, if `is_observer`.
-    pub(crate) fn observing(self, is_observer: bool) -> Self {
-        Self {
-            is_observer,
-            ..self
-        }
-    }
-
-    /// The longest lease of this client, which each node is told in
-    /// [`Request::Info`](super::Request::Info). Zero for an [observer](crate::Builder::observer).
-    pub fn max_ttl(&self) -> Duration {
-        if self.is_observer {
-            Duration::ZERO
-        } else {
-            self.limits.max_ttl
-        }
-    }
-
-    /// How long a node does not vote after its start, by the longest lease of which any node has told. `None` if the
-    /// restart guard is off.
-    pub fn quarantine(&self) -> Option<Duration> {
-        let told = self.longer_max_ttl().unwrap_or_default();
-        self.limits.quarantine(self.guard, told)
-    }
-
-    /// The longest `max_ttl` of other clients, if it makes quarantines longer.
-    fn longer_max_ttl(&self) -> Option<Duration> {
-        let servers = self.servers.lock();
-        let told = servers.values().map(|server| server.max_ttl).max()?;
-        let counts = self.guard == RestartGuard::MaxTtl && !planted("max-ttl-of-others-ignored");
-        (counts && told > self.limits.max_ttl).then_some(told)
-    }
-
-    /// Notes what the node called `name` reports.
-    pub fn meet(&self, name: &str, info: &NodeInfo) {
-        let mut servers = self.servers.lock();
-        let rank = match servers.get(name) {
-            Some(known) if known.run_id == info.run_id => known.rank,
-            _ => servers.values().map(|it| it.rank + 1).max().unwrap_or(0),
-        };
-        let server = Server {
-            run_id: info.run_id.clone(),
-            rank,
-            max_ttl: info.max_ttl.unwrap_or_default(),
-        };
-        servers.insert(name.to_owned(), server);
-        let mut run_ids = servers.values().filter_map(|it| it.run_id.as_ref());
-        let mut seen = BTreeSet::new();
-        let are_distinct = run_ids.all(|run_id| seen.insert(run_id));
-        self.has_duplicates.store(!are_distinct, Ordering::Release);
-    }
-
-    /// Returns a node that has reached the server of the one called `name` before it.
-    fn earlier_name(&self, name: &str) -> Option<String> {
-        let servers = self.servers.lock();
-        let own = servers.get(name).filter(|own| own.run_id.is_some())?;
-        let is_earlier = |server: &Server| server.run_id == own.run_id && server.rank < own.rank;
-        let earlier = servers.iter().find(|(_, server)| is_earlier(server));
-        earlier.map(|(other, _)| other.clone())
-    }
-
-    /// Returns another node that is the same server as the one called `name`.
-    pub fn duplicate_of(&self, name: &str) -> Option<String> {
-        if !self.has_duplicates.load(Ordering::Acquire) {
-            return None;
-        }
-        let servers = self.servers.lock();
-        let run_id = servers.get(name)?.run_id.as_ref()?;
-        let duplicate = servers
-            .iter()
-            .find(|(other, server)| *other != name && server.run_id.as_ref() == Some(run_id));
-        duplicate.map(|(other, _)| other.clone())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn peers() -> Peers {
-        let second = Duration::from_secs(1);
-        let limits = Limits {
-            ttl: second,
-            max_ttl: 10 * second,
-            node_timeout: second,
-            longest_node_timeout: second,
-            drift_factor: 0.0,
-            remember: 60 * second,
-        };
-        Peers::new(limits, RestartGuard::MaxTtl)
-    }
-
-    fn server(run_id: &str) -> NodeInfo {
-        NodeInfo {
-            run_id: Some(run_id.to_owned()),
-            ..NodeInfo::default()
-        }
-    }
-
-    #[test]
-    fn duplicates_know_each_other_until_one_moves() {
-        let peers = peers();
-        peers.meet("redis://127.0.0.1:1", &server("a"));
-        peers.meet("redis://10.0.0.2:1", &server("b"));
-        assert_eq!(peers.duplicate_of("redis://127.0.0.1:1"), None);
-        peers.meet("redis://localhost:1", &server("a"));
-        let duplicate = peers.duplicate_of("redis://127.0.0.1:1");
-        assert_eq!(duplicate.as_deref(), Some("redis://localhost:1"));
-        assert_eq!(peers.duplicate_of("redis://10.0.0.2:1"), None);
-        peers.meet("redis://localhost:1", &server("c"));
-        assert_eq!(peers.duplicate_of("redis://127.0.0.1:1"), None);
-    }
-
-    #[test]
-    fn services_without_a_run_id_are_no_duplicates() {
-        let peers = peers();
-        peers.meet("redis://10.0.0.1:1", &NodeInfo::default());
-        peers.meet("redis://10.0.0.2:1", &NodeInfo::default());
-        assert_eq!(peers.duplicate_of("redis://10.0.0.1:1"), None);
-    }
-
-    #[test]
-    fn the_longest_lease_that_any_node_knows_decides() {
-        let (peers, seconds) = (peers(), |peers: &Peers| {
-            peers.quarantine().unwrap().as_secs()
-        });
-        assert_eq!(seconds(&peers), 11);
-        peers.meet(
-            "a",
-            &NodeInfo {
-                max_ttl: Some(Duration::from_secs(60)),
-                ..server("a")
-            },
-        );
-        peers.meet(
-            "b",
-            &NodeInfo {
-                max_ttl: Some(Duration::from_secs(1)),
-                ..server("b")
-            },
-        );
-        assert_eq!(seconds(&peers), 61);
-        peers.meet("a", &server("c"));
-        assert_eq!(seconds(&peers), 11);
+        Some(NodeError::unsent(cause, detail.join("; ")))
     }
 }

@@ -5,6 +5,8 @@ mod cluster;
 mod dial;
 mod dialect;
 mod errors;
+#[cfg(any(feature = "cluster", feature = "sentinel"))]
+mod hosts;
 mod introspect;
 mod permissions;
 mod reply;
@@ -80,6 +82,8 @@ use crate::rng::Rng;
 pub struct RedisNode {
     connection: Connection<RedisSession>,
     dialer: Arc<Dialer>,
+    #[cfg(feature = "sentinel")]
+    sentinels: Option<Arc<sentinel::Sentinels>>,
 }
 
 impl RedisNode {
@@ -146,17 +150,21 @@ impl RedisNode {
                 let name = url.name.clone();
                 Ok(Self::new(name, true, dialer, move |dialer, progress| {
                     let url = Arc::clone(&url);
-                    async move { whole_cluster::connect(&url, &dialer, &progress).await }.boxed()
+                    async move { whole_cluster::connect(url, dialer, &progress).await }.boxed()
                 }))
             }
             #[cfg(feature = "sentinel")]
             Kind::Sentinel => {
-                let url = Arc::new(url::sentinel::SentinelUrl::parse(url)?);
-                let name = url.name.clone();
-                Ok(Self::new(name, false, dialer, move |dialer, progress| {
-                    let url = Arc::clone(&url);
-                    async move { sentinel::connect(&url, &dialer, &progress).await }.boxed()
-                }))
+                let url = url::sentinel::SentinelUrl::parse(url)?;
+                let (name, dialer) = (url.name.clone(), Arc::new(dialer));
+                let sentinels = Arc::new(sentinel::Sentinels::new(url, Arc::clone(&dialer)));
+                let shared = Arc::clone(&sentinels);
+                let node = Self::new(name, false, dialer, move |_, progress| {
+                    let sentinels = Arc::clone(&shared);
+                    async move { sentinels.connect(&progress).await }.boxed()
+                });
+                let sentinels = Some(sentinels);
+                Ok(Self { sentinels, ..node })
             }
             #[cfg(not(feature = "cluster"))]
             Kind::Cluster => Err(url::without_feature(url, "cluster")),
@@ -174,9 +182,10 @@ impl RedisNode {
     }
 
     /// Returns a node whose client is made anew before each connection, for example with a password that rotates.
-    /// `find` may block. At most four calls of it run at a time. For Sentinel, a `redis+sentinel://` URL is enough.
+    /// `find` may block. At most four calls of it run at a time. For Sentinel, use a `redis+sentinel://` URL, which is
+    /// safe across a failover.
     ///
-    /// A failover can lose locks that the new master has not received, and no guard detects that in time; see
+    /// Behind a factory, a failover can lose locks that the new master has not received, and no guard detects that in time; see
     /// [`safety`](crate::safety).
     pub fn from_client_factory<F, R>(name: impl Into<String>, find: F) -> Self
     where
@@ -238,7 +247,12 @@ impl RedisNode {
         let threads = Threads::new();
         Self::new(name.into(), true, Dialer::new(), move |_, progress| {
             let connecting = callers_own(&factory, &threads, &progress);
-            connecting.map_ok(RedisSession::routed).boxed()
+            let routed = |connection: C| {
+                RedisSession::routed(move |command| {
+                    Box::pin(cluster::send(connection.clone(), command))
+                })
+            };
+            connecting.map_ok(routed).boxed()
         })
     }
 
@@ -252,10 +266,10 @@ impl RedisNode {
     fn new(
         name: String,
         is_cluster: bool,
-        dialer: Dialer,
+        dialer: impl Into<Arc<Dialer>>,
         connect: impl Fn(Arc<Dialer>, Progress) -> Connecting + Send + Sync + 'static,
     ) -> Self {
-        let dialer = Arc::new(dialer);
+        let dialer = dialer.into();
         let shared = Arc::clone(&dialer);
         let transport = Transport {
             connect: Box::new(move |progress| connect(Arc::clone(&shared), progress)),
@@ -266,6 +280,8 @@ impl RedisNode {
         Self {
             connection: Connection::new(name.into(), transport),
             dialer,
+            #[cfg(feature = "sentinel")]
+            sentinels: None,
         }
     }
 }
@@ -301,6 +317,7 @@ impl Node for RedisNode {
     }
 
     fn join(&self, peers: &Peers) {
+        self.dialer.join(peers);
         self.connection.join(peers);
     }
 
@@ -323,6 +340,8 @@ impl Node for RedisNode {
     fn status(&self) -> NodeStatus {
         NodeStatus {
             is_unverified: self.dialer.is_unverified(),
+            #[cfg(feature = "sentinel")]
+            warnings: self.sentinels.as_ref().and_then(|it| it.warnings()),
             ..self.connection.status()
         }
     }

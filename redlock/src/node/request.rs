@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::failpoint::planted;
 use crate::node::NodeInfo;
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::resource::Claim;
@@ -127,6 +128,32 @@ impl Request {
             claim: Arc::clone(claim),
             ttl,
             token: FencingToken::ZERO,
+        }
+    }
+
+    /// Returns the requests that give a [mark](Self::mark) its full `ttl` again: a release, and the mark.
+    pub(crate) fn refresh_mark(claim: &Arc<Claim>, ttl: Duration) -> [Self; 2] {
+        let release = Self::Release {
+            claim: Arc::clone(claim),
+            notify: false,
+            keep: Duration::ZERO,
+            // If this release fails, it must not be retried, because it would delete the new mark.
+            ttl: if planted("mark-release-retried") {
+                ttl
+            } else {
+                Duration::ZERO
+            },
+        };
+        [release, Self::mark(claim, ttl)]
+    }
+
+    /// Returns the request that asks whether the keys hold `claim`, without prolonging them. For the node it is an
+    /// extension by no time.
+    pub(crate) fn check(claim: &Arc<Claim>, token: FencingToken) -> Self {
+        Self::Extend {
+            claim: Arc::clone(claim),
+            ttl: Duration::ZERO,
+            token,
         }
     }
 

@@ -84,6 +84,8 @@ struct Server {
     /// How long the server does not vote after its start.
     length: Duration,
     has_ended: bool,
+    /// Whether the reason for the quarantine is a promotion, and not a start.
+    is_after_promotion: bool,
 }
 
 impl Server {
@@ -129,6 +131,7 @@ impl Quarantine {
                 up_for,
                 length,
                 has_ended: false,
+                is_after_promotion: was_promoted,
             },
         };
         let has_ended = server.has_ended || server.until() <= now;
@@ -136,6 +139,25 @@ impl Quarantine {
             has_ended,
             ..server
         });
+    }
+
+    /// Notes that the server has been the primary only for `age`. The quarantine then lasts at least as if the server had started
+    /// that long ago, also if an earlier one has ended.
+    pub(crate) fn promoted(&mut self, age: Duration, now: Moment) {
+        let Some(server) = &mut self.server else {
+            return;
+        };
+        let until = now.after(server.length.saturating_sub(age));
+        if until > server.until().max(now) {
+            // If the server has started at about the same time, its start is the reason to tell.
+            let is_much_later = until.since(server.until()) > Duration::from_secs(2);
+            server.is_after_promotion |= server.has_ended || is_much_later;
+            (server.seen, server.up_for, server.has_ended) = (now, age, false);
+        }
+    }
+
+    pub(crate) fn is_after_promotion(&self) -> bool {
+        self.server.as_ref().is_some_and(|it| it.is_after_promotion)
     }
 
     /// Whether the node does not vote. It needs no clock, because only a report ends a quarantine.
@@ -214,6 +236,20 @@ mod tests {
             Some(LENGTH),
             "it was a replica until now"
         );
+    }
+
+    #[test]
+    fn a_fresh_promotion_counts_like_a_fresh_start_also_of_a_known_server() {
+        let now = Clock::System.now();
+        let mut quarantine = Quarantine::default();
+        assert_eq!(left(&mut quarantine, up("a", 3600), now), None);
+        quarantine.promoted(LENGTH, now);
+        assert_eq!(quarantine.remaining(now), None);
+        quarantine.promoted(second(4), now);
+        assert_eq!(left(&mut quarantine, up("a", 3600), now), Some(7));
+        assert!(quarantine.is_after_promotion());
+        quarantine.promoted(second(9), now);
+        assert_eq!(quarantine.remaining(now), Some(second(7)));
     }
 
     #[test]

@@ -1,87 +1,16 @@
 //! Sentinels and clusters for tests.
 
-use std::net::SocketAddr;
-use std::process::Stdio;
-
 use rcgen::IsCa;
-use tempfile::TempDir;
-use testkit::{Port, RedisCluster, RedisServer, Reply, eventually};
-use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
+use testkit::{Port, RedisCluster, RedisServer, Sentinel, eventually};
 
 use crate::support::tls::{Certificate, TlsServer};
 use crate::support::users::{rules_of_the_guide, user};
 use crate::support::{SECOND, command};
 
-/// A running Sentinel.
-pub(crate) struct Sentinel {
-    _process: Child,
-    _folder: TempDir,
-    port: Port,
-}
-
-impl Sentinel {
-    /// Starts a Sentinel with more lines of `settings`, and returns when it listens.
-    pub(crate) async fn start(settings: &str) -> Self {
-        let (folder, port) = (tempfile::tempdir().unwrap(), Port::draw().unwrap());
-        let (file, number) = (folder.path().join("sentinel.conf"), port.number());
-        let text = format!("bind 127.0.0.1\nport {number}\n{settings}\n");
-        std::fs::write(&file, text).unwrap();
-        let mut command = Command::new("redis-server");
-        command.arg(&file).arg("--sentinel").stdout(Stdio::null());
-        let process = command.kill_on_drop(true).spawn().unwrap();
-        let listens = async || TcpStream::connect(("127.0.0.1", number)).await.is_ok();
-        eventually(20 * SECOND, listens).await;
-        Self {
-            _process: process,
-            _folder: folder,
-            port,
-        }
-    }
-
-    /// Starts a Sentinel that knows `primary` as the service `locks`.
-    pub(crate) async fn of(primary: &RedisServer) -> Self {
-        let port = primary.port();
-        Self::start(&format!("sentinel monitor locks 127.0.0.1 {port} 1")).await
-    }
-
-    /// Waits until the Sentinel has discovered a replica. It finds replicas in the primary's `INFO`,
-    /// so call this before killing the primary.
-    pub(crate) async fn until_it_knows_a_replica(&self) {
-        eventually(90 * SECOND, || async {
-            let replicas = self.command(&["SENTINEL", "REPLICAS", "locks"]).await;
-            matches!(replicas, Reply::List(known) if !known.is_empty())
-        })
-        .await;
-    }
-
-    /// Promotes `replica`, and returns when it is a primary.
-    pub(crate) async fn fail_over(&self, replica: &RedisServer) {
-        // The Sentinel refuses until it has met the replica.
-        eventually(90 * SECOND, || async {
-            self.command(&["SENTINEL", "FAILOVER", "locks"]).await == Reply::from("OK")
-        })
-        .await;
-        until_replication_shows(replica, "role:master").await;
-    }
-
-    pub(crate) async fn command(&self, command: &[&str]) -> Reply {
-        testkit::cli(self.addr(), command).await
-    }
-
-    /// The plain URL of the Sentinel itself.
-    pub(crate) fn url(&self) -> String {
-        format!("redis://{}", self.addr())
-    }
-
-    pub(crate) fn addr(&self) -> SocketAddr {
-        self.port.addr()
-    }
-
-    /// The URL of the service `locks`.
-    pub(crate) fn service_url(&self) -> String {
-        format!("redis+sentinel://{}/locks", self.addr())
-    }
+/// Lets `sentinel` promote `replica`, and returns when that is a primary.
+pub(crate) async fn fail_over(sentinel: &Sentinel, replica: &RedisServer) {
+    eventually(90 * SECOND, || sentinel.begins_failover()).await;
+    until_replication_shows(replica, "role:master").await;
 }
 
 /// Starts a primary and its replica, and returns when the replica has the data.
@@ -168,7 +97,7 @@ impl SecureSentinel {
                 "rediss+sentinel://locks:secret@{}/locks?{login}",
                 tls_port.addr()
             ),
-            _sentinel: Sentinel::start(&settings).await,
+            _sentinel: Sentinel::start(&settings).await.unwrap(),
             primary,
             _tls_port: tls_port,
         }

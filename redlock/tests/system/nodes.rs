@@ -2,6 +2,7 @@
 
 mod long_outage;
 mod outage_logs;
+mod planned_failover;
 mod several_addresses;
 mod slow_lookup;
 mod twemproxy;

@@ -1,15 +1,17 @@
 //! The bugs that can be planted in child processes.
 
 /// Failpoints of `redlock` and `stock`, and a bug of a client that uses another lock library.
-pub const BUGS: [&str; 24] = [
+pub const BUGS: [&str; 27] = [
     "changes-gaps-forgotten",
     "foreign-writes-blindly",
     "forwarding-fence-skipped",
+    "fresh-promotion-ignored",
     "hand-over-repeats-token",
     "heal-before-quorum",
     "holds-kept-when-over",
     "late-grants-kept",
     "levels-oversold",
+    "one-sentinel-is-enough",
     "orders-moved-in-part",
     "quorum-over-granted",
     "readers-hand-over",
@@ -20,6 +22,7 @@ pub const BUGS: [&str; 24] = [
     "redlocked-lost-commit-answered",
     "redlocked-stalls",
     "resident-orders-dropped",
+    "sentinels-asked-once",
     "service-leaks-connections",
     "service-leaks-memory",
     "service-leaks-tasks",

@@ -54,7 +54,9 @@ pub async fn serve() -> anyhow::Result<()> {
     let orders: Orders = serde_json::from_str(&lines.next_line().await?.context("no orders")?)?;
     plant(orders.bug.as_deref())?;
     let redlock = locks(&orders)?;
-    vote(&redlock).await?;
+    if orders.warms_up {
+        vote(&redlock).await?;
+    }
     let ledger = Ledger::connect(&orders.ledger).await?;
     let (sections, over) = (AtomicU64::new(0), AtomicBool::new(false));
     let dropping = tokio::sync::Notify::new();

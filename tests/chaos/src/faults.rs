@@ -2,16 +2,24 @@
 
 pub(crate) mod client;
 pub(crate) mod clock;
+pub(crate) mod cluster;
 pub(crate) mod database;
 pub(crate) mod link;
 pub(crate) mod node;
 pub(crate) mod node_list;
+pub(crate) mod sentinel;
 #[cfg(test)]
 mod tests;
 
 use std::fmt;
+use std::time::Duration;
 
+use anyhow::ensure;
 use futures_util::future::BoxFuture;
+use tokio::time::{Instant, sleep};
+
+/// How long servers or clients may take to recover from a fault, on a busy machine.
+const RECOVERY: Duration = Duration::from_secs(60);
 
 /// A fault that lasts for a while.
 pub(crate) trait Fault: fmt::Debug + Send + Sync {
@@ -33,4 +41,17 @@ pub(crate) trait Fault: fmt::Debug + Send + Sync {
     fn available(&self) -> Result<(), String> {
         Ok(())
     }
+}
+
+/// Waits until `condition` holds. The error says that `what` has not happened.
+pub(crate) async fn until<F: Future<Output = bool>>(
+    what: &str,
+    mut condition: impl FnMut() -> F,
+) -> anyhow::Result<()> {
+    let limit = Instant::now() + RECOVERY;
+    while !condition().await {
+        ensure!(Instant::now() < limit, "not within {RECOVERY:?}: {what}");
+        sleep(Duration::from_millis(50)).await;
+    }
+    Ok(())
 }

@@ -3,11 +3,13 @@
 pub(crate) mod locks;
 pub(crate) mod stock;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
+use crate::client::Event;
 use crate::clock::{Nanos, now};
 
 pub(crate) use self::locks::{Heard, Locks};
@@ -104,6 +106,24 @@ impl Record {
             .iter()
             .rev()
             .any(|(at, done)| *done > 0 && *at >= last)
+    }
+
+    /// Returns the keys that `client` has asked for since `moment`, and has got.
+    pub(crate) fn keys_won(&self, client: &str, moment: Nanos) -> BTreeSet<String> {
+        let heard = lock(&self.heard);
+        let mut entered = BTreeSet::new();
+        let mut won = BTreeSet::new();
+        for heard in heard.iter().rev().filter(|heard| heard.client == client) {
+            match &heard.event {
+                Event::Entered { section, .. } => drop(entered.insert(section)),
+                Event::Asked { at, .. } if *at < moment => break,
+                Event::Asked { section, keys, .. } if entered.contains(section) => {
+                    won.extend(keys.iter().cloned());
+                }
+                _ => {}
+            }
+        }
+        won
     }
 
     /// Returns the whole record, after the end of the run.

@@ -5,6 +5,7 @@ mod interop;
 mod load;
 mod locks;
 pub(crate) mod stock;
+mod topology;
 mod world;
 
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use self::interop::InteropStage;
 use self::load::LoadStage;
 use self::locks::LockStage;
 use self::stock::StockStage;
+use self::topology::Topology;
 
 /// A scenario.
 pub struct Scenario {
@@ -44,6 +46,7 @@ impl std::fmt::Debug for Scenario {
 /// The processes of the scenario.
 pub(crate) enum Stage {
     Locks(LockStage),
+    Topology(Topology),
     Stock(StockStage),
     Interop(InteropStage),
     Load(LoadStage),
@@ -139,6 +142,7 @@ pub async fn run(scenario: &Scenario, settings: &Settings) -> anyhow::Result<Rep
     let length = settings.length.unwrap_or(scenario.length);
     let ran = match &scenario.stage {
         Stage::Locks(stage) => locks::run(stage, settings, length, &record).await,
+        Stage::Topology(stage) => topology::run(*stage, settings, length, &record).await,
         Stage::Stock(stage) => stock::run(stage, settings, length, &record).await,
         Stage::Interop(stage) => interop::run(stage, settings, length, &record).await,
         Stage::Load(stage) => load::run(stage, settings, length, &record).await,

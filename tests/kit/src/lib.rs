@@ -37,7 +37,9 @@ pub use port::Port;
 pub use process::Process;
 pub use program::libfaketime;
 pub use proxy::{Delivery, Direction, Mode, Proxy};
-pub use redis::{RedisBuilder, RedisCluster, RedisServer, Restart, shared_redis};
+pub use redis::{
+    RedisBuilder, RedisCluster, RedisServer, Restart, Sentinel, SentinelGroup, shared_redis,
+};
 pub use resp::{Reply, cli};
 pub use seed::{seed, seeded_rng};
 pub use silent_host::SilentHost;

@@ -2,6 +2,8 @@
 
 mod builder;
 mod cluster;
+mod sentinel;
+mod sentinel_group;
 mod shared;
 
 use std::io;
@@ -9,6 +11,8 @@ use std::net::SocketAddr;
 
 pub use builder::RedisBuilder;
 pub use cluster::RedisCluster;
+pub use sentinel::Sentinel;
+pub use sentinel_group::SentinelGroup;
 pub use shared::shared_redis;
 
 use crate::error::{FaultError, StartError};

@@ -9,12 +9,13 @@ mod target;
 mod terminal;
 pub(crate) mod watchdog;
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use redlock::{Guard, LockError, Redlock, ReleaseError};
 use serde_json::json;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use self::acquire::{acquire, warn_of_duplicates};
 use self::signals::Signals;
@@ -31,6 +32,8 @@ use crate::status::{Exit, OK};
 const CLOSING: Duration = Duration::from_millis(500);
 /// Longest wait for the eviction policies of the nodes.
 const POLICIES: Duration = Duration::from_secs(1);
+/// How often a run checks whether the Sentinels still confirm its primary.
+const SENTINELS: Duration = Duration::from_millis(500);
 /// Longest wait for standard error before the command starts, so that our lines usually come first.
 const FIRST_LINES: Duration = Duration::from_millis(100);
 /// Longest wait for standard error at the end, after a signal.
@@ -125,7 +128,11 @@ async fn lock_and_run(
     };
     let was_held = matches!(acquired, Ok(Start::Locked(_)));
     let result = match acquired {
-        Ok(Start::Locked(guard)) => run_job(guard, &target, options, signals, output).await,
+        Ok(Start::Locked(guard)) => tokio::select! {
+            biased;
+            never = warn_of_sentinels(&redlock, output) => match never {},
+            result = run_job(guard, &target, options, signals, output) => result,
+        },
         Ok(Start::Skipped) => {
             output.event("skipped", json!({ "resources": options.resources() }));
             Ok(Exit::Status(OK))
@@ -145,6 +152,18 @@ async fn lock_and_run(
         warn_of_eviction(&redlock, options, result.as_ref().err(), output).await;
     }
     result
+}
+
+/// Warns once if a node goes on without a majority of its Sentinels.
+async fn warn_of_sentinels(redlock: &Redlock, output: Output) -> Infallible {
+    loop {
+        let warnings = redlock.unconfirmed_primaries();
+        if !warnings.is_empty() {
+            warnings.iter().for_each(|warning| output.warn(warning));
+            return std::future::pending().await;
+        }
+        sleep(SENTINELS).await;
+    }
 }
 
 /// Names the nodes that evict keys, if that can explain a lost lock, or can end `--at-least` unnoticed.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
 
@@ -21,6 +22,8 @@ const TTL: Duration = Duration::from_secs(1);
 const ATTEMPTS: usize = 3;
 /// How many names are tried on a server that may have only some slots of a cluster.
 const NAMES: usize = 16;
+/// How many keys are read from a whole cluster, so that nearly each shard gets one.
+const SAMPLES: usize = 64;
 
 /// A node's response to `INFO`.
 pub(super) type Report = Result<Option<NodeInfo>, NodeFailure>;
@@ -35,6 +38,8 @@ pub(super) enum TrialResult {
     LockedWithoutNotice,
     /// The user may use counters, but not the lock key. Other names may be allowed.
     NameForbidden,
+    /// The node is a cluster, and has locked. Another shard has failed in this way.
+    SomeShardsFail(NodeFailure),
     Failed(NodeFailure),
 }
 
@@ -49,19 +54,28 @@ pub(super) struct Trial<'a> {
 impl Trial<'_> {
     /// Returns the outcome for each node.
     pub(super) async fn run(shared: &Shared, reports: &[Report]) -> Vec<TrialResult> {
-        let key = owner_value(&name(shared), shared.nodes.rng.bytes());
         let first = |report: &Report| match report {
             Ok(_) => TrialResult::Locked,
             Err(_) => TrialResult::NotTried,
         };
         let mut trial = Trial {
             shared,
-            claim: shared.claim(&Arc::from([key]), Access::Exclusive, None),
+            claim: random_claim(shared),
             outcomes: reports.iter().map(first).collect(),
         };
         trial.find_shards(reports).await;
+        let failed_shards = trial.avoid_failed_shards().await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
+        for (node, failure) in failed_shards {
+            let outcome = &mut trial.outcomes[node];
+            if matches!(
+                outcome,
+                TrialResult::Locked | TrialResult::LockedWithoutNotice
+            ) {
+                *outcome = TrialResult::SomeShardsFail(failure);
+            }
+        }
         trial.outcomes
     }
 
@@ -82,6 +96,36 @@ impl Trial<'_> {
                 }
             }
         }
+    }
+
+    /// Reads many keys of each whole cluster, and chooses one for the trial whose shard works. Returns the failures, each with
+    /// the number of its node.
+    async fn avoid_failed_shards(&mut self) -> Vec<(usize, NodeFailure)> {
+        let nodes = &self.shared.nodes;
+        let is_cluster = |node| {
+            nodes.status(node).hides_restarts && matches!(self.outcomes[node], TrialResult::Locked)
+        };
+        if !(0..nodes.len()).any(is_cluster) {
+            return Vec::new();
+        }
+        let read = async |claim: Arc<Claim>| {
+            let keys = claim.keys().iter().cloned().collect();
+            let verdict = self.ask(&Request::Inspect { keys }, is_cluster).await;
+            let replies = verdict
+                .replies(nodes)
+                .enumerate()
+                .filter(|(node, _)| is_cluster(*node));
+            let failures = replies.filter_map(|(node, (_, reply))| Some((node, reply.err()?)));
+            (claim, failures.collect::<Vec<_>>())
+        };
+        let samples = join_all((0..SAMPLES).map(|_| read(random_claim(self.shared)))).await;
+        if let Some((claim, _)) = samples.iter().find(|(_, failures)| failures.is_empty()) {
+            self.claim = Arc::clone(claim);
+        }
+        samples
+            .into_iter()
+            .flat_map(|(_, failures)| failures)
+            .collect()
     }
 
     async fn lock_and_release(&mut self) {
@@ -189,6 +233,11 @@ impl Trial<'_> {
             .wait(&round, Until::Complete, limit, Duration::ZERO)
             .await
     }
+}
+
+fn random_claim(shared: &Shared) -> Arc<Claim> {
+    let key = owner_value(&name(shared), shared.nodes.rng.bytes());
+    shared.claim(&Arc::from([key]), Access::Exclusive, None)
 }
 
 /// Returns the start of the trial's keys.

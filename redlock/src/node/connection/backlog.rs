@@ -50,7 +50,7 @@ impl Backlog {
         }
     }
 
-    #[cfg(feature = "sim")]
+    #[cfg(any(test, feature = "sim"))]
     pub(super) fn is_empty(&self) -> bool {
         self.requests.taken() + self.renewals.taken() + self.releases.taken() == 0
     }

@@ -96,7 +96,7 @@ impl<A: 'static> Calls<A> {
         match &mut self.responses {
             Responses::InOrder(responses) => {
                 let response = responses.next().await?;
-                Some((self.open.first_entry()?.remove(), response))
+                Some((self.take_oldest()?, response))
             }
             Responses::AnyOrder { responses, .. } => {
                 let (number, response) = responses.next().await?;
@@ -105,9 +105,14 @@ impl<A: 'static> Calls<A> {
         }
     }
 
-    /// Keeps a call whose connection has broken, for [`into_requests`](Self::into_requests).
+    /// Keeps a call whose response is not handled, for [`into_requests`](Self::into_requests).
     pub(super) fn put_back(&mut self, call: OpenCall) {
         self.open.insert(call.number, call);
+    }
+
+    /// Takes the call that was [put back](Self::put_back), on a server that responds in order.
+    pub(super) fn take_oldest(&mut self) -> Option<OpenCall> {
+        Some(self.open.first_entry()?.remove())
     }
 
     /// Returns the requests of all open calls, oldest first.

@@ -1,6 +1,8 @@
 //! One open connection: sends requests at once, and handles responses as they arrive.
 
 mod cluster;
+mod responses;
+mod sentinels;
 
 use std::pin::pin;
 use std::time::Duration;
@@ -13,10 +15,11 @@ use super::inbox::Inbox;
 use super::lanes::{Lane, Lanes};
 use super::postponed::Postponed;
 use super::replay::Replay;
-use super::{Call, CallError, Notice, Pending, Session, State};
+use super::{Call, Notice, Pending, Session, State};
 use crate::error::{Cause, NodeError};
 use crate::metrics;
-use crate::node::{Reply, Request, Role};
+use crate::node::Request;
+use crate::node::primary::Primary;
 
 /// How often `INFO` is sent. After this time without a response, or the node timeout if that is
 /// longer, a connection with open calls is given up. A connection to a cluster is kept, because its
@@ -43,6 +46,8 @@ pub(super) struct Exchange<'a, S: Session> {
     next_info: Instant,
     replay: Replay,
     postponed: Postponed,
+    /// What the Sentinels say of the server, if they have named it.
+    primary: Option<Primary>,
 }
 
 impl<'a, S: Session + 'static> Exchange<'a, S> {
@@ -54,6 +59,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             Calls::in_order()
         };
         Self {
+            primary: session.primary(),
             session,
             state,
             inbox,
@@ -87,10 +93,17 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             let has_room = !self.replay.is_due() && self.open.len() < limits.calls;
             tokio::select! {
                 biased;
-                Some((call, response)) = self.open.next() => self.handle_response(call, response)?,
+                Some((call, response)) = self.open.next() => {
+                    let call = self.confirmed(call).await?;
+                    self.handle_response(call, response)?;
+                }
+                error = sentinels::replaced(&mut self.primary), if self.primary.is_some() => {
+                    self.session.discard_undelivered();
+                    return Err(error);
+                }
                 notice = self.session.notice() => self.notified(&notice?),
                 () = &mut check => check.as_mut().reset(self.check()?),
-                releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.first.extend(releases),
+                releases = self.postponed.due(), if !self.postponed.is_empty() => self.inbox.retry(releases),
                 () = self.state.resubscribe.notified() => self.subscribe(),
                 pending = self.inbox.next(), if has_room && !self.inbox.is_done() => {
                     let first = self.gather(pending).await;
@@ -162,7 +175,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             return first;
         }
         // Keep the request in the inbox meanwhile, so that it is not lost if the worker gives up this connection.
-        self.inbox.first.push_front(first?);
+        self.inbox.put_back([first?]);
         tokio::task::yield_now().await;
         self.inbox.ready()
     }
@@ -178,7 +191,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
         let mut keys = 0;
         while let Some(pending) = next {
             if pending.is_alone && !requests.is_empty() {
-                self.inbox.first.push_front(pending);
+                self.inbox.put_back([pending]);
                 break;
             }
             let is_alone = pending.is_alone;
@@ -207,7 +220,6 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// expired release, and a request that its caller has withdrawn.
     fn admit(&mut self, pending: Pending) -> Option<Pending> {
         let mut pending = pending.unless_withdrawn().filter(|it| !it.is_expired())?;
-        self.postponed.cancel_for(&pending.request);
         let rejection = self
             .state
             .known
@@ -279,6 +291,13 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     /// Loads the script again, and updates the `INFO`: a restart always loses the scripts.
     async fn load(&mut self) -> Result<(), NodeError> {
         self.replay.count_reload()?;
+        self.introduce().await?;
+        self.inbox.put_back(self.replay.finish());
+        Ok(())
+    }
+
+    /// Repeats the first commands of a connection. No other request is sent meanwhile.
+    async fn introduce(&mut self) -> Result<(), NodeError> {
         let silent = |_| NodeError::new(Cause::Timeout, "the lock script cannot be loaded");
         let limit = self.state.at_least_node_timeout(CONNECT);
         self.expect_response(Instant::now());
@@ -287,167 +306,7 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
             .map_err(silent)??;
         self.state.stall.end();
         self.watched = None;
-        for pending in self.replay.finish().into_iter().rev() {
-            self.inbox.first.push_front(pending);
-        }
         Ok(())
-    }
-
-    fn handle_response(
-        &mut self,
-        mut call: OpenCall,
-        response: Result<S::RawResponse, CallError>,
-    ) -> Result<(), NodeError> {
-        if let Some(lane) = call.lane.take() {
-            return self.handle_lane_response(lane, call, response);
-        }
-        // Record the response time, except on a cluster. There, only `INFO` and subscriptions get
-        // this far, and the session completes them without asking a server.
-        if !self.state.is_cluster {
-            self.note_response(&call);
-        }
-        self.hand_out(call, response)
-    }
-
-    /// Gives each request of `call` its part of `response`, or keeps the request to send it again.
-    fn hand_out(
-        &mut self,
-        call: OpenCall,
-        response: Result<S::RawResponse, CallError>,
-    ) -> Result<(), NodeError> {
-        let count = call.requests.len();
-        let replies = match response {
-            Ok(response) => S::replies(&call.requests, response),
-            Err(CallError::Rejected(error))
-                if count > 1 && (*error.cause() == Cause::Auth || error.is_about_slots()) =>
-            {
-                self.retry_singly(call.requests, &error);
-                return Ok(());
-            }
-            Err(CallError::Rejected(error) | CallError::Silent(error)) => vec![Err(error); count],
-            Err(CallError::UnknownScript) => {
-                // The server has lost the lock script, so queue the requests for a retry after the
-                // script is loaded again. That load waits for the calls in flight, because they may
-                // still succeed if another client loads the script first.
-                self.state.known.lock().handshake_at = Some(Instant::now());
-                self.replay.add(call.requests);
-                return Ok(());
-            }
-            Err(CallError::Broken(error)) => {
-                self.open.put_back(call);
-                return Err(error);
-            }
-        };
-        let mut outcome = Ok(());
-        for (pending, reply) in call.requests.into_iter().zip(replies) {
-            self.replay.replied();
-            let handled = match reply {
-                Ok(reply) => self.settle(pending, reply),
-                Err(error) => self.rejected(pending, error),
-            };
-            outcome = handled.and(outcome);
-        }
-        outcome
-    }
-
-    /// Sends each of `requests` again, in a call of its own. The server has rejected their shared call before it ran,
-    /// because one key is forbidden or in another slot. The replay keeps the order.
-    fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
-        let mut known = self.state.known.lock();
-        // Learn from the error that the server has hash slots, because a sharded database behind
-        // one address does not say so in its `INFO`.
-        known.has_slots |= error.is_about_slots();
-        known.handshake_at = Some(Instant::now());
-        drop(known);
-        for pending in &mut requests {
-            pending.is_alone = true;
-        }
-        self.replay.add(requests);
-    }
-
-    /// Handles the failure of one request. Only a replica ends the connection, because a new one may
-    /// lead to the new primary.
-    fn rejected(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
-        let release = pending.fail(&error).filter(|_| !error.is_lasting());
-        if *error.cause() == Cause::Replica {
-            self.inbox.keep(release);
-            return Err(error);
-        }
-        if let Some(release) = release.and_then(|release| release.postpone(&self.state.backlog)) {
-            self.postponed.add(release);
-        }
-        Ok(())
-    }
-
-    /// Passes the reply to one request on to its caller. An error means that the node is a replica.
-    ///
-    /// A due replay makes this subtle. The server has not run an earlier call, for example because
-    /// it had lost the script, so the requests of that call will be sent again. But later calls
-    /// were already in flight, and may have run. Such a request has overtaken the earlier ones, and
-    /// must be sent again behind them if their order matters.
-    fn settle(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
-        let is_release = matches!(pending.request, Request::Release { .. });
-        let is_acquire = matches!(pending.request, Request::Acquire { .. });
-        let is_held = matches!(reply, Reply::Held { .. });
-        if self.replay.is_due() && is_acquire && (pending.is_retry() || is_held) {
-            // Discard this reply, and send the acquire again later. The server has rejected earlier
-            // requests, which now wait in `replay` to be sent again. One of them may be a release,
-            // which this acquire has overtaken.
-            //
-            // If the acquire is a retry, that release undoes its first try (see `Pending::again`).
-            // Both have the same value, so the release would delete the key that was just granted,
-            // while the caller counts on it.
-            //
-            // If the acquire has found the key held, that release may be the one that frees it. The
-            // caller would then hear that a lock is taken although this process has released it.
-            self.replay.add([pending]);
-            return Ok(());
-        }
-
-        // A waiting writer sets a key, its mark, that keeps new readers out. It refreshes the mark
-        // by a release and a new set. If this request is such a set, cancel the pending retries of
-        // that release, which would delete the new mark. `admit` cancels them too, but the server's
-        // rejection of the release may arrive after the set was sent.
-        self.postponed.cancel_for(&pending.request);
-
-        let mut outcome = Ok(());
-        match &mut reply {
-            // Count a retried release as a success if its key is gone. The first try may have
-            // deleted the key, and lost only its response. `NotHeld` would then tell the caller,
-            // wrongly, that the lease was lost before the release. The number of listeners was in
-            // the lost response, so report none.
-            reply @ Reply::NotHeld if is_release && pending.is_retry() => {
-                *reply = Reply::Released { listeners: 0 }
-            }
-            // Subtract this connection from the subscribers that the server has counted, if its
-            // waiters want exactly these keys. The caller needs the number of other processes.
-            Reply::Released { listeners } if *listeners > 0 => {
-                let keys = pending.request.lock_keys();
-                *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
-            }
-            Reply::Info(info) => {
-                self.state.informed(info.as_deref());
-                // End the connection if the server is a replica, because after a failover a new
-                // connection may lead to the new primary. Do so only if the worker itself has asked
-                // for `INFO` and no other call is open, because closing the connection would fail
-                // the requests of callers.
-                let is_idle = self.open.is_empty() && !pending.has_caller();
-                if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
-                    outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
-                }
-            }
-            _ => {}
-        }
-        pending.respond(Ok(reply));
-
-        if self.replay.is_due() && is_release {
-            // Earlier requests wait in `replay` to be sent again, and the acquire of this lock may
-            // be among them. It would then run after this release, and set a key that blocks the
-            // lock until it expires. So send the release again behind them, although the caller has
-            // its reply. A second release is harmless, because it deletes only its own value.
-            self.replay.add([pending]);
-        }
-        outcome
     }
 
     fn notified(&self, notice: &Notice) {

@@ -14,8 +14,8 @@ const UNDELIVERED: usize = 16 * 1024;
 /// The requests to one node, in order.
 pub(super) struct Inbox {
     requests: UnboundedReceiver<Pending>,
-    /// Requests that go before the others: undelivered releases, and requests that found no script.
-    pub(super) first: VecDeque<Pending>,
+    /// Requests that were taken from the channel, and must be sent or sent again. They go before the others.
+    first: VecDeque<Pending>,
 }
 
 impl Inbox {
@@ -47,6 +47,31 @@ impl Inbox {
         self.first
             .pop_front()
             .or_else(|| self.requests.try_recv().ok())
+    }
+
+    /// Puts `requests` before all others, in their order.
+    pub(super) fn put_back(
+        &mut self,
+        requests: impl IntoIterator<Item = Pending, IntoIter: DoubleEndedIterator>,
+    ) {
+        for pending in requests.into_iter().rev() {
+            self.first.push_front(pending);
+        }
+    }
+
+    /// Queues `requests` for another try, behind the other retries and before all new requests.
+    pub(super) fn retry(&mut self, requests: impl IntoIterator<Item = Pending>) {
+        self.first.extend(requests);
+    }
+
+    /// Takes the requests that were put back or wait for another try, oldest first.
+    pub(super) fn take_retries(&mut self) -> VecDeque<Pending> {
+        std::mem::take(&mut self.first)
+    }
+
+    /// Drops the undelivered releases whose keys have expired.
+    pub(super) fn drop_expired(&mut self) {
+        self.first.retain(|release| !release.is_expired());
     }
 
     /// Keeps an undelivered release for the next connection.

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::backlog::{Backlog, Slot};
 use crate::error::{Cause, NodeError};
+use crate::failpoint::planted;
 use crate::node::{Request, Responder, Response};
 use crate::protocol::resource::shorten;
 
@@ -68,7 +69,9 @@ impl Pending {
     /// Responds to the caller, if one still waits.
     pub(super) fn respond(&mut self, response: Response) {
         if let Some(responder) = self.responder.take() {
-            responder.send(response);
+            // The node may have applied the first try of a retry, so the caller must clean up after any error.
+            let is_retry = self.is_retry();
+            responder.send(response.map_err(|it| if is_retry { it.into_sent() } else { it }));
         }
     }
 
@@ -79,12 +82,7 @@ impl Pending {
             return Some(self);
         }
         let error = NodeError::new(Cause::Timeout, "the request was withdrawn");
-        let error = if self.is_retry() {
-            error
-        } else {
-            error.into_unsent()
-        };
-        self.respond(Err(error));
+        self.respond(Err(error.into_unsent()));
         None
     }
 
@@ -92,19 +90,23 @@ impl Pending {
     /// keys have expired.
     pub(super) fn fail(mut self, error: &NodeError) -> Option<Self> {
         self.respond(Err(self.naming_keys(error)));
-        if self.purpose == Purpose::First {
-            self.purpose = Purpose::Retry;
-        }
+        self.note_try();
         let Request::Release { ttl, .. } = self.request else {
             return None;
         };
         self.expires.get_or_insert_with(|| Instant::now() + ttl);
-        Some(self)
+        (!self.is_expired()).then_some(self)
+    }
+
+    fn note_try(&mut self) {
+        if self.purpose == Purpose::First {
+            self.purpose = Purpose::Retry;
+        }
     }
 
     /// Counts a release as rejected. Returns it if it may be sent again behind later requests.
     pub(super) fn postpone(mut self, backlog: &Backlog) -> Option<Self> {
-        if self.purpose == Purpose::Undo {
+        if self.purpose == Purpose::Undo && !planted("undo-postponed") {
             return None;
         }
         if self.postponed.is_none() {
@@ -130,6 +132,12 @@ impl Pending {
         error.clone().with_advice(&advice)
     }
 
+    /// Whether `value` is the value of the request's own claim.
+    pub(super) fn has_value(&self, value: &[u8]) -> bool {
+        let claim = self.request.claim();
+        claim.is_some_and(|claim| claim.value().as_bytes() == value)
+    }
+
     pub(super) fn has_caller(&self) -> bool {
         self.responder.is_some()
     }
@@ -139,10 +147,10 @@ impl Pending {
         self.has_caller() && !self.is_retry()
     }
 
-    /// Returns what to send over the next connection. An acquire may have been applied already, so
-    /// its release goes before it.
+    /// Returns what to send if the request may have run, but has no response that counts. An acquire may have been applied
+    /// already, so its release goes before it.
     pub(super) fn again(mut self, backlog: &Backlog) -> impl Iterator<Item = Self> + use<> {
-        self.purpose = Purpose::Retry;
+        self.note_try();
         let release = match &self.request {
             Request::Acquire { claim, ttl, .. } => {
                 let claim = Arc::clone(claim);

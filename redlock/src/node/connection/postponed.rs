@@ -2,14 +2,11 @@
 //! expired. The connection stays open meanwhile, because the node may apply other requests.
 
 use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::Pending;
-use crate::node::Request;
-use crate::protocol::fencing::FencingToken;
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -32,20 +29,6 @@ impl Postponed {
             self.pause.as_mut().reset(Instant::now() + RETRY_DELAY);
         }
         self.releases.push(release);
-    }
-
-    /// Drops the releases of a mark that `request` sets anew. They would delete the new mark.
-    pub(super) fn cancel_for(&mut self, request: &Request) {
-        if let Request::Heal { claim, token, .. } = request
-            && *token == FencingToken::ZERO
-        {
-            self.releases.retain(|release| {
-                !release
-                    .request
-                    .claim()
-                    .is_some_and(|other| Arc::ptr_eq(claim, other))
-            });
-        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

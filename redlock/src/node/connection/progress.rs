@@ -37,6 +37,8 @@ struct Record {
     /// The slowest finished step, and its time.
     slowest: Step,
     longest: Duration,
+    /// What the current step waits for, if it has said so.
+    explanation: Option<String>,
 }
 
 impl Progress {
@@ -46,6 +48,7 @@ impl Progress {
             since: Instant::now(),
             slowest: Step::Socket,
             longest: Duration::ZERO,
+            explanation: None,
         })))
     }
 
@@ -59,20 +62,27 @@ impl Progress {
         }
         record.current = step;
         record.since = Instant::now();
+        record.explanation = None;
+    }
+
+    /// Gives the text for a timeout during the rest of the current step.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn explain(&self, explanation: String) {
+        self.0.lock().explanation = Some(explanation);
     }
 
     pub(crate) fn current(&self) -> Step {
         self.0.lock().current
     }
 
-    /// Returns the step that has taken longest, the current one included.
-    pub(super) fn slowest(&self) -> Step {
+    /// Describes the step that has taken longest, the current one included.
+    pub(crate) fn slowest(&self) -> String {
         let record = self.0.lock();
-        if record.since.elapsed() >= record.longest {
-            record.current
-        } else {
-            record.slowest
+        if record.since.elapsed() < record.longest {
+            return record.slowest.to_string();
         }
+        let explanation = record.explanation.clone();
+        explanation.unwrap_or_else(|| record.current.to_string())
     }
 }
 

@@ -1,5 +1,5 @@
-//! Requests that found no script on the server, or whose shared call was rejected for one of its
-//! keys. They are sent again once the open calls have their responses and the script is loaded.
+//! Requests that found no script on the server, or whose shared call was rejected for one of its keys, and the requests
+//! of all later calls. They are sent again once the open calls have their responses and the script is loaded.
 
 use super::Pending;
 use crate::error::{Cause, NodeError};
@@ -27,6 +27,11 @@ impl Replay {
     /// Whether the script must be loaded before the next call.
     pub(super) fn is_due(&self) -> bool {
         matches!(self.script, Script::Missing(_))
+    }
+
+    /// Whether requests wait to be sent again.
+    pub(super) fn has_requests(&self) -> bool {
+        matches!(&self.script, Script::Missing(again) if !again.is_empty())
     }
 
     /// Asks for the script to be loaded, and for `requests` to be sent after that.

@@ -10,6 +10,7 @@ use super::progress::Step;
 use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
+use crate::node::primary::Primary;
 use crate::node::{NodeInfo, Response};
 use crate::rng::Rng;
 
@@ -73,6 +74,11 @@ pub(crate) trait Session: Send {
         None
     }
 
+    /// Returns what the Sentinels say of the server, if they have named it.
+    fn primary(&self) -> Option<Primary> {
+        None
+    }
+
     /// Whether the last [`introduce`](Self::introduce) has found that release notices work.
     fn publishes(&self) -> bool {
         true
@@ -105,7 +111,7 @@ pub(crate) enum CallError {
     UnknownScript,
     /// The server rejected the call.
     Rejected(NodeError),
-    /// A shard of a cluster has not responded in time, and may still run the call.
+    /// A shard of a cluster has not responded in time, and may still run the call. Or it does not serve the call's slot.
     Silent(NodeError),
     /// The connection is broken.
     Broken(NodeError),

@@ -83,13 +83,13 @@ impl<S: Session + 'static> Worker<S> {
     /// Rejects requests with `outage` for about `pause`, or until a spare connection is ready.
     async fn sit_out(&mut self, outage: &NodeError, pause: Duration) {
         self.state.disconnected(outage);
-        for pending in std::mem::take(&mut self.inbox.first) {
+        for pending in self.inbox.take_retries() {
             self.inbox.keep(pending.fail(outage));
         }
         let jitter = self.transport.rng.between(pause / 2, pause);
         let pausing = timeout(jitter, self.spares.ready());
         let _ = self.inbox.reject_during(outage, pausing).await;
-        self.inbox.first.retain(|release| !release.is_expired());
+        self.inbox.drop_expired();
     }
 
     async fn connect(&mut self, outage: Option<&NodeError>) -> Result<S, NodeError> {
@@ -110,6 +110,12 @@ impl<S: Session + 'static> Worker<S> {
         self.state.stall.end();
         self.state.known.lock().response_time = response_time;
         self.state.subscriptions.lock().reset();
+        if let Some(primary) = session.primary() {
+            let mut known = self.state.known.lock();
+            known
+                .eligibility
+                .follow(&self.state.name, primary, info.as_ref());
+        }
         self.state.introduced(&session, info.as_ref());
         Ok(session)
     }
@@ -134,10 +140,10 @@ impl<S: Session + 'static> Worker<S> {
         let was_closed = *error.cause() == Cause::Refused;
         // Queue the sent requests before the unsent ones, so that each release stays behind its
         // acquire.
-        let unsent = std::mem::take(&mut self.inbox.first);
+        let unsent = self.inbox.take_retries();
         for pending in open.into_iter().chain(unsent) {
             if was_closed && pending.can_retry() {
-                self.inbox.first.extend(pending.again(&self.state.backlog));
+                self.inbox.retry(pending.again(&self.state.backlog));
             } else {
                 self.inbox.keep(pending.fail(error));
             }

@@ -1,5 +1,4 @@
-//! Sends commands through the client of a whole cluster, so that the trouble of one shard stays
-//! within the calls to that shard.
+//! Sends commands to a whole cluster, so that the trouble of one shard stays within the calls to that shard.
 
 use redis::aio::ConnectionLike;
 use redis::{Arg, Cmd, RedisError, RedisResult, Value};
@@ -9,39 +8,63 @@ use crate::error::{Cause, NodeError};
 use crate::node::connection::CallError;
 use crate::protocol::fencing::hash_tag;
 
-/// Sends `command` to the shard of its keys. Retries it only after errors which prove that it has
+/// The number of slots of a cluster.
+pub(super) const SLOTS: u16 = 16_384;
+
+/// Sends `command` through a caller's client for a cluster. Retries it only after errors which prove that it has
 /// not run: its slot has moved, or the shard lacks the script.
 pub(super) async fn send(
     mut cluster: impl ConnectionLike,
     command: Cmd,
 ) -> Result<Value, CallError> {
-    let mut response = ask(&mut cluster, &command).await;
+    let mut response = run(&mut cluster, &command).await;
     if code(&response) == Some("MOVED") {
         // Retry once after `MOVED`. The cluster client reloads its slot map first, so the retry
         // goes to the right shard.
-        response = ask(&mut cluster, &command).await;
+        response = run(&mut cluster, &command).await;
     }
-    if code(&response) == Some("NOSCRIPT") {
-        response = load_and_retry(&mut cluster, &command).await;
-    }
-    response.map_err(|error| match first_key(&command) {
-        Some(key) if errors::is_slot_moving(&error) => {
-            let detail = format!("slot {} is being moved to another shard", slot(key));
-            CallError::Rejected(NodeError::new(Cause::NotReady, detail))
-        }
-        _ => errors::cluster_error(&error),
-    })
+    response.map_err(|error| call_error(&error, &command))
 }
 
-/// Returns the first key of a call of the script. It follows the script's hash and the number of keys.
-fn first_key(command: &Cmd) -> Option<&str> {
-    match command.args_iter().nth(3)? {
-        Arg::Simple(key) => str::from_utf8(key).ok(),
+/// Sends `command`, and loads the script if the shard lacks it.
+pub(super) async fn run(shard: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
+    let response = ask(shard, command).await;
+    if code(&response) == Some("NOSCRIPT") {
+        return load_and_retry(shard, command).await;
+    }
+    response
+}
+
+/// Classifies the `error` with which a shard has responded to `command`.
+pub(super) fn call_error(error: &RedisError, command: &Cmd) -> CallError {
+    match slot_of(command) {
+        Some(slot) if errors::is_slot_moving(error) => {
+            let detail = format!("slot {slot} is being moved to another shard");
+            CallError::Rejected(NodeError::new(Cause::NotReady, detail))
+        }
+        _ => errors::cluster_error(error),
+    }
+}
+
+/// Returns the slot of a call of a script. Its first key follows the script and the number of keys.
+pub(super) fn slot_of(command: &Cmd) -> Option<u16> {
+    let key = word(command, 3).filter(|_| matches!(word(command, 0), Some("EVALSHA" | "EVAL")));
+    key.map(slot)
+}
+
+#[cfg(feature = "cluster")]
+pub(super) fn loads_script(command: &Cmd) -> bool {
+    word(command, 0) == Some("SCRIPT")
+}
+
+fn word(command: &Cmd, place: usize) -> Option<&str> {
+    match command.args_iter().nth(place)? {
+        Arg::Simple(word) => str::from_utf8(word).ok(),
         _ => None,
     }
 }
 
-/// Returns the slot of `key`, which `TRYAGAIN` does not name: CRC-16/XMODEM of its hash tag, modulo 16,384
+/// Returns the slot of `key`: CRC-16/XMODEM of its hash tag, modulo 16,384
 /// (<https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#key-distribution-model>).
 fn slot(key: &str) -> u16 {
     let mut crc = 0_u16;
@@ -52,10 +75,10 @@ fn slot(key: &str) -> u16 {
             crc = (crc << 1) ^ if has_carry { 0x1021 } else { 0 };
         }
     }
-    crc % 16_384
+    crc % SLOTS
 }
 
-/// Prefers `EVAL`, because `SCRIPT LOAD` waits for every server of the cluster.
+/// Prefers `EVAL`, because a caller's client sends `SCRIPT LOAD` to every server, and waits for all of them.
 async fn load_and_retry(cluster: &mut impl ConnectionLike, command: &Cmd) -> RedisResult<Value> {
     match ask(cluster, &script::with_source(command)).await {
         Err(error) if errors::node_error(&error, None, true).is_lasting() => {

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::time::Duration;
 
 use futures_util::future::select_ok;
+use parking_lot::Mutex;
 use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
 use redis::io::tcp::socket2::{SockRef, TcpKeepalive};
@@ -20,11 +21,14 @@ use super::socket::{Reset, Socket};
 use super::threads::Threads;
 #[cfg(feature = "tls-no-provider")]
 use super::tls::{self, Tls};
+use crate::node::Peers;
 use crate::node::connection::{Progress, Step};
 
 /// Opens the connections of one node.
 pub(super) struct Dialer {
     threads: Threads,
+    /// The settings of the node's manager, once it has one.
+    peers: Mutex<Option<Peers>>,
     #[cfg(feature = "tls-no-provider")]
     pub(super) tls: Tls,
 }
@@ -42,9 +46,37 @@ impl Dialer {
     pub(super) fn new() -> Self {
         Self {
             threads: Threads::new(),
+            peers: Mutex::new(None),
             #[cfg(feature = "tls-no-provider")]
             tls: Tls::default(),
         }
+    }
+
+    pub(super) fn join(&self, peers: &Peers) {
+        *self.peers.lock() = Some(peers.clone());
+    }
+
+    /// The node timeout of the manager. Zero if the node belongs to none.
+    #[cfg(any(feature = "cluster", feature = "sentinel"))]
+    pub(super) fn node_timeout(&self) -> Duration {
+        let peers = self.peers.lock();
+        peers
+            .as_ref()
+            .map_or(Duration::ZERO, |peers| peers.limits.node_timeout)
+    }
+
+    /// The length of the manager's restart guard. `None` if it is off.
+    #[cfg(feature = "sentinel")]
+    pub(super) fn restart_guard(&self) -> Option<Duration> {
+        self.peers.lock().as_ref()?.quarantine()
+    }
+
+    #[cfg(feature = "sentinel")]
+    pub(super) fn has_short_guard(&self) -> bool {
+        self.peers
+            .lock()
+            .as_ref()
+            .is_some_and(Peers::has_short_guard)
     }
 
     /// Whether the server's certificate is not checked.
@@ -93,22 +125,6 @@ impl Dialer {
             }
             _ => self.delegate(info, config).await,
         }
-    }
-
-    /// Prepares TLS for a client of the redis crate that connects to `address` by itself. Returns the
-    /// certificates to give that client.
-    #[cfg(all(feature = "cluster", feature = "tls-no-provider"))]
-    pub(super) async fn prepare_tls(
-        &self,
-        address: &ConnectionAddr,
-    ) -> RedisResult<Option<redis::TlsCertificates>> {
-        if !matches!(address, ConnectionAddr::TcpTls { .. }) {
-            return Ok(None);
-        }
-        tls::provider::install()?;
-        self.tls.warn_if_unverified(address);
-        self.tls.reload(&self.threads).await;
-        Ok(self.tls.certificates())
     }
 
     /// Connects to all addresses of `host` at once, because some may be silent. The first one wins.
@@ -204,7 +220,7 @@ async fn log_in(
 
 /// Adds `TCP_NODELAY`, and keep-alive probes unless `settings` has its own. The probes keep idle
 /// connections open in firewalls, and detect a broken connection before a lock needs it.
-pub(super) fn tuned(settings: &TcpSettings) -> TcpSettings {
+fn tuned(settings: &TcpSettings) -> TcpSettings {
     let probes = TcpKeepalive::new()
         .with_time(Duration::from_secs(10))
         .with_interval(Duration::from_secs(3));

@@ -23,6 +23,10 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
 pub(super) fn cluster_error(error: &RedisError) -> CallError {
     match call_error(error, true) {
         CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
+        // The server may have left the cluster. A spare connection finds the slot's new server.
+        CallError::Rejected(failure) if error.code() == Some("CLUSTERDOWN") => {
+            CallError::Silent(failure)
+        }
         CallError::UnknownScript => CallError::Rejected(node_error(error, None, true)),
         other => other,
     }
@@ -175,6 +179,12 @@ pub(super) fn missing(error: &NodeError) -> Option<Missing> {
     is_unknown.then_some(Missing::Command)
 }
 
+/// Whether a Sentinel rejects `SENTINEL MASTER` because it does not know the service.
+#[cfg(feature = "sentinel")]
+pub(super) fn is_unknown_service(error: &NodeError) -> bool {
+    error.detail().contains("No such master")
+}
+
 /// Returns a failure with the words of a server.
 fn with_words(cause: Cause, text: String) -> NodeError {
     if text.contains("permissions to access") {
@@ -245,43 +255,32 @@ pub(super) fn explain_connecting(
     }
 }
 
-/// Words with which the client of a cluster reports a rejected login.
+/// Words with which a server says that it is no part of a cluster.
 #[cfg(feature = "cluster")]
-const REJECTED_LOGIN: [&str; 4] = ["WRONGPASS", "AUTH <password>", "'AUTH'", "`AUTH`"];
+const NO_CLUSTER: [&str; 2] = ["cluster support disabled", "unknown command"];
 
-/// Words with which the client of a cluster fails until settings change, each with its advice.
+/// Converts the error with which a `host` of a cluster has rejected the connection, or the question for its slots.
 #[cfg(feature = "cluster")]
-const LASTING_IN_CLUSTER: [(&str, &str); 3] = [
-    ("cluster support disabled", NO_CLUSTER),
-    ("unknown command", NO_CLUSTER),
-    (
-        "without tls-rustls-insecure",
-        "on a cluster, `#insecure` needs that feature of the crate `redis`",
-    ),
-];
-#[cfg(feature = "cluster")]
-const NO_CLUSTER: &str = "the server is no part of a cluster; for a plain server write redis://";
-
-/// Converts the error with which the client of a cluster has failed to connect to `seed` and the other
-/// hosts. That client passes on most errors as text only.
-#[cfg(feature = "cluster")]
-pub(super) fn connecting_to_cluster(error: &RedisError, seed: &redis::ConnectionInfo) -> NodeError {
-    let failure = node_error(error, seed.redis_settings().password(), true).into_unsent();
+pub(super) fn connecting_to_cluster(error: &RedisError, host: &redis::ConnectionInfo) -> NodeError {
+    if error.kind() == ErrorKind::AuthenticationFailed {
+        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
+    }
+    let failure = node_error(error, host.redis_settings().password(), true).into_unsent();
+    if says(error, &NO_CLUSTER) {
+        let advice = "the server is no part of a cluster; for a plain server write redis://";
+        return failure.with_advice(advice).into_lasting();
+    }
     // Search the text of `error`, not of `failure`, in which the password is masked. A short
     // password such as `pass` may occur in the phrases that we look for, and masking would break
     // the match.
     let text = error.to_string();
-    if REJECTED_LOGIN.iter().any(|words| text.contains(words)) {
-        return NodeError::unsent(Cause::Auth, "the cluster rejects the user or the password");
-    }
-    let mut lasting = LASTING.iter().chain(&LASTING_IN_CLUSTER);
-    if let Some((_, advice)) = lasting.find(|(words, _)| text.contains(words)) {
+    if let Some((_, advice)) = LASTING.iter().find(|(words, _)| text.contains(words)) {
         return failure.with_advice(advice).into_lasting();
     }
     let was_cut = ["reset by peer", "broken pipe"]
         .iter()
         .any(|it| text.contains(it));
-    match seed.addr() {
+    match host.addr() {
         ConnectionAddr::Tcp(..) if was_cut => {
             failure.with_advice("if the port expects TLS, write rediss+cluster://")
         }

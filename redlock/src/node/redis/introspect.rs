@@ -5,9 +5,7 @@ use redis::{Cmd, FromRedisValue as _, Value};
 /// Returns the commands whose responses name the role, to be tried in turn. No ACL can forbid
 /// `HELLO`, but some services lack it.
 pub(super) fn role_questions() -> [Cmd; 2] {
-    let mut info = redis::cmd("INFO");
-    info.arg("replication");
-    [info, redis::cmd("HELLO")]
+    [redis::cmd("INFO"), redis::cmd("HELLO")]
 }
 
 /// Whether the server says that it is a replica, in its response to one of the [`role_questions`].
@@ -19,6 +17,12 @@ pub(super) fn is_replica(response: &Value) -> bool {
         None => field(&text(response), "role").map(str::to_owned),
     };
     matches!(role.as_deref(), Some("slave" | "replica"))
+}
+
+/// Returns the `run_id` in a response to one of the [`role_questions`], if it has one.
+#[cfg(feature = "sentinel")]
+pub(super) fn run_id(response: &Value) -> Option<String> {
+    field(&text(response), "run_id").map(str::to_owned)
 }
 
 /// Whether the server says that it is a Sentinel, in its response to `INFO`.

@@ -16,9 +16,10 @@ use tokio::task::coop::unconstrained;
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, cluster, errors, permissions, reply, script, wrong_server};
+use super::{call, errors, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
+use crate::node::primary::Primary;
 use crate::node::{NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
@@ -42,8 +43,13 @@ pub(super) struct RedisSession {
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
-    /// Closes the socket when the session is dropped.
-    _driver: JoinSet<()>,
+    primary: Option<Primary>,
+    /// The task that owns the socket, and the one that follows the Sentinels. Both end when the session is dropped.
+    #[cfg_attr(
+        not(feature = "sentinel"),
+        expect(dead_code, reason = "it is only dropped")
+    )]
+    tasks: JoinSet<()>,
     reset: Reset,
 }
 
@@ -89,13 +95,14 @@ impl RedisSession {
                 keys: KEYS,
             },
             missing_permission: None,
-            _driver: driver,
+            primary: None,
+            tasks: driver,
             reset,
         })
     }
 
-    /// Uses a connection that routes each command to the server of its key.
-    pub(super) fn routed<C: ConnectionLike + Clone + Send + Sync + 'static>(connection: C) -> Self {
+    /// Uses a connection whose `send` routes each command to the server of its key.
+    pub(super) fn routed(send: impl Fn(Cmd) -> Call<Value> + Send + 'static) -> Self {
         // Set no limit on calls in flight, because the calls to one hung shard would use it up and
         // block the other shards. The limit on pending requests per node still bounds their number.
         let limits = CallLimits {
@@ -104,7 +111,7 @@ impl RedisSession {
         };
         let events = unbounded_channel().1;
         Self {
-            send: Box::new(move |command| Box::pin(cluster::send(connection.clone(), command))),
+            send: Box::new(send),
             is_routed: true,
             address: None,
             subscriber: None,
@@ -113,9 +120,21 @@ impl RedisSession {
             events,
             limits,
             missing_permission: None,
-            _driver: JoinSet::new(),
+            primary: None,
+            tasks: JoinSet::new(),
             reset: Reset::default(),
         }
+    }
+
+    /// Notes that Sentinels have named the server. The task `following` keeps the standing of `primary` up to date.
+    #[cfg(feature = "sentinel")]
+    pub(super) fn follow(
+        &mut self,
+        primary: Primary,
+        following: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.primary = Some(primary);
+        self.tasks.spawn(following);
     }
 
     /// Sends one command, and returns its response.
@@ -138,7 +157,7 @@ impl RedisSession {
 }
 
 /// Turns off the client's timeouts: after a request was given up, the order on the node would be unknown.
-fn config() -> AsyncConnectionConfig {
+pub(super) fn config() -> AsyncConnectionConfig {
     let config = AsyncConnectionConfig::new()
         .set_connection_timeout(None)
         .set_response_timeout(None);
@@ -217,6 +236,10 @@ impl Session for RedisSession {
         let info = reply::info(&info)?;
         loaded.map_err(failed)?;
         Ok(info)
+    }
+
+    fn primary(&self) -> Option<Primary> {
+        self.primary.clone()
     }
 
     fn publishes(&self) -> bool {

@@ -96,18 +96,12 @@ impl Tls {
     }
 
     /// Notes an address with `#insecure`, and logs the first one.
-    pub(super) fn warn_if_unverified(&self, address: &ConnectionAddr) {
+    fn warn_if_unverified(&self, address: &ConnectionAddr) {
         let is_insecure = matches!(address, ConnectionAddr::TcpTls { insecure: true, .. });
         if is_insecure && !self.is_unverified.swap(true, Ordering::Relaxed) {
             let node = url::name(address);
             background::log(move || tracing::warn!(%node, "{UNVERIFIED}"));
         }
-    }
-
-    /// Returns the certificates, for a client of the redis crate. `None` if the node has none.
-    #[cfg(feature = "cluster")]
-    pub(super) fn certificates(&self) -> Option<TlsCertificates> {
-        self.credentials.lock().pem.as_deref().cloned()
     }
 
     /// Returns what does the handshake with `address`. `None` if the redis crate must connect: the

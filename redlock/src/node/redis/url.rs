@@ -162,7 +162,7 @@ pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
     }
 }
 
-fn bracketed(host: &str) -> String {
+pub(super) fn bracketed(host: &str) -> String {
     if host.contains(':') {
         format!("[{host}]")
     } else {

@@ -3,11 +3,11 @@
 use std::fs::File;
 
 use redlock::{Cause, LockError};
-use testkit::{Proxy, RedisCluster, RedisServer, eventually};
+use testkit::{Proxy, RedisCluster, RedisServer, Sentinel, eventually};
 use tokio::process::Child;
 
 use crate::support::cli::{Notes, ended, stdout};
-use crate::support::topologies::{Sentinel, primary_and_replica, until_replication_shows};
+use crate::support::topologies::{fail_over, primary_and_replica, until_replication_shows};
 use crate::support::users::{user, with_url};
 use crate::support::{SECOND, command, unguarded, warm_up};
 
@@ -57,12 +57,13 @@ impl Standby {
 #[tokio::test]
 async fn behind_sentinel() {
     let [primary, replica] = primary_and_replica().await;
-    let sentinel = Sentinel::of(&primary).await;
+    let sentinel = Sentinel::of(&primary).await.unwrap();
     let standby = Standby::start(&sentinel.service_url(), &primary, &replica).await;
-    sentinel.until_it_knows_a_replica().await;
+    // A Sentinel finds replicas in the primary's `INFO`, so the primary must live until then.
+    eventually(90 * SECOND, async || sentinel.count("REPLICAS").await > 0).await;
     primary.kill().await.unwrap();
     standby.until_it_says("waiting for lock nodes").await;
-    sentinel.fail_over(&replica).await;
+    fail_over(&sentinel, &replica).await;
     standby.takes_over(&replica).await;
 }
 

@@ -1,9 +1,8 @@
 //! `preflight` passes where `run` works. A refusal ends every wait, and names its cause.
 
-use testkit::RedisServer;
+use testkit::{RedisServer, Sentinel};
 
 use crate::support::cli::{assert_status, manager, stderr, stdout};
-use crate::support::topologies::Sentinel;
 use crate::support::users::{
     Expected, against, both_do, each_rule_of_the_guide, restricted_users, rules_of_the_guide, user,
 };
@@ -89,7 +88,7 @@ async fn a_replica() {
 #[tokio::test]
 async fn the_address_of_a_sentinel() {
     let primary = RedisServer::start().await.unwrap();
-    let sentinel = Sentinel::of(&primary).await;
+    let sentinel = Sentinel::of(&primary).await.unwrap();
     let advice = format!(
         "is a Sentinel, which holds no locks; write {}",
         sentinel.service_url()

@@ -1,5 +1,7 @@
 //! A Redis Cluster whose shards hang, die and move.
 
+mod maintenance;
+
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use redis::aio::ConnectionLike;

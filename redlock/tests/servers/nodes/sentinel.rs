@@ -1,22 +1,26 @@
 //! A node by a `redis+sentinel://` URL.
 
-use redlock::LockError;
-use testkit::{Mode, Port, Proxy, RedisServer};
+mod majority;
+mod real_failovers;
 
-use crate::support::topologies::{Sentinel, primary_and_replica};
+use redlock::LockError;
+use testkit::{Mode, Port, Proxy, RedisServer, Sentinel};
+
+use crate::support::sentinels::{three_sentinels_of, url_of};
+use crate::support::topologies::{fail_over, primary_and_replica};
 use crate::support::{SECOND, unguarded};
 
 #[tokio::test]
 async fn the_node_follows_a_failover() {
     let [primary, replica] = primary_and_replica().await;
-    let sentinel = Sentinel::of(&primary).await;
+    let sentinel = Sentinel::of(&primary).await.unwrap();
     let builder = unguarded().nodes([sentinel.service_url()]);
     let redlock = builder.wait(60 * SECOND).build().unwrap();
     let first = redlock.lock("before").await.unwrap();
     assert_eq!(primary.keys("before").await, ["before"]);
     first.release().await.unwrap();
 
-    sentinel.fail_over(&replica).await;
+    fail_over(&sentinel, &replica).await;
     primary.kill().await.unwrap();
     let _second = redlock.lock("after").await.unwrap();
     assert_eq!(replica.keys("after").await, ["after"]);
@@ -27,9 +31,9 @@ async fn the_node_follows_a_failover() {
 async fn sentinels_that_are_dead_hung_or_out_of_date_do_not_matter() {
     let [primary, replica] = primary_and_replica().await;
     let dead = Port::draw().unwrap();
-    let ignorant = Sentinel::start("").await;
-    let stale = Sentinel::of(&replica).await;
-    let good = Sentinel::of(&primary).await;
+    let ignorant = Sentinel::start("").await.unwrap();
+    let stale = Sentinel::of(&replica).await.unwrap();
+    let good = Sentinel::of(&primary).await.unwrap();
     let (hung, slow) = tokio::join!(Proxy::start(good.addr()), Proxy::start(good.addr()));
     hung.set(Mode::BlackHole);
     slow.set(Mode::Delay(SECOND / 20));
@@ -54,7 +58,7 @@ async fn sentinels_that_are_dead_hung_or_out_of_date_do_not_matter() {
 #[tokio::test]
 async fn an_error_lasts_only_if_no_server_can_end_it() {
     let primary = RedisServer::start().await.unwrap();
-    let sentinel = Sentinel::of(&primary).await;
+    let sentinel = Sentinel::of(&primary).await.unwrap();
     let dead = Port::draw().unwrap();
     primary.kill().await.unwrap();
     let both = format!("{},{}", sentinel.addr(), dead.addr());
@@ -76,6 +80,39 @@ async fn an_error_lasts_only_if_no_server_can_end_it() {
         assert!(error.to_string().contains(words), "{error}");
         assert!(
             matches!(error, LockError::Unavailable { is_lasting, .. } if is_lasting == expected),
+            "{error:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_hung_sentinel_does_not_hide_a_wrong_password_or_service() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    for sentinel in &sentinels {
+        let adding = sentinel.command("ACL SETUSER default >right");
+        adding.await.unwrap();
+    }
+    sentinels[0].pause().await.unwrap();
+    let url = url_of(&sentinels);
+    for (url, words) in [
+        (format!("{url}?sentinel_password=wrong"), "not authorized"),
+        (
+            format!("{url}-2?sentinel_password=right"),
+            "`locks-2` is unknown",
+        ),
+    ] {
+        let builder = unguarded().nodes([url]).wait(60 * SECOND);
+        let error = builder.build().unwrap().lock("job").await.unwrap_err();
+        assert!(error.to_string().contains(words), "{error}");
+        assert!(
+            matches!(
+                error,
+                LockError::Unavailable {
+                    is_lasting: true,
+                    ..
+                }
+            ),
             "{error:?}"
         );
     }

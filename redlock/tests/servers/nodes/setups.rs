@@ -4,13 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::join_all;
 use redlock::{Builder, Redlock, RestartGuard};
-use testkit::{Mode, Proxy, RedisCluster, RedisServer};
+use testkit::{Mode, Proxy, RedisCluster, RedisServer, Sentinel};
 use tokio::time::sleep;
 
 use crate::support::managed::sharded_database;
 use crate::support::recipes::tls::tls_node;
 use crate::support::tls::TlsServer;
-use crate::support::topologies::{SecureCluster, SecureSentinel, Sentinel};
+use crate::support::topologies::{SecureCluster, SecureSentinel};
 use crate::support::{SECOND, command, count_lost, lock_keys, millis, renewed, take_many};
 
 /// Checks two managers with the nodes of `add_nodes`. The restart guard is off, because `servers` are new.
@@ -80,7 +80,7 @@ async fn tls_with_a_password() {
 #[tokio::test]
 async fn sentinel() {
     let servers = RedisServer::fleet(1).await.unwrap();
-    let sentinel = Sentinel::of(&servers[0]).await;
+    let sentinel = Sentinel::of(&servers[0]).await.unwrap();
     works(&servers, |it| it.nodes([sentinel.service_url()])).await;
 }
 

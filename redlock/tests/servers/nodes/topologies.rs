@@ -3,9 +3,8 @@
 use redis::cluster::ClusterClientBuilder;
 use redis::sentinel::{SentinelClient, SentinelServerType};
 use redlock::{Cause, LockError, RedisNode, Redlock};
-use testkit::{RedisCluster, RedisServer, Restart};
+use testkit::{RedisCluster, RedisServer, Restart, Sentinel};
 
-use crate::support::topologies::Sentinel;
 use crate::support::{SECOND, over, status, unguarded};
 
 /// Locks, contends, extends and releases.
@@ -24,7 +23,7 @@ async fn smoke(redlock: &Redlock, resource: &str) {
 #[tokio::test]
 async fn a_node_behind_sentinel() {
     let master = RedisServer::start().await.unwrap();
-    let sentinel = Sentinel::of(&master).await;
+    let sentinel = Sentinel::of(&master).await.unwrap();
     let url = sentinel.url();
     let node = RedisNode::from_client_factory("locks", move || {
         let client =

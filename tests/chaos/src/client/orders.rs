@@ -23,6 +23,8 @@ pub(crate) struct Orders {
     pub(crate) pause_ms: u64,
     /// Whether restarted nodes do not vote at first.
     pub(crate) quarantine: bool,
+    /// Whether the client reports that it is ready only after a first lock.
+    pub(crate) warms_up: bool,
     pub(crate) habits: Habits,
     pub(crate) bug: Option<String>,
 }
@@ -37,6 +39,8 @@ impl Orders {
 /// How many sections of a thousand are special. The others are short.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Habits {
+    /// The longest time of a writer's short section.
+    pub(crate) short_ms: u64,
     /// Sections that are longer than the lease, which is renewed.
     pub(crate) long: u32,
     /// Sections until the end of the lease, without renewal.

@@ -61,7 +61,7 @@ impl<'a> Section<'a> {
         let time = match habit {
             // Long enough that the lock would never be free if new readers did not wait for writers.
             Habit::Short if reads => rng.random_range(0..80),
-            Habit::Short => rng.random_range(0..8),
+            Habit::Short => rng.random_range(0..habits.short_ms),
             Habit::Long => rng.random_range(work.orders.ttl_ms..work.orders.ttl_ms * 2),
             Habit::ToTheEnd => work.orders.ttl_ms * 2,
             Habit::Dropped => rng.random_range(0..20),

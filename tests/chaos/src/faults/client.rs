@@ -189,3 +189,30 @@ async fn tell(child: &Child, question: Question) -> anyhow::Result<()> {
     };
     Ok(child.process().say(&serde_json::to_string(&ask)?).await?)
 }
+
+/// A fault during all of which a member is paused. So the member learns of the fault only when it is over.
+#[derive(Debug)]
+pub(crate) struct Unnoticed<F> {
+    pub(crate) pause: MemberFault,
+    pub(crate) fault: F,
+}
+
+impl<F: Fault> Fault for Unnoticed<F> {
+    fn name(&self) -> String {
+        format!("{}, {}", self.fault.name(), self.pause.name())
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(async {
+            self.pause.inject().await?;
+            self.fault.inject().await
+        })
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        Box::pin(async {
+            self.fault.undo().await?;
+            self.pause.undo().await
+        })
+    }
+}

@@ -97,7 +97,9 @@ fn orders(
         pause_ms: 20,
         // The other libraries have no quarantine, and every node must vote for all clients alike.
         quarantine: false,
+        warms_up: true,
         habits: Habits {
+            short_ms: 8,
             long: 5,
             to_the_end: 5,
             dropped: 20,

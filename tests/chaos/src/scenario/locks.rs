@@ -22,7 +22,7 @@ use crate::record::{Heard, History, Record};
 pub(crate) const TTL: Duration = Duration::from_secs(2);
 
 /// How long a client may take to end. It finishes its sections first.
-const ENDING: Duration = Duration::from_secs(20);
+pub(super) const ENDING: Duration = Duration::from_secs(20);
 
 /// The processes and the faults.
 pub(crate) struct LockStage {
@@ -51,7 +51,7 @@ pub(crate) struct LockWorld {
 }
 
 /// The names of this many locks.
-fn keys(count: usize) -> Vec<String> {
+pub(super) fn keys(count: usize) -> Vec<String> {
     (1..=count).map(|number| format!("key-{number}")).collect()
 }
 
@@ -119,6 +119,7 @@ impl LockStage {
             node_timeout_ms: u64::try_from(self.node_timeout.as_millis()).unwrap_or(u64::MAX),
             pause_ms: self.pause_ms,
             quarantine: self.quarantine,
+            warms_up: true,
             // Some clients only read, because the readers of a process always wait for its writers.
             habits: if number.is_multiple_of(2) && self.habits.reads > 0 {
                 Habits {
@@ -148,7 +149,7 @@ pub(super) async fn ours(
     Member::start(name, Box::new(start)).await
 }
 
-async fn one_life(
+pub(super) async fn one_life(
     program: &Path,
     orders: Orders,
     record: Arc<Record>,

@@ -20,6 +20,26 @@ async fn a_validity_counted_from_the_reply_makes_two_guards() {
     .await;
 }
 
+/// Runs the first episode of `lock-sentinel`: a planned failover beside a stale Sentinel.
+async fn makes_two_guards_at_a_failover(bug: &str) {
+    caught_within(SHORT, 8, (bug, "lock-sentinel", "no two valid guards")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_primary_that_only_one_sentinel_names_makes_two_guards() {
+    makes_two_guards_at_a_failover("one-sentinel-is-enough").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_asks_the_sentinels_only_once_makes_two_guards() {
+    makes_two_guards_at_a_failover("sentinels-asked-once").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fresh_primary_that_votes_at_once_makes_two_guards() {
+    makes_two_guards_at_a_failover("fresh-promotion-ignored").await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_that_is_handed_over_again_does_not_grow() {
     caught("hand-over-repeats-token", "lock-hung", "tokens grow").await;

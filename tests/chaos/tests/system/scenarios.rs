@@ -15,6 +15,8 @@ scenarios! {
     lock_cut_off: "lock-cut-off",
     lock_clients: "lock-clients",
     lock_clocks: "lock-clocks",
+    lock_sentinel: "lock-sentinel",
+    lock_cluster: "lock-cluster",
     interop: "interop",
     stock_headline: "stock-headline",
     stock_nodes: "stock-nodes",

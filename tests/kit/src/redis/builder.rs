@@ -192,7 +192,7 @@ impl RedisBuilder {
     }
 }
 
-fn not_installed() -> StartError {
+pub(super) fn not_installed() -> StartError {
     let advice = "install redis-server or valkey-server (Debian, Ubuntu: apt-get install redis-server; macOS: brew \
                   install redis), or run a container engine that has or can pull redis:7 \
                   and build with `--features testkit/containers`";

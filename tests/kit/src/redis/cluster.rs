@@ -114,6 +114,12 @@ impl RedisCluster {
         &self.shards
     }
 
+    /// Returns the primaries, for a caller that changes the cluster by itself.
+    #[must_use]
+    pub fn into_shards(self) -> Vec<RedisServer> {
+        self.shards
+    }
+
     /// The URLs of the primaries.
     #[must_use]
     pub fn urls(&self) -> Vec<String> {

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::Exchange;
 use crate::error::NodeError;
+use crate::failpoint::planted;
 use crate::node::Request;
 use crate::node::connection::calls::OpenCall;
 use crate::node::connection::lanes::Lane;
@@ -41,14 +42,18 @@ impl<S: Session + 'static> Exchange<'_, S> {
         response: Result<S::RawResponse, CallError>,
     ) -> Result<(), NodeError> {
         if matches!(response, Err(CallError::Silent(_))) {
-            // The call has timed out, so the shard of its key is still silent. Keep the stall tied
-            // to that key, so that the worker keeps opening spare connections until one can read
-            // it.
+            // No shard serves the key of the call. Keep the stall tied to that key, so that the
+            // worker keeps opening spare connections until one can read it.
             self.watched = Some(lane.clone());
             self.state.stall.concerns(first_key(&call));
             // NOTE: also fail the requests that wait behind this call, instead of sending them. The
             // call that has timed out may still run on the server. If it is the release that
             // precedes a retried acquire, it could run after that acquire and delete its key.
+            if planted("lane-goes-on-after-timeout") {
+                self.hand_out(call, response)?;
+                self.advance(lane);
+                return Ok(());
+            }
             let waiting = self.lanes.close(&lane).into_iter();
             call.requests
                 .extend(waiting.filter_map(|it| self.admit(it)));

@@ -5,6 +5,7 @@ use redis::{ConnectionInfo, RedisConnectionInfo};
 use super::invalid;
 use super::parts::Parts;
 use crate::error::ConfigError;
+use crate::node::redis::hosts::Address;
 
 const EXPECTED: &str = "expected redis+sentinel://[user:password@]host[:port][,host[:port]…]\
     /service[/database][?sentinel_username=…&sentinel_password=…]";
@@ -18,12 +19,18 @@ pub(in crate::node::redis) struct SentinelUrl {
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
     /// The login and the database on the primary.
-    pub(in crate::node::redis) primary: RedisConnectionInfo,
+    primary: RedisConnectionInfo,
 }
 
 impl SentinelUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
         Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
+    }
+
+    /// Returns how to reach the primary at `address`.
+    pub(in crate::node::redis) fn primary_at(&self, address: &Address) -> ConnectionInfo {
+        let server = address.like(&self.sentinels[0]);
+        server.set_redis_settings(self.primary.clone())
     }
 
     fn read(url: &str) -> Result<Self, String> {
@@ -44,10 +51,16 @@ impl SentinelUrl {
         let login = login_of_sentinels(parts.query)?;
         let servers = parts.servers()?;
         let primary = servers[0].redis_settings().clone().set_db(database.into());
-        let sentinel = |server: ConnectionInfo| server.set_redis_settings(login.clone());
+        let mut sentinels: Vec<ConnectionInfo> = Vec::new();
+        for server in servers {
+            // A Sentinel that is listed twice must not vote twice.
+            if sentinels.iter().all(|other| other.addr() != server.addr()) {
+                sentinels.push(server.set_redis_settings(login.clone()));
+            }
+        }
         Ok(Self {
             name: format!("{}/{service}", parts.name()),
-            sentinels: servers.into_iter().map(sentinel).collect(),
+            sentinels,
             service: decoded(service),
             primary,
         })
@@ -96,6 +109,12 @@ fn decoded(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sentinel_that_is_listed_twice_counts_once() {
+        let url = SentinelUrl::parse("redis+sentinel://a,b,a:26379/locks").unwrap();
+        assert_eq!(url.sentinels.len(), 2);
+    }
 
     #[test]
     fn the_primary_and_the_sentinels_each_get_their_own_login() {

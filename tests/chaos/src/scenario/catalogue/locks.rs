@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::super::interop::InteropStage;
 use super::super::locks::{LockStage, LockWorld};
+use super::super::topology::Topology;
 use super::super::world::Servers;
 use super::super::{Scenario, Stage};
 use super::{anywhere, containers, python};
@@ -22,7 +23,11 @@ const LOCKS: &[Invariant] = &[Exclusion, Tokens, StaleWrites, Recovery];
 /// that nodes granted must grow: see the table in the README.
 const WITHOUT_CLOCKS: &[Invariant] = &[Tokens, StaleWrites, Recovery];
 
+/// These scenarios check by themselves that each client works again after each fault.
+const TOPOLOGY: &[Invariant] = &[Exclusion, Tokens, StaleWrites];
+
 const HABITS: Habits = Habits {
+    short_ms: 8,
     long: 8,
     to_the_end: 8,
     dropped: 100,
@@ -32,6 +37,7 @@ const HABITS: Habits = Habits {
 
 /// Leases that took long to get are held until their end, because a wrong validity shows there.
 const STUBBORN: Habits = Habits {
+    short_ms: 8,
     long: 50,
     to_the_end: 800,
     dropped: 50,
@@ -41,6 +47,7 @@ const STUBBORN: Habits = Habits {
 
 /// No section is long. So if a writer waits for its full time, it was passed over.
 const READERS: Habits = Habits {
+    short_ms: 8,
     long: 0,
     to_the_end: 0,
     dropped: 50,
@@ -192,6 +199,22 @@ pub(super) fn all() -> Vec<Scenario> {
                     ..stage(in_containers)
                 },
             )
+        },
+        Scenario {
+            name: "lock-sentinel",
+            about: "the primary behind three Sentinels is replaced, dies, hangs or is cut off, while one Sentinel fails",
+            length: Duration::from_secs(30),
+            holds: TOPOLOGY,
+            stage: Stage::Topology(Topology::Sentinels),
+            needs: anywhere,
+        },
+        Scenario {
+            name: "lock-cluster",
+            about: "a cluster has planned failovers, moves slots, gains and loses a shard, and has a frozen host",
+            length: Duration::from_secs(20),
+            holds: TOPOLOGY,
+            stage: Stage::Topology(Topology::Cluster),
+            needs: anywhere,
         },
         Scenario {
             name: "interop",

@@ -1,0 +1,147 @@
+//! The part of an exchange that gives responses to their callers, or keeps the requests to send them again.
+
+use tokio::time::Instant;
+
+use super::Exchange;
+use crate::error::{Cause, NodeError};
+use crate::failpoint::planted;
+use crate::node::connection::calls::OpenCall;
+use crate::node::connection::{CallError, Pending, Session};
+use crate::node::{Reply, Request, Role};
+
+impl<S: Session + 'static> Exchange<'_, S> {
+    pub(super) fn handle_response(
+        &mut self,
+        mut call: OpenCall,
+        response: Result<S::RawResponse, CallError>,
+    ) -> Result<(), NodeError> {
+        if let Some(lane) = call.lane.take() {
+            return self.handle_lane_response(lane, call, response);
+        }
+        // Record the response time, except on a cluster. There, only `INFO` and subscriptions get
+        // this far, and the session completes them without asking a server.
+        if !self.state.is_cluster {
+            self.note_response(&call);
+        }
+        self.hand_out(call, response)
+    }
+
+    /// Gives each request of `call` its part of `response`, or keeps the request to send it again.
+    pub(super) fn hand_out(
+        &mut self,
+        call: OpenCall,
+        response: Result<S::RawResponse, CallError>,
+    ) -> Result<(), NodeError> {
+        let count = call.requests.len();
+        let replies = match response {
+            Err(CallError::Rejected(error))
+                if count > 1 && (*error.cause() == Cause::Auth || error.is_about_slots()) =>
+            {
+                self.retry_singly(call.requests, &error);
+                return Ok(());
+            }
+            Err(CallError::UnknownScript) => {
+                // The server has lost the lock script, so queue the requests for a retry after the
+                // script is loaded again. That load waits for the calls in flight, because they may
+                // still succeed if another client loads the script first.
+                self.state.known.lock().handshake_at = Some(Instant::now());
+                self.replay.add(call.requests);
+                return Ok(());
+            }
+            Err(CallError::Broken(error)) => {
+                self.open.put_back(call);
+                return Err(error);
+            }
+            _ if self.replay.has_requests() && !planted("overtaking-call-counts") => {
+                // This call has overtaken an earlier one, which did not run and will be sent again. So drop the response, and
+                // send these requests again behind it, as after a closed connection. Otherwise an acquire could run after its
+                // own release, or an old release could delete a new key.
+                let again = |pending: Pending| pending.again(&self.state.backlog);
+                self.replay.add(call.requests.into_iter().flat_map(again));
+                return Ok(());
+            }
+            Ok(response) => S::replies(&call.requests, response),
+            Err(CallError::Rejected(error) | CallError::Silent(error)) => vec![Err(error); count],
+        };
+        let mut outcome = Ok(());
+        for (pending, reply) in call.requests.into_iter().zip(replies) {
+            self.replay.replied();
+            let handled = match reply {
+                Ok(reply) => self.settle(pending, reply),
+                Err(error) => self.rejected(pending, error),
+            };
+            outcome = handled.and(outcome);
+        }
+        outcome
+    }
+
+    /// Sends each of `requests` again, in a call of its own. The server has rejected their shared call before it ran,
+    /// because one key is forbidden or in another slot. The replay keeps the order.
+    fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
+        let mut known = self.state.known.lock();
+        // Learn from the error that the server has hash slots, because a sharded database behind
+        // one address does not say so in its `INFO`.
+        known.has_slots |= error.is_about_slots();
+        known.handshake_at = Some(Instant::now());
+        drop(known);
+        for pending in &mut requests {
+            pending.is_alone = true;
+        }
+        self.replay.add(requests);
+    }
+
+    /// Handles the failure of one request. Only a replica ends the connection, because a new one may
+    /// lead to the new primary.
+    fn rejected(&mut self, pending: Pending, error: NodeError) -> Result<(), NodeError> {
+        let release = pending.fail(&error).filter(|_| !error.is_lasting());
+        if *error.cause() == Cause::Replica {
+            self.inbox.keep(release);
+            return Err(error);
+        }
+        if let Some(release) = release.and_then(|release| release.postpone(&self.state.backlog)) {
+            self.postponed.add(release);
+        }
+        Ok(())
+    }
+
+    /// Passes the reply to one request on to its caller. An error means that the node is a replica.
+    fn settle(&mut self, mut pending: Pending, mut reply: Reply) -> Result<(), NodeError> {
+        let is_release = matches!(pending.request, Request::Release { .. });
+        let mut outcome = Ok(());
+        match &mut reply {
+            // Count a retried release as a success if its key is gone. The first try may have
+            // deleted the key, and lost only its response. `NotHeld` would then tell the caller,
+            // wrongly, that the lease was lost before the release. The number of listeners was in
+            // the lost response, so report none.
+            reply @ Reply::NotHeld if is_release && pending.is_retry() => {
+                *reply = Reply::Released { listeners: 0 }
+            }
+            // A retried acquire finds its own key if the server has rejected the release before it. Report an error, because
+            // after `Held` the caller would not release the key.
+            Reply::Held { value, .. } if pending.is_retry() && pending.has_value(value) => {
+                let detail = "the server has rejected the clean-up of an earlier try";
+                pending.respond(Err(NodeError::new(Cause::NotReady, detail)));
+            }
+            // Subtract this connection from the subscribers that the server has counted, if its
+            // waiters want exactly these keys. The caller needs the number of other processes.
+            Reply::Released { listeners } if *listeners > 0 => {
+                let keys = pending.request.lock_keys();
+                *listeners -= usize::from(self.state.subscriptions.lock().counts_itself(keys));
+            }
+            Reply::Info(info) => {
+                self.state.informed(info.as_deref());
+                // End the connection if the server is a replica, because after a failover a new
+                // connection may lead to the new primary. Do so only if the worker itself has asked
+                // for `INFO` and no other call is open, because closing the connection would fail
+                // the requests of callers.
+                let is_idle = self.open.is_empty() && !pending.has_caller();
+                if is_idle && info.as_ref().is_some_and(|info| info.role == Role::Replica) {
+                    outcome = Err(NodeError::new(Cause::Replica, "the server is a replica"));
+                }
+            }
+            _ => {}
+        }
+        pending.respond(Ok(reply));
+        outcome
+    }
+}

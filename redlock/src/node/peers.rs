@@ -1,0 +1,212 @@
+//! What the nodes of one manager know of each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::failpoint::planted;
+use crate::node::NodeInfo;
+use crate::protocol::limits::Limits;
+use crate::protocol::restart::RestartGuard;
+
+/// The nodes of one manager: which server each of them is, and how long a restarted one does not vote.
+#[derive(Clone, Debug)]
+pub struct Peers {
+    pub(super) limits: Limits,
+    guard: RestartGuard,
+    /// Whether the manager takes no locks.
+    is_observer: bool,
+    servers: Arc<Mutex<BTreeMap<String, Server>>>,
+    /// Whether two of `servers` have one run id. Each acquire asks, so the usual case needs no
+    /// lock.
+    has_duplicates: Arc<AtomicBool>,
+    moves: Arc<Notify>,
+}
+
+// Declare `Peers` unwind-safe despite its mutex, because a panic cannot leave an update of
+// `servers` half done.
+impl std::panic::UnwindSafe for Peers {}
+impl std::panic::RefUnwindSafe for Peers {}
+
+/// What a server has reported last.
+#[derive(Debug)]
+struct Server {
+    run_id: Option<String>,
+    /// The order in which the nodes have reached their present servers.
+    rank: u64,
+    max_ttl: Duration,
+}
+
+impl Peers {
+    pub(crate) fn new(limits: Limits, guard: RestartGuard) -> Self {
+        Self {
+            limits,
+            guard,
+            is_observer: false,
+            servers: Arc::default(),
+            has_duplicates: Arc::default(),
+            moves: Arc::default(),
+        }
+    }
+
+    /// Makes these the nodes of a manager that takes no locks, if `is_observer`.
+    pub(crate) fn observing(self, is_observer: bool) -> Self {
+        Self {
+            is_observer,
+            ..self
+        }
+    }
+
+    /// The longest lease of this client, which each node is told in
+    /// [`Request::Info`](super::Request::Info). Zero for an [observer](crate::Builder::observer).
+    pub fn max_ttl(&self) -> Duration {
+        if self.is_observer {
+            Duration::ZERO
+        } else {
+            self.limits.max_ttl
+        }
+    }
+
+    /// How long a node does not vote after its start, by the longest lease of which any node has told. `None` if the
+    /// restart guard is off.
+    pub fn quarantine(&self) -> Option<Duration> {
+        let told = self.longer_max_ttl().unwrap_or_default();
+        self.limits.quarantine(self.guard, told)
+    }
+
+    /// Whether the restart guard is off, or shorter than its default.
+    #[cfg(feature = "sentinel")]
+    pub(super) fn has_short_guard(&self) -> bool {
+        self.quarantine() < self.limits.quarantine(RestartGuard::MaxTtl, Duration::ZERO)
+    }
+
+    /// Returns the signal by which a node tells the leases that it has moved to another primary.
+    pub(crate) fn moves(&self) -> Arc<Notify> {
+        Arc::clone(&self.moves)
+    }
+
+    /// The longest `max_ttl` of other clients, if it makes quarantines longer.
+    pub(super) fn longer_max_ttl(&self) -> Option<Duration> {
+        let servers = self.servers.lock();
+        let told = servers.values().map(|server| server.max_ttl).max()?;
+        let counts = self.guard == RestartGuard::MaxTtl && !planted("max-ttl-of-others-ignored");
+        (counts && told > self.limits.max_ttl).then_some(told)
+    }
+
+    /// Notes what the node called `name` reports.
+    pub fn meet(&self, name: &str, info: &NodeInfo) {
+        let mut servers = self.servers.lock();
+        let rank = match servers.get(name) {
+            Some(known) if known.run_id == info.run_id => known.rank,
+            _ => servers.values().map(|it| it.rank + 1).max().unwrap_or(0),
+        };
+        let server = Server {
+            run_id: info.run_id.clone(),
+            rank,
+            max_ttl: info.max_ttl.unwrap_or_default(),
+        };
+        servers.insert(name.to_owned(), server);
+        let mut run_ids = servers.values().filter_map(|it| it.run_id.as_ref());
+        let mut seen = BTreeSet::new();
+        let are_distinct = run_ids.all(|run_id| seen.insert(run_id));
+        self.has_duplicates.store(!are_distinct, Ordering::Release);
+    }
+
+    /// Returns a node that has reached the server of the one called `name` before it.
+    pub(super) fn earlier_name(&self, name: &str) -> Option<String> {
+        let servers = self.servers.lock();
+        let own = servers.get(name).filter(|own| own.run_id.is_some())?;
+        let is_earlier = |server: &Server| server.run_id == own.run_id && server.rank < own.rank;
+        let earlier = servers.iter().find(|(_, server)| is_earlier(server));
+        earlier.map(|(other, _)| other.clone())
+    }
+
+    /// Returns another node that is the same server as the one called `name`.
+    pub fn duplicate_of(&self, name: &str) -> Option<String> {
+        if !self.has_duplicates.load(Ordering::Acquire) {
+            return None;
+        }
+        let servers = self.servers.lock();
+        let run_id = servers.get(name)?.run_id.as_ref()?;
+        let duplicate = servers
+            .iter()
+            .find(|(other, server)| *other != name && server.run_id.as_ref() == Some(run_id));
+        duplicate.map(|(other, _)| other.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn peers() -> Peers {
+        let second = Duration::from_secs(1);
+        let limits = Limits {
+            ttl: second,
+            max_ttl: 10 * second,
+            node_timeout: second,
+            longest_node_timeout: second,
+            drift_factor: 0.0,
+            remember: 60 * second,
+        };
+        Peers::new(limits, RestartGuard::MaxTtl)
+    }
+
+    fn server(run_id: &str) -> NodeInfo {
+        NodeInfo {
+            run_id: Some(run_id.to_owned()),
+            ..NodeInfo::default()
+        }
+    }
+
+    #[test]
+    fn duplicates_know_each_other_until_one_moves() {
+        let peers = peers();
+        peers.meet("redis://127.0.0.1:1", &server("a"));
+        peers.meet("redis://10.0.0.2:1", &server("b"));
+        assert_eq!(peers.duplicate_of("redis://127.0.0.1:1"), None);
+        peers.meet("redis://localhost:1", &server("a"));
+        let duplicate = peers.duplicate_of("redis://127.0.0.1:1");
+        assert_eq!(duplicate.as_deref(), Some("redis://localhost:1"));
+        assert_eq!(peers.duplicate_of("redis://10.0.0.2:1"), None);
+        peers.meet("redis://localhost:1", &server("c"));
+        assert_eq!(peers.duplicate_of("redis://127.0.0.1:1"), None);
+    }
+
+    #[test]
+    fn services_without_a_run_id_are_no_duplicates() {
+        let peers = peers();
+        peers.meet("redis://10.0.0.1:1", &NodeInfo::default());
+        peers.meet("redis://10.0.0.2:1", &NodeInfo::default());
+        assert_eq!(peers.duplicate_of("redis://10.0.0.1:1"), None);
+    }
+
+    #[test]
+    fn the_longest_lease_that_any_node_knows_decides() {
+        let (peers, seconds) = (peers(), |peers: &Peers| {
+            peers.quarantine().unwrap().as_secs()
+        });
+        assert_eq!(seconds(&peers), 11);
+        peers.meet(
+            "a",
+            &NodeInfo {
+                max_ttl: Some(Duration::from_secs(60)),
+                ..server("a")
+            },
+        );
+        peers.meet(
+            "b",
+            &NodeInfo {
+                max_ttl: Some(Duration::from_secs(1)),
+                ..server("b")
+            },
+        );
+        assert_eq!(seconds(&peers), 61);
+        peers.meet("a", &server("c"));
+        assert_eq!(seconds(&peers), 11);
+    }
+}

@@ -1,0 +1,71 @@
+//! What the URLs with several hosts have in common: the addresses that their hosts name, and one error for all of them.
+
+use std::fmt;
+
+use redis::{ConnectionAddr, ConnectionInfo};
+
+use super::url;
+use crate::error::{Cause, NodeError, join_failures};
+use crate::protocol::quorum::quorum;
+
+/// A server, as a Sentinel or a cluster names it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Address {
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+impl Address {
+    /// Returns how to reach this address with the login and the TLS settings of `host`.
+    pub(super) fn like(&self, host: &ConnectionInfo) -> ConnectionInfo {
+        let address = match host.addr() {
+            &ConnectionAddr::TcpTls { insecure, .. } => ConnectionAddr::TcpTls {
+                host: self.host.clone(),
+                port: self.port,
+                insecure,
+                tls_params: None,
+            },
+            _ => ConnectionAddr::Tcp(self.host.clone(), self.port),
+        };
+        host.clone().set_addr(address)
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", url::bracketed(&self.host), self.port)
+    }
+}
+
+/// The error of one server.
+pub(super) struct Failure {
+    /// The role and the name of the server, and the text of the error.
+    pub(super) line: String,
+    pub(super) error: NodeError,
+}
+
+impl Failure {
+    pub(super) fn new(role: &str, server: &ConnectionInfo, error: NodeError) -> Self {
+        let line = format!("{role} {}: {}", url::name(server.addr()), error.detail());
+        Self { line, error }
+    }
+
+    pub(super) fn silent(role: &str, server: &ConnectionInfo) -> Self {
+        Self::new(role, server, NodeError::new(Cause::Timeout, "no response"))
+    }
+}
+
+/// Returns one error for `failures`. It is lasting if most of them are, so one hung host does not hide a wrong password.
+pub(super) fn combined(failures: &[Failure]) -> NodeError {
+    let detail = join_failures(failures.iter().map(|it| &it.line));
+    let errors = || failures.iter().map(|it| &it.error);
+    let is_lasting = errors().filter(|it| it.is_lasting()).count() >= quorum(failures.len());
+    let typical = errors().find(|error| error.is_lasting() == is_lasting);
+    let cause = typical.map_or(Cause::Refused, |error| error.cause().clone());
+    let error = NodeError::unsent(cause, detail);
+    if is_lasting {
+        error.into_lasting()
+    } else {
+        error
+    }
+}

@@ -1,0 +1,66 @@
+//! The latest response of each Sentinel.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::clock::Moment;
+use crate::error::NodeError;
+use crate::node::redis::dial::Dialer;
+use crate::node::redis::hosts::Address;
+use crate::node::redis::url::sentinel::SentinelUrl;
+
+/// How often each Sentinel is asked. A confirmation lasts twice as long, so the next one usually arrives in time.
+pub(super) const INTERVAL: Duration = Duration::from_millis(500);
+
+/// What the tasks and the connections of one node share.
+pub(super) struct Board {
+    pub(super) url: SentinelUrl,
+    pub(super) dialer: Arc<Dialer>,
+    /// One for each Sentinel, in the order of the URL.
+    pub(super) reports: watch::Sender<Vec<Report>>,
+    /// Marked as changed when a new connection needs fresh [`Details`].
+    pub(super) details_wanted: watch::Sender<()>,
+    pub(super) warnings: Mutex<Option<Arc<[String]>>>,
+}
+
+/// The outcome of the latest question to a Sentinel. `None` while the first one is open.
+pub(super) type Report = Option<Result<Vote, NodeError>>;
+
+/// The server that a Sentinel names.
+#[derive(Clone, Debug)]
+pub(super) struct Vote {
+    pub(super) address: Address,
+    /// When the client sent the question.
+    pub(super) asked_at: Moment,
+    /// When the client last asked for the details.
+    pub(super) details_asked_at: Moment,
+    /// `None` if the user may only ask for the address.
+    pub(super) details: Option<Details>,
+}
+
+/// What `SENTINEL MASTER` tells.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Details {
+    /// The `config-epoch`, which rises with each failover.
+    pub(super) epoch: u64,
+    /// For how long the Sentinel had named the server, at `received_at`.
+    pub(super) age: Duration,
+    pub(super) received_at: Moment,
+    /// How many Sentinels the Sentinel knows, itself included.
+    pub(super) sentinels: usize,
+}
+
+impl Board {
+    pub(super) fn new(url: SentinelUrl, dialer: Arc<Dialer>) -> Self {
+        Self {
+            reports: watch::Sender::new(vec![None; url.sentinels.len()]),
+            details_wanted: watch::Sender::new(()),
+            warnings: Mutex::new(None),
+            url,
+            dialer,
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Chooses the server of a new connection.
+//!
+//! The client connects to each server that a Sentinel names, and checks its role. It then asks the Sentinels again, and
+//! counts only those votes. So a failover cannot slip in between the vote and the connection, because it closes connections.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::sleep;
+
+use super::board::{Board, Report};
+use super::patience::{Patience, TICK};
+use super::tally::Tally;
+use crate::clock::{Clock, Moment};
+use crate::error::{Cause, NodeError};
+use crate::node::connection::Progress;
+use crate::node::redis::hosts::{Address, Failure, combined};
+use crate::node::redis::introspect;
+use crate::node::redis::session::RedisSession;
+
+/// How long the other Sentinels may take after a majority, if their votes could shorten the restart guard.
+const STRAGGLERS: Duration = Duration::from_millis(250);
+
+/// The chosen server.
+pub(super) struct Choice {
+    pub(super) addresses: Vec<Address>,
+    pub(super) age: Option<Duration>,
+    /// Votes from before this moment do not count.
+    pub(super) since: Moment,
+    pub(super) patience: Patience,
+}
+
+/// Returns a connection to the primary.
+pub(super) async fn choose(board: &Board) -> Result<(RedisSession, Choice), NodeError> {
+    let mut changes = board.reports.subscribe();
+    let mut opening = FuturesUnordered::new();
+    let mut discovery = Discovery {
+        board,
+        candidates: Vec::new(),
+        opened_at: None,
+        majority_at: None,
+        patience: Patience::new(Clock::System.now()),
+    };
+    loop {
+        let reports = changes.borrow_and_update().clone();
+        for vote in reports.iter().flatten().flatten() {
+            if let Some(number) = discovery.add(&vote.address) {
+                let address = vote.address.clone();
+                opening.push(async move { (number, open(board, &address).await) });
+            }
+        }
+        if let Some(outcome) = discovery.decide(&reports, Clock::System.now()) {
+            return outcome;
+        }
+        tokio::select! {
+            biased;
+            Some((number, opened)) = opening.next() => discovery.note(number, opened),
+            _ = changes.changed() => {}
+            () = sleep(TICK) => {}
+        }
+    }
+}
+
+struct Discovery<'a> {
+    board: &'a Board,
+    candidates: Vec<Candidate>,
+    /// When the last connection to a candidate came up.
+    opened_at: Option<Moment>,
+    /// When a majority first named a connected candidate.
+    majority_at: Option<Moment>,
+    patience: Patience,
+}
+
+/// An address that a Sentinel has named.
+struct Candidate {
+    address: Address,
+    /// `None` while the client connects.
+    opened: Option<Result<Opened, NodeError>>,
+}
+
+/// A connection to a server that is a primary.
+struct Opened {
+    session: RedisSession,
+    run_id: Option<String>,
+}
+
+type Outcome = Result<(RedisSession, Choice), NodeError>;
+
+impl Candidate {
+    fn run_id(&self) -> Option<&str> {
+        self.opened.as_ref()?.as_ref().ok()?.run_id.as_deref()
+    }
+
+    fn error(&self) -> Option<&NodeError> {
+        self.opened.as_ref()?.as_ref().err()
+    }
+
+    fn is_open(&self) -> bool {
+        matches!(self.opened, Some(Ok(_)))
+    }
+}
+
+impl Discovery<'_> {
+    /// Returns the number of a new candidate for `address`, unless there is one already.
+    fn add(&mut self, address: &Address) -> Option<usize> {
+        if self.candidates.iter().any(|it| it.address == *address) {
+            return None;
+        }
+        self.candidates.push(Candidate {
+            address: address.clone(),
+            opened: None,
+        });
+        Some(self.candidates.len() - 1)
+    }
+
+    fn note(&mut self, number: usize, opened: Result<Opened, NodeError>) {
+        if opened.is_ok() {
+            let now = Clock::System.now();
+            self.opened_at = Some(now);
+            self.patience.not_before(now);
+            self.board.details_wanted.send_replace(());
+        }
+        self.candidates[number].opened = Some(opened);
+    }
+
+    /// Returns all addresses that lead to the server of candidate number `number`.
+    fn server(&self, number: usize) -> Vec<Address> {
+        let own = &self.candidates[number];
+        let is_same = |other: &&Candidate| {
+            other.address == own.address || own.run_id().is_some() && other.run_id() == own.run_id()
+        };
+        let same = self.candidates.iter().filter(is_same);
+        same.map(|candidate| candidate.address.clone()).collect()
+    }
+
+    /// Returns `None` if the client must wait.
+    fn decide(&mut self, reports: &[Report], now: Moment) -> Option<Outcome> {
+        let tally = Tally::new(reports, |vote| {
+            Some(vote.details_asked_at) >= self.opened_at
+        });
+        let has_waited = self.patience.is_over(now);
+        let failed = reports.iter().flatten().filter(|it| it.is_err()).count();
+        let is_complete = failed + tally.votes().len() == reports.len();
+        if tally.votes().is_empty() {
+            // A host may be slow to connect, so silence alone ends no attempt.
+            let is_hopeless = is_complete || has_waited && failed > 0;
+            return is_hopeless.then(|| Err(self.error_of_sentinels(reports)));
+        }
+        let has_majority = |number: &usize| tally.confirmed_at(&self.server(*number)).is_some();
+        if let Some(winner) = (0..self.candidates.len()).find(has_majority) {
+            let age = tally.age(&self.server(winner), now);
+            let is_young = age.is_some_and(|age| Some(age) < self.board.dialer.restart_guard());
+            if self.candidates[winner].is_open() && is_young && !is_complete {
+                let since = *self.majority_at.get_or_insert(now);
+                if now.since(since) < STRAGGLERS {
+                    return None;
+                }
+            }
+            return self.first_primary(&[winner], &tally, now);
+        }
+        if !has_waited {
+            return None;
+        }
+        self.first_primary(&self.newest(&tally), &tally, now)
+    }
+
+    /// Returns the numbers of the candidates with the highest epoch. A replica counts only if all candidates are replicas.
+    fn newest(&self, tally: &Tally<'_>) -> Vec<usize> {
+        let rank = |number: usize| {
+            let candidate = &self.candidates[number];
+            let is_named = tally
+                .votes()
+                .iter()
+                .any(|it| it.address == candidate.address);
+            let is_replica = candidate
+                .error()
+                .is_some_and(|it| *it.cause() == Cause::Replica);
+            (is_named, !is_replica, tally.epoch(&self.server(number)))
+        };
+        let all = || 0..self.candidates.len();
+        let highest = all().map(rank).max();
+        all().filter(|it| Some(rank(*it)) == highest).collect()
+    }
+
+    /// Returns the first of the `chosen` candidates that is connected, or an error if all of them have failed.
+    fn first_primary(
+        &mut self,
+        chosen: &[usize],
+        tally: &Tally<'_>,
+        now: Moment,
+    ) -> Option<Outcome> {
+        let Some(&number) = chosen.iter().find(|it| self.candidates[**it].is_open()) else {
+            let failure = |number: &usize| {
+                let candidate = &self.candidates[*number];
+                let server = self.board.url.primary_at(&candidate.address);
+                Some(Failure::new("primary", &server, candidate.error()?.clone()))
+            };
+            let failures: Vec<_> = chosen.iter().map(failure).collect::<Option<_>>()?;
+            return Some(Err(combined(&failures)));
+        };
+        let addresses = self.server(number);
+        let choice = Choice {
+            age: tally.age(&addresses, now),
+            addresses,
+            since: self.opened_at?,
+            patience: self.patience,
+        };
+        let opened = self.candidates[number].opened.take()?;
+        Some(opened.map(|opened| (opened.session, choice)))
+    }
+
+    fn error_of_sentinels(&self, reports: &[Report]) -> NodeError {
+        let failure = |(sentinel, report): (_, &Report)| match report {
+            Some(Err(error)) => Failure::new("Sentinel", sentinel, error.clone()),
+            _ => Failure::silent("Sentinel", sentinel),
+        };
+        let sentinels = self.board.url.sentinels.iter().zip(reports);
+        combined(&sentinels.map(failure).collect::<Vec<_>>())
+    }
+}
+
+/// Connects to `address`, and fails if the server is a replica.
+async fn open(board: &Board, address: &Address) -> Result<Opened, NodeError> {
+    let info = board.url.primary_at(address);
+    let session = RedisSession::open(&board.dialer, &info, &Progress::new()).await?;
+    let mut run_id = None;
+    for question in introspect::role_questions() {
+        let asking = session.query(question);
+        match asking.await {
+            Ok(response) if introspect::is_replica(&response) => {
+                return Err(NodeError::new(Cause::Replica, "it is a replica now"));
+            }
+            Ok(response) => {
+                run_id = introspect::run_id(&response);
+                break;
+            }
+            Err(error) if error.is_lasting() => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Opened { session, run_id })
+}

@@ -1,0 +1,60 @@
+//! Measures for how long a running client has waited for a majority of the Sentinels.
+
+use std::time::Duration;
+
+use crate::clock::Moment;
+
+/// How often a client checks the time while it waits.
+pub(super) const TICK: Duration = Duration::from_millis(100);
+/// A longer time between two checks shows that the client was paused.
+pub(super) const LONGEST_GAP: Duration = Duration::from_millis(400);
+/// How long a client waits for a majority.
+const LENGTH: Duration = Duration::from_secs(1);
+
+/// The wait for a majority. It begins anew after a pause of the client, because the Sentinels have had no chance then.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Patience {
+    since: Moment,
+    checked_at: Moment,
+}
+
+impl Patience {
+    pub(super) fn new(now: Moment) -> Self {
+        Self {
+            since: now,
+            checked_at: now,
+        }
+    }
+
+    /// Lets the wait begin no earlier than at `moment`.
+    pub(super) fn not_before(&mut self, moment: Moment) {
+        self.since = self.since.max(moment);
+    }
+
+    /// Whether the wait is over. The caller must ask at least once in each [`TICK`].
+    pub(super) fn is_over(&mut self, now: Moment) -> bool {
+        if now.since(self.checked_at) > LONGEST_GAP {
+            self.not_before(now);
+        }
+        self.checked_at = now;
+        now.since(self.since) >= LENGTH
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+
+    #[test]
+    fn only_a_second_in_which_the_client_runs_ends_the_wait() {
+        let start = Clock::System.now();
+        let mut patience = Patience::new(start);
+        let mut first_over = |mut ticks: std::ops::Range<u32>| {
+            ticks.find(|tick| patience.is_over(start.after(*tick * TICK)))
+        };
+        assert_eq!(first_over(0..9), None);
+        assert_eq!(first_over(50..99), Some(60), "paused before the end");
+        assert_eq!(first_over(70..99), Some(80), "paused after the end");
+    }
+}

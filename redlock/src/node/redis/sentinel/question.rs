@@ -1,0 +1,206 @@
+//! Asks one Sentinel which server is the primary, twice a second.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{OptionFuture, join};
+use redis::{ConnectionInfo, FromRedisValue as _, Value};
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::board::{Board, Details, INTERVAL, Vote};
+use crate::clock::Clock;
+use crate::error::{Cause, NodeError};
+use crate::node::connection::Progress;
+use crate::node::redis::errors::{self, Missing};
+use crate::node::redis::hosts::Address;
+use crate::node::redis::introspect;
+use crate::node::redis::session::RedisSession;
+
+/// The time limit for connecting, unless the node timeout is longer. It allows for a second look-up of the host name.
+const CONNECT: Duration = Duration::from_secs(10);
+/// After this time without a response, or the node timeout if that is longer, the connection is replaced.
+const SILENCE: Duration = Duration::from_secs(2);
+
+const LOGIN: &str = "the login of the Sentinels stands at the end of the URL: \
+    ?sentinel_username=…&sentinel_password=…";
+const NO_SENTINEL: &str = "the server is no Sentinel; for a plain server write redis://";
+
+/// Keeps the report of Sentinel number `number` up to date.
+pub(super) async fn keep_asking(board: Arc<Board>, number: usize) {
+    let mut details_wanted = board.details_wanted.subscribe();
+    let mut sentinel = Sentinel {
+        board: &board,
+        info: &board.url.sentinels[number],
+        session: None,
+        last: None,
+        knew_the_service: false,
+    };
+    let mut question = Question::Details;
+    loop {
+        let next_at = Instant::now() + INTERVAL;
+        let report = sentinel.vote(question).await.map_err(with_advice);
+        board.reports.send_modify(|all| all[number] = Some(report));
+        question = match timeout_at(next_at, details_wanted.changed()).await {
+            Ok(_) => Question::Details,
+            Err(_) => Question::Address,
+        };
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Question {
+    Address,
+    /// The address, and `SENTINEL MASTER`.
+    Details,
+}
+
+struct Sentinel<'a> {
+    board: &'a Board,
+    info: &'a ConnectionInfo,
+    session: Option<RedisSession>,
+    /// The vote of the last question, unless that has failed.
+    last: Option<Vote>,
+    knew_the_service: bool,
+}
+
+impl Sentinel<'_> {
+    /// Returns the present vote. If it names another server than the last one, its details are new too.
+    async fn vote(&mut self, question: Question) -> Result<Vote, NodeError> {
+        let last = self.last.take();
+        let mut vote = self.ask_or_reconnect(question).await?;
+        if question == Question::Address {
+            vote = match last.filter(|last| last.address == vote.address) {
+                Some(last) => Vote {
+                    asked_at: vote.asked_at,
+                    ..last
+                },
+                None => self.ask_or_reconnect(Question::Details).await?,
+            };
+        }
+        self.knew_the_service = true;
+        self.last = Some(vote.clone());
+        Ok(vote)
+    }
+
+    /// Asks over the open connection, or over a new one if that was closed.
+    async fn ask_or_reconnect(&mut self, question: Question) -> Result<Vote, NodeError> {
+        if let Some(session) = self.session.take() {
+            match self.ask_in_time(session, question).await {
+                Err(error) if *error.cause() == Cause::Refused => {}
+                outcome => return outcome,
+            }
+        }
+        let (dialer, progress) = (&self.board.dialer, Progress::new());
+        let limit = CONNECT.max(dialer.node_timeout());
+        let opening = timeout(limit, RedisSession::open(dialer, self.info, &progress));
+        let is_slow = |_| NodeError::new(Cause::Timeout, progress.slowest());
+        let session = opening.await.map_err(is_slow)??;
+        self.ask_in_time(session, question).await
+    }
+
+    /// Keeps `session` for the next question, unless it is silent or closed.
+    async fn ask_in_time(
+        &mut self,
+        mut session: RedisSession,
+        question: Question,
+    ) -> Result<Vote, NodeError> {
+        let limit = SILENCE.max(self.board.dialer.node_timeout());
+        let is_silent = |_| NodeError::new(Cause::Timeout, "no response");
+        let asking = ask(
+            &mut session,
+            &self.board.url.service,
+            question,
+            self.knew_the_service,
+        );
+        let outcome = timeout(limit, asking).await.map_err(is_silent)?;
+        if !matches!(&outcome, Err(error) if *error.cause() == Cause::Refused) {
+            self.session = Some(session);
+        }
+        outcome
+    }
+}
+
+/// Sends the commands of `question` in one round trip.
+async fn ask(
+    session: &mut RedisSession,
+    service: &str,
+    question: Question,
+    knew_the_service: bool,
+) -> Result<Vote, NodeError> {
+    let command = |name| redis::cmd("SENTINEL").arg(name).arg(service).clone();
+    let asked_at = Clock::System.now();
+    // Ask for the details first. If the Sentinel switches between the two commands, the old address must not get the new epoch.
+    let details = (question == Question::Details).then(|| session.query(command("MASTER")));
+    let address = session.query(command("GET-MASTER-ADDR-BY-NAME"));
+    let (details, address) = join(OptionFuture::from(details), address).await;
+    let address = Option::<(String, u16)>::from_redis_value(address?)
+        .map_err(|error| NodeError::new(Cause::Protocol, error.to_string()))?;
+    let Some((host, port)) = address else {
+        let error = NodeError::new(
+            Cause::Protocol,
+            format!("the service `{service}` is unknown"),
+        );
+        // A service that was known is usually between `SENTINEL REMOVE` and `SENTINEL MONITOR`.
+        if knew_the_service {
+            return Err(error);
+        }
+        let asking = session.query(redis::cmd("INFO"));
+        let known = asking.await.map(|info| introspect::services(&info));
+        return Err(error
+            .with_advice(&other_services(&known.unwrap_or_default()))
+            .into_lasting());
+    };
+    let address = Address { host, port };
+    let details = match details {
+        Some(Ok(details)) => details_of(&address, details),
+        Some(Err(error)) if errors::is_unknown_service(&error) => return Err(error),
+        Some(Err(_)) | None => None,
+    };
+    Ok(Vote {
+        address,
+        asked_at,
+        details_asked_at: asked_at,
+        details,
+    })
+}
+
+/// Reads the response to `SENTINEL MASTER`, of a Sentinel that names `address`.
+fn details_of(address: &Address, response: Value) -> Option<Details> {
+    let fields = HashMap::<String, String>::from_redis_value(response).ok()?;
+    let number = |name: &str| fields.get(name)?.parse::<i64>().ok();
+    // The time is negative if the Sentinel's clock was set back.
+    let age = u64::try_from(number("role-reported-time")?).unwrap_or_default();
+    // The leader of a failover still describes the old primary here, until all replicas follow the new one.
+    let is_about_address =
+        fields.get("ip") == Some(&address.host) && number("port") == Some(address.port.into());
+    let count = |name| {
+        number(name)
+            .and_then(|it| u32::try_from(it).ok())
+            .unwrap_or_default()
+    };
+    Some(Details {
+        epoch: count("config-epoch").into(),
+        age: Duration::from_millis(if is_about_address { age } else { 0 }),
+        received_at: Clock::System.now(),
+        sentinels: count("num-other-sentinels") as usize + 1,
+    })
+}
+
+/// Adds to the error of a Sentinel which part of the URL to change.
+fn with_advice(error: NodeError) -> NodeError {
+    match errors::missing(&error) {
+        Some(Missing::Command) => error.with_advice(NO_SENTINEL),
+        None if *error.cause() == Cause::Auth => error.with_advice(LOGIN),
+        _ => error,
+    }
+}
+
+/// Returns the advice for an unknown service, at a Sentinel that has the `known` ones.
+fn other_services(known: &[String]) -> String {
+    if known.is_empty() {
+        "write the name from `sentinel monitor` behind the hosts".to_owned()
+    } else {
+        format!("expected `{}` behind the hosts", known.join("` or `"))
+    }
+}

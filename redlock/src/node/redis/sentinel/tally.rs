@@ -1,0 +1,134 @@
+//! Counts the votes of the Sentinels. A server is given as the list of its addresses.
+
+use std::time::Duration;
+
+use super::board::{Report, Vote};
+use crate::clock::Moment;
+use crate::failpoint::planted;
+use crate::node::redis::hosts::Address;
+use crate::protocol::quorum::quorum;
+
+/// The votes that count.
+pub(super) struct Tally<'a> {
+    votes: Vec<&'a Vote>,
+    majority: usize,
+}
+
+impl<'a> Tally<'a> {
+    /// Takes the votes in `reports` that are `recent` enough.
+    pub(super) fn new(reports: &'a [Report], recent: impl Fn(&Vote) -> bool) -> Self {
+        let votes = reports.iter().flatten().flatten();
+        let majority = if planted("one-sentinel-is-enough") {
+            1
+        } else {
+            quorum(reports.len())
+        };
+        Self {
+            votes: votes.filter(|vote| recent(vote)).collect(),
+            majority,
+        }
+    }
+
+    pub(super) fn votes(&self) -> &[&'a Vote] {
+        &self.votes
+    }
+
+    fn naming(&self, server: &[Address]) -> impl Iterator<Item = &'a Vote> {
+        let votes = self.votes.iter().copied();
+        votes.filter(|vote| server.contains(&vote.address))
+    }
+
+    /// Returns the latest moment after which a majority was asked, and has named `server`. `None` if no majority names it.
+    pub(super) fn confirmed_at(&self, server: &[Address]) -> Option<Moment> {
+        let times = descending(self.naming(server).map(|vote| vote.asked_at));
+        times.get(self.majority - 1).copied()
+    }
+
+    /// Returns the address that a majority names, if there is one.
+    pub(super) fn winner(&self) -> Option<&'a Address> {
+        let mut addresses = self.votes.iter().map(|vote| &vote.address);
+        addresses.find(|address| self.confirmed_at(std::slice::from_ref(address)).is_some())
+    }
+
+    /// Whether a Sentinel names another server than `server`.
+    pub(super) fn disputes(&self, server: &[Address]) -> bool {
+        self.naming(server).count() < self.votes.len()
+    }
+
+    /// Returns for how long a majority has named `server`. If fewer Sentinels tell their time, it is the shortest one.
+    ///
+    /// One Sentinel cannot raise the result. That matters if it has missed a failover, and the failover back. With all three
+    /// votes, one Sentinel that has restarted does not lower it either.
+    pub(super) fn age(&self, server: &[Address], now: Moment) -> Option<Duration> {
+        let details = self.naming(server).filter_map(|vote| vote.details);
+        let ages = descending(details.map(|it| it.age.saturating_add(now.since(it.received_at))));
+        ages.get(self.majority - 1).or(ages.last()).copied()
+    }
+
+    /// Returns the highest epoch with which a Sentinel names `server`.
+    pub(super) fn epoch(&self, server: &[Address]) -> Option<u64> {
+        let details = self.naming(server).filter_map(|vote| vote.details);
+        details.map(|details| details.epoch).max()
+    }
+}
+
+fn descending<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
+    let mut values: Vec<_> = values.collect();
+    values.sort_unstable_by(|a, b| b.cmp(a));
+    values
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::board::Details;
+    use super::*;
+    use crate::clock::Clock;
+
+    fn server(port: u16) -> [Address; 1] {
+        let host = "host".to_owned();
+        [Address { host, port }]
+    }
+
+    /// Returns a vote for `port` with this `age`, whose question was sent `asked` seconds after `now`.
+    fn vote(port: u16, age: u64, asked: u64, now: Moment) -> Report {
+        let [address] = server(port);
+        let details = Details {
+            epoch: 0,
+            age: Duration::from_secs(age),
+            received_at: now,
+            sentinels: 3,
+        };
+        Some(Ok(Vote {
+            address,
+            asked_at: now.after(Duration::from_secs(asked)),
+            details_asked_at: now,
+            details: Some(details),
+        }))
+    }
+
+    #[test]
+    fn a_confirmation_is_as_old_as_the_oldest_question_that_its_majority_needs() {
+        let now = Clock::System.now();
+        let reports = [vote(1, 0, 9, now), vote(2, 0, 8, now), vote(1, 0, 3, now)];
+        let tally = Tally::new(&reports, |_| true);
+        let confirmed_at = tally.confirmed_at(&server(1));
+        assert_eq!(confirmed_at, Some(now.after(Duration::from_secs(3))));
+        assert_eq!(tally.confirmed_at(&server(2)), None);
+        assert_eq!(tally.winner(), server(1).first());
+    }
+
+    #[test]
+    fn the_age_is_the_one_that_a_majority_has_reached() {
+        let now = Clock::System.now();
+        let age = |ages: [Option<u64>; 3]| {
+            let reports = ages.map(|age| vote(1, age?, 0, now));
+            let age = Tally::new(&reports, |_| true).age(&server(1), now);
+            age.map(|age| age.as_secs())
+        };
+        assert_eq!(age([Some(0), Some(900), Some(800)]), Some(800), "a restart");
+        assert_eq!(age([Some(2), Some(900), Some(3)]), Some(3), "a failback");
+        assert_eq!(age([None, Some(900), Some(3)]), Some(3));
+        assert_eq!(age([None, Some(900), None]), Some(900), "no majority");
+        assert_eq!(age([None; 3]), None);
+    }
+}

@@ -1,0 +1,145 @@
+//! The connection to one server of a cluster. It is opened at its first use, and again after it has ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use redis::aio::MultiplexedConnection;
+use redis::{ConnectionAddr, ConnectionInfo, RedisResult, Value};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+
+use super::slots::Slots;
+use crate::error::{Cause, NodeError};
+use crate::node::connection::Progress;
+use crate::node::redis::dial::{Dialer, Link};
+use crate::node::redis::hosts::Address;
+use crate::node::redis::{errors, session};
+
+/// The least time between two attempts to connect.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// `None` while the client connects.
+type State = Option<Result<MultiplexedConnection, NodeError>>;
+
+pub(super) struct Host {
+    info: ConnectionInfo,
+    dialer: Arc<Dialer>,
+    attempt: Mutex<Option<Attempt>>,
+}
+
+/// One attempt to connect. It goes on when its callers give up.
+struct Attempt {
+    began: Instant,
+    state: watch::Receiver<State>,
+    /// Connects, and then owns the socket.
+    _task: JoinSet<()>,
+}
+
+impl Host {
+    pub(super) fn new(info: ConnectionInfo, dialer: Arc<Dialer>) -> Arc<Self> {
+        Arc::new(Self {
+            info,
+            dialer,
+            attempt: Mutex::new(None),
+        })
+    }
+
+    pub(super) fn info(&self) -> &ConnectionInfo {
+        &self.info
+    }
+
+    pub(super) fn address(&self) -> Address {
+        let (host, port) = match self.info.addr() {
+            ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
+                (host.clone(), *port)
+            }
+            other => (other.to_string(), 0),
+        };
+        Address { host, port }
+    }
+
+    /// Waits for the outcome of the present attempt to connect.
+    pub(super) async fn connection(&self) -> Result<MultiplexedConnection, NodeError> {
+        let outcome = self.connection_within(Duration::MAX).await;
+        outcome.unwrap_or_else(|| Err(NodeError::new(Cause::Refused, "the attempt has ended")))
+    }
+
+    /// The same, but returns `None` if the attempt is still open `limit` after its start.
+    pub(super) async fn connection_within(&self, limit: Duration) -> State {
+        let (began, mut state) = self.present_attempt();
+        let left = limit.saturating_sub(began.elapsed());
+        let ended = timeout(left, state.wait_for(Option::is_some)).await;
+        ended.ok()?.ok()?.clone()
+    }
+
+    fn present_attempt(&self) -> (Instant, watch::Receiver<State>) {
+        let mut attempt = self.attempt.lock();
+        attempt.take_if(|it| {
+            matches!(*it.state.borrow(), Some(Err(_))) && it.began.elapsed() >= RETRY_PAUSE
+        });
+        let attempt = attempt.get_or_insert_with(|| {
+            let (sender, state) = watch::channel(None);
+            let mut task = JoinSet::new();
+            task.spawn(run(self.info.clone(), Arc::clone(&self.dialer), sender));
+            Attempt {
+                began: Instant::now(),
+                state,
+                _task: task,
+            }
+        });
+        (attempt.began, attempt.state.clone())
+    }
+
+    /// Asks the server for the slots of its cluster.
+    pub(super) async fn slots(&self) -> Result<Slots, NodeError> {
+        let mut connection = self.connection().await?;
+        let command = redis::cmd("CLUSTER").arg("SLOTS").clone();
+        let response = connection.send_packed_command(&command).await;
+        let response = response.and_then(Value::extract_error);
+        let response =
+            response.map_err(|error| errors::connecting_to_cluster(&error, &self.info))?;
+        let no_slots = || {
+            NodeError::new(
+                Cause::NotReady,
+                "it knows no slots; it may have left the cluster",
+            )
+        };
+        Slots::parse(&response, &self.address()).ok_or_else(no_slots)
+    }
+}
+
+/// Connects, and keeps `state` up to date until the connection ends.
+async fn run(info: ConnectionInfo, dialer: Arc<Dialer>, state: watch::Sender<State>) {
+    let error = match open(&info, &dialer).await {
+        Ok(Link {
+            connection,
+            mut driver,
+            ..
+        }) => {
+            state.send_replace(Some(Ok(connection)));
+            // Without a driver of ours, only a failed call shows the end.
+            if driver.join_next().await.is_none() {
+                return;
+            }
+            NodeError::new(Cause::Refused, "the server closed the connection")
+        }
+        Err(error) => errors::connecting_to_cluster(&error, &info),
+    };
+    state.send_replace(Some(Err(error)));
+}
+
+/// Connects with RESP2, because a cluster sends no notices.
+async fn open(info: &ConnectionInfo, dialer: &Dialer) -> RedisResult<Link> {
+    let settings = info.redis_settings().clone().set_skip_set_lib_name();
+    let info = info.clone().set_redis_settings(settings);
+    let mut link = dialer
+        .connect(info, session::config(), &Progress::new())
+        .await?;
+    // A frozen host accepts connections, so wait for a response. A rejection of the command is one too.
+    link.connection
+        .send_packed_command(&redis::cmd("PING"))
+        .await?;
+    Ok(link)
+}

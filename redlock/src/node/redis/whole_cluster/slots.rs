@@ -1,0 +1,132 @@
+//! Which server has which slot, by `CLUSTER SLOTS`.
+
+use redis::{FromRedisValue as _, Value};
+
+use crate::node::redis::cluster::SLOTS;
+use crate::node::redis::hosts::Address;
+
+/// The servers of a cluster, and their slots. At least one slot has a primary.
+pub(super) struct Slots {
+    /// Primaries and replicas.
+    members: Vec<Address>,
+    /// For each slot, the place of its primary in `members`.
+    owners: Vec<Option<usize>>,
+}
+
+impl Slots {
+    /// Reads the `response` of the server at `sender`. `None` if it names no primary, as after `CLUSTER RESET`.
+    pub(super) fn parse(response: &Value, sender: &Address) -> Option<Self> {
+        let mut slots = Self {
+            members: Vec::new(),
+            owners: vec![None; SLOTS.into()],
+        };
+        for range in response.as_sequence()? {
+            let [first, last, primary, replicas @ ..] = range.as_sequence()? else {
+                return None;
+            };
+            let slot = |value| usize::from_redis_value_ref(value).ok();
+            let owner = server(primary, sender).map(|it| slots.place(it));
+            slots
+                .owners
+                .get_mut(slot(first)?..=slot(last)?)?
+                .fill(owner);
+            for replica in replicas.iter().filter_map(|it| server(it, sender)) {
+                slots.place(replica);
+            }
+        }
+        slots.owners.iter().any(Option::is_some).then_some(slots)
+    }
+
+    pub(super) fn members(&self) -> &[Address] {
+        &self.members
+    }
+
+    pub(super) fn primaries(&self) -> Vec<Address> {
+        let mut places: Vec<_> = self.owners.iter().flatten().collect();
+        places.sort_unstable();
+        places.dedup();
+        places.iter().map(|it| self.members[**it].clone()).collect()
+    }
+
+    pub(super) fn owner(&self, slot: u16) -> Option<&Address> {
+        Some(&self.members[self.owners[usize::from(slot)]?])
+    }
+
+    pub(super) fn assign(&mut self, slot: u16, primary: Address) {
+        self.owners[usize::from(slot)] = Some(self.place(primary));
+    }
+
+    /// Returns the place of `address` among the members, and adds it if it is new.
+    fn place(&mut self, address: Address) -> usize {
+        let known = self.members.iter().position(|it| *it == address);
+        known.unwrap_or_else(|| {
+            self.members.push(address);
+            self.members.len() - 1
+        })
+    }
+}
+
+fn server(description: &Value, sender: &Address) -> Option<Address> {
+    let [host, port, ..] = description.as_sequence()? else {
+        return None;
+    };
+    let host = Option::<String>::from_redis_value_ref(host).ok()?;
+    let port = u16::from_redis_value_ref(port).ok()?;
+    announced(&host.unwrap_or_default(), port, sender)
+}
+
+/// Returns the address that `sender` means by `host` and `port`. Without a host it means its own, and `?` is an unknown one.
+pub(super) fn announced(host: &str, port: u16, sender: &Address) -> Option<Address> {
+    let host = match host.trim_matches(['[', ']']) {
+        "?" => return None,
+        "" | "0.0.0.0" | "::" => sender.host.clone(),
+        host => host.to_owned(),
+    };
+    Some(Address { host, port })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(ranges: &[(i64, i64, Value)]) -> Option<Slots> {
+        let range = |(first, last, host): &(i64, i64, Value)| {
+            let primary = Value::Array(vec![host.clone(), Value::Int(7000)]);
+            Value::Array(vec![Value::Int(*first), Value::Int(*last), primary])
+        };
+        let (host, port) = ("sender".to_owned(), 1);
+        let response = Value::Array(ranges.iter().map(range).collect());
+        Slots::parse(&response, &Address { host, port })
+    }
+
+    fn host(name: &str) -> Value {
+        Value::BulkString(name.into())
+    }
+
+    #[test]
+    fn a_primary_without_a_host_is_on_the_host_that_has_responded() {
+        let ranges = [
+            host("::1"),
+            host(""),
+            Value::Nil,
+            host("0.0.0.0"),
+            host("?"),
+        ];
+        let ranges: Vec<_> = (0..)
+            .zip(ranges)
+            .map(|(slot, it)| (slot, slot, it))
+            .collect();
+        let slots = parse(&ranges).unwrap();
+        let owners = [0, 1, 2, 3, 4, 5].map(|slot| slots.owner(slot).map(ToString::to_string));
+        let sender = Some("sender:7000");
+        let expected = [Some("[::1]:7000"), sender, sender, sender, None, None];
+        assert_eq!(owners.each_ref().map(Option::as_deref), expected);
+    }
+
+    #[test]
+    fn a_list_without_a_primary_or_with_impossible_slots_is_rejected() {
+        assert!(parse(&[]).is_none());
+        assert!(parse(&[(0, 16_384, host("a"))]).is_none());
+        assert!(parse(&[(9, 2, host("a"))]).is_none());
+    }
+}

@@ -1,0 +1,141 @@
+//! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client cannot reach.
+
+use redlock::{RedisNode, Redlock};
+use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
+
+use super::{NAMES, manager, without_timeouts};
+use crate::support::cli::{assert_status, bare, output, stderr, stdout};
+use crate::support::{SECOND, command, renewed, unguarded};
+
+/// Gives the slot of `c` to the last shard, and removes its shard as `redis-cli --cluster del-node` does.
+async fn remove_the_shard_of_c(cluster: &RedisCluster) {
+    super::move_c_to_the_last_shard(cluster).await;
+    let has_heard = async || {
+        let nodes = command(&cluster.shards()[0], &["CLUSTER", "NODES"]).await;
+        nodes.text().unwrap().contains(" 7365 ")
+    };
+    eventually(60 * SECOND, has_heard).await;
+    command(&cluster.shards()[1], &["FLUSHALL"]).await;
+    command(&cluster.shards()[1], &["CLUSTER", "RESET", "SOFT"]).await;
+}
+
+/// The client sends nothing meanwhile, so no `MOVED` tells it of the change.
+async fn keeps_its_lease_when_the_shard_leaves(cluster: &RedisCluster, redlock: &Redlock) {
+    let guard = redlock.lock("c").renew(false).await.unwrap();
+    remove_the_shard_of_c(cluster).await;
+    eventually(60 * SECOND, async || {
+        guard.extend(600 * SECOND).await.is_ok()
+    })
+    .await;
+    drop(redlock.try_lock("{c}:new").await.unwrap());
+    guard.release().await.unwrap();
+}
+
+fn with_long_leases() -> redlock::Builder {
+    unguarded().ttl(600 * SECOND).max_ttl(600 * SECOND)
+}
+
+#[tokio::test]
+async fn an_idle_client_finds_the_slots_of_a_shard_that_has_left() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let redlock = with_long_leases().nodes([cluster.url()]).build().unwrap();
+    let other = manager(&cluster);
+    other.lock("a").await.unwrap().release().await.unwrap();
+    keeps_its_lease_when_the_shard_leaves(&cluster, &redlock).await;
+    drop(other.try_lock("{c}:at once").await.unwrap());
+    // The URL still lists the removed server.
+    for _ in 0..10 {
+        let guard = manager(&cluster).try_lock("c").await.unwrap();
+        guard.release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_client_from_a_factory_finds_the_slots_of_a_shard_that_has_left() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let client = without_timeouts(&cluster);
+    let node = RedisNode::from_cluster_factory("cluster", move || {
+        let client = client.clone();
+        async move { client.get_async_connection().await }
+    });
+    let redlock = with_long_leases().node(node).build().unwrap();
+    keeps_its_lease_when_the_shard_leaves(&cluster, &redlock).await;
+}
+
+/// Runs the command against the cluster at `url`, with its default node timeout.
+async fn against(url: &str, args: &[&str]) -> std::process::Output {
+    let mut command = bare(args);
+    command
+        .env("REDLOCK_NODES", url)
+        .env("REDLOCK_RESTART_GUARD", "off");
+    output(command).await
+}
+
+#[tokio::test]
+async fn a_frozen_host_fails_only_the_names_of_which_it_is_the_primary() {
+    let mut cluster = RedisCluster::start().await.unwrap();
+    let replica = cluster.add_replica(2).await.unwrap();
+    let url = cluster
+        .url()
+        .replace("//", &format!("//{},", replica.addr()));
+    let run = |name| ["run", name, "--wait", "0", "--", "true"];
+    replica.pause().await.unwrap();
+    for name in NAMES {
+        assert_status(&against(&url, &run(name)).await, 0);
+    }
+    let frozen = &cluster.shards()[0];
+    frozen.pause().await.unwrap();
+    for name in &NAMES[1..] {
+        assert_status(&against(&url, &run(name)).await, 0);
+        assert_status(&against(&url, &["inspect", name]).await, 0);
+    }
+    let failed = against(&url, &run(NAMES[0])).await;
+    assert_status(&failed, 69);
+    let primary = format!("primary {}", frozen.url());
+    assert!(stderr(&failed).contains(&primary), "{failed:?}");
+    let preflight = against(&url, &["preflight"]).await;
+    assert_status(&preflight, 0);
+    assert!(stdout(&preflight).contains(&primary), "{preflight:?}");
+}
+
+#[tokio::test]
+async fn a_shard_that_pauses_for_less_than_the_node_timeout_grants_the_lock() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let builder = unguarded().nodes([cluster.url()]).node_timeout(60 * SECOND);
+    let redlock = builder
+        .ttl(60 * SECOND)
+        .max_ttl(60 * SECOND)
+        .build()
+        .unwrap();
+    let held = redlock.lock("{b}:held").ttl(10 * SECOND).await.unwrap();
+    command(&cluster.shards()[0], &["CLIENT", "PAUSE", "3500"]).await;
+    drop(redlock.try_lock("b").await.unwrap());
+    renewed(&held).await;
+}
+
+#[tokio::test]
+async fn run_and_preflight_name_an_announced_address_that_cannot_be_reached() {
+    let server: RedisServer = RedisCluster::single_shard().await.unwrap();
+    let url = format!("redis+cluster://{}", server.addr());
+    let (closed, silent) = (Port::draw().unwrap(), Proxy::start(server.addr()).await);
+    silent.set(Mode::BlackHole);
+    for address in [closed.addr(), silent.addr()] {
+        let port = address.port().to_string();
+        command(&server, &["CONFIG", "SET", "cluster-announce-port", &port]).await;
+        let is_announced = async || {
+            format!("{:?}", command(&server, &["CLUSTER", "SLOTS"]).await)
+                .contains(&format!("Int({port})"))
+        };
+        eventually(60 * SECOND, is_announced).await;
+        for args in [
+            &["preflight"][..],
+            &["run", "job", "--wait", "0", "--", "true"],
+        ] {
+            let output = against(&url, args).await;
+            assert_status(&output, 69);
+            let said = stdout(&output) + &stderr(&output);
+            assert!(said.contains(&address.to_string()), "{said}");
+            assert!(said.contains("cluster-announce-ip"), "{said}");
+        }
+    }
+}

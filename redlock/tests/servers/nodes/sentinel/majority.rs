@@ -1,0 +1,232 @@
+//! The client follows the majority of its Sentinels. The tests set the votes, and use independent servers as primaries.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use redlock::{LossReason, Redlock};
+use testkit::{Delivery, Direction, Mode, Proxy, RedisServer, Sentinel, eventually};
+
+use crate::support::cli::{assert_status, stderr};
+use crate::support::sentinels::{
+    guarded, is_quarantined, point, three_sentinels_of, url_at, url_of,
+};
+use crate::support::users::against;
+use crate::support::{SECOND, command, logs, millis, renewed, scripts_run, unguarded};
+
+async fn two_servers() -> [RedisServer; 2] {
+    RedisServer::fleet(2).await.unwrap().try_into().unwrap()
+}
+
+async fn warnings(redlock: &Redlock) -> String {
+    redlock.preflight().await.warnings.join("\n")
+}
+
+#[tokio::test]
+async fn a_move_keeps_the_leases_that_the_new_primary_has_and_reports_the_others() {
+    let [old, new] = two_servers().await;
+    let sentinels = three_sentinels_of(&old).await;
+    // These leases are so long that only the move can end them.
+    let builder = unguarded().nodes([url_of(&sentinels)]);
+    let redlock = builder
+        .ttl(600 * SECOND)
+        .max_ttl(600 * SECOND)
+        .build()
+        .unwrap();
+    let copied = redlock.lock("copied").await.unwrap();
+    let lost = [
+        redlock.lock("written").await.unwrap(),
+        redlock.lock("not renewed").renew(false).await.unwrap(),
+        redlock.lock_shared("read").await.unwrap(),
+    ];
+    let value = command(&old, &["GET", "copied"]).await;
+    command(&new, &["SET", "copied", value.text().unwrap(), "EX", "60"]).await;
+
+    point(&sentinels[0], new.addr()).await;
+    point(&sentinels[1], new.addr()).await;
+    for guard in lost {
+        let loss = tokio::time::timeout(60 * SECOND, guard.lost()).await;
+        assert_eq!(loss, Ok(LossReason::Quorum));
+    }
+    let is_renewed = async || command(&new, &["TTL", "copied"]).await.int() > Some(60);
+    eventually(60 * SECOND, is_renewed).await;
+    copied.release().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_fresh_primary_grants_no_lock_to_a_connected_or_a_new_process() {
+    let [old, new] = two_servers().await;
+    let sentinels = three_sentinels_of(&old).await;
+    let url = url_of(&sentinels);
+    let connected = guarded(&url, 4 * SECOND);
+    let guard = connected.lock("job").await.unwrap();
+    drop(
+        guarded(&new.url(), 4 * SECOND)
+            .lock("warm-up")
+            .await
+            .unwrap(),
+    );
+
+    for sentinel in &sentinels {
+        point(sentinel, new.addr()).await;
+    }
+    guard.lost().await;
+    for redlock in [&connected, &guarded(&url, 4 * SECOND)] {
+        let error = redlock.try_lock("job").await.unwrap_err();
+        let text = error.to_string();
+        assert!(is_quarantined(&error), "{error}");
+        assert!(text.contains("a replica took over"), "{text}");
+        assert!(!text.contains("started recently"), "{text}");
+    }
+    assert!(connected.lock("job").await.unwrap().fence() > guard.fence());
+}
+
+#[tokio::test]
+async fn a_stale_sentinel_that_responds_first_gives_no_second_holder() {
+    let [old, new] = two_servers().await;
+    let sentinels = three_sentinels_of(&new).await;
+    point(&sentinels[0], old.addr()).await;
+    let mut slow = Vec::new();
+    for sentinel in &sentinels[1..] {
+        slow.push(Proxy::start(sentinel.addr()).await);
+    }
+    slow.iter().for_each(|it| it.set(Mode::Delay(millis(20))));
+    let url = url_at([sentinels[0].addr(), slow[0].addr(), slow[1].addr()]);
+    command(&new, &["SET", "job", "the holder", "EX", "600"]).await;
+    for _ in 0..5 {
+        let redlock = unguarded().nodes([&url]).build().unwrap();
+        let error = redlock.try_lock("job").await.unwrap_err();
+        assert!(error.is_contended(), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn one_restarted_sentinel_does_not_delay_a_new_process() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    let url = url_of(&sentinels);
+    // Wait out a longer guard, because uptimes are whole seconds, and the Sentinels have started one after another.
+    drop(guarded(&url, 4 * SECOND).lock("warm-up").await.unwrap());
+    sentinels[0].restart().await.unwrap();
+    drop(guarded(&url, 2 * SECOND).try_lock("job").await.unwrap());
+}
+
+#[tokio::test]
+async fn sentinels_that_name_one_server_by_different_addresses_are_a_majority() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    let (second, third) = tokio::join!(Proxy::start(primary.addr()), Proxy::start(primary.addr()));
+    point(&sentinels[1], second.addr()).await;
+    point(&sentinels[2], third.addr()).await;
+    let redlock = guarded(&url_of(&sentinels), 2 * SECOND);
+    drop(redlock.lock("job").await.unwrap());
+    assert_eq!(warnings(&redlock).await, "");
+}
+
+#[tokio::test]
+async fn a_connected_client_goes_on_and_warns_while_all_sentinels_are_dead_or_hung() {
+    logs::keep();
+    for are_dead in [true, false] {
+        let primary = RedisServer::start().await.unwrap();
+        let sentinels = three_sentinels_of(&primary).await;
+        let url = url_of(&sentinels);
+        let redlock = unguarded().nodes([&url]).build().unwrap();
+        let guard = redlock.lock("held").await.unwrap();
+        for sentinel in &sentinels {
+            let failing = if are_dead {
+                sentinel.kill().await
+            } else {
+                sentinel.pause().await
+            };
+            failing.unwrap();
+        }
+        let has_logged = |words| {
+            logs::about(&url)
+                .iter()
+                .any(|(_, line)| line.contains(words))
+        };
+        eventually(60 * SECOND, async || {
+            redlock
+                .try_lock("job")
+                .await
+                .unwrap()
+                .release()
+                .await
+                .unwrap();
+            has_logged("no majority of the Sentinels")
+        })
+        .await;
+        assert!(warnings(&redlock).await.contains("no majority"));
+        renewed(&guard).await;
+
+        sentinels[0].restart().await.unwrap();
+        sentinels[1].restart().await.unwrap();
+        eventually(60 * SECOND, async || has_logged("names a primary again")).await;
+        guard.release().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_command_runs_its_job_and_warns_without_a_majority() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    let url = url_of(&sentinels);
+    let run = ["run", "job", "--", "true"];
+    assert_eq!(stderr(&against(&url, &run).await), "");
+    sentinels[0].kill().await.unwrap();
+    sentinels[1].pause().await.unwrap();
+    let output = against(&url, &run).await;
+    assert_status(&output, 0);
+    assert!(
+        stderr(&output).contains("no majority of the Sentinels"),
+        "{output:?}"
+    );
+}
+
+#[tokio::test]
+async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    let has_met = async || sentinels[0].count("SENTINELS").await == 2;
+    eventually(60 * SECOND, has_met).await;
+    let of_two = warnings(&guarded(&url_of(&sentinels[..2]), 10 * SECOND)).await;
+    assert!(of_two.contains("has two Sentinels"), "{of_two}");
+    assert!(of_two.contains("only 2 of the 3 Sentinels"), "{of_two}");
+    let unguarded = unguarded().nodes([url_of(&sentinels)]).build().unwrap();
+    let of_three = warnings(&unguarded).await;
+    assert!(of_three.contains("restart guard is off"), "{of_three}");
+    assert_eq!(of_three.lines().count(), 1, "{of_three}");
+}
+
+#[tokio::test]
+async fn a_lock_is_one_call_and_a_sentinel_gets_two_commands_a_second() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::of(&primary).await.unwrap();
+    let commands = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&commands);
+    let proxy = Proxy::with_hook(sentinel.addr(), move |direction, bytes| {
+        if direction == Direction::Requests {
+            let count = String::from_utf8_lossy(bytes).matches('*').count();
+            counter.fetch_add(count, Ordering::Relaxed);
+        }
+        Delivery::Whole
+    });
+    let proxy = proxy.await;
+    let redlock = unguarded().nodes([url_at([proxy.addr()])]).build().unwrap();
+    redlock.lock("job").await.unwrap().release().await.unwrap();
+
+    let (start, calls) = (Instant::now(), scripts_run(&primary).await);
+    commands.store(0, Ordering::Relaxed);
+    let mut locks = 0;
+    while commands.load(Ordering::Relaxed) < 4 {
+        redlock.lock("job").await.unwrap().release().await.unwrap();
+        locks += 1;
+    }
+    assert!(start.elapsed() >= SECOND, "four commands within a second");
+    // Every few seconds the client tells its `max_ttl`, in one more call.
+    let calls = scripts_run(&primary).await - calls;
+    assert!(
+        calls <= 2 * locks + start.elapsed().as_secs(),
+        "{calls} calls for {locks} locks"
+    );
+}

@@ -1,0 +1,96 @@
+//! The planned maintenance of a cluster, and a frozen host.
+
+mod members;
+
+use std::sync::Arc;
+
+use anyhow::Context;
+use futures_util::future::BoxFuture;
+use testkit::RedisServer;
+
+pub(crate) use self::members::Members;
+use self::members::{run, shows};
+use super::{Fault, until};
+
+/// What happens to the cluster.
+#[derive(Debug)]
+pub(crate) enum Maintenance {
+    /// The replica of the slot's primary takes over, by `CLUSTER FAILOVER`.
+    Failover,
+    /// The slot moves to this primary. It is on its way while the fault lasts.
+    Move(Arc<RedisServer>),
+    /// The guest joins, and gets the slot.
+    Join,
+    /// The guest gives the slot to this primary, and is removed.
+    Leave(Arc<RedisServer>),
+    /// This server hangs (SIGSTOP), too briefly for a failover.
+    Freeze(Arc<RedisServer>),
+}
+
+/// A fault of a cluster.
+#[derive(Debug)]
+pub(crate) struct ClusterFault {
+    pub(crate) members: Arc<Members>,
+    /// The slot of a lock.
+    pub(crate) slot: i64,
+    pub(crate) maintenance: Maintenance,
+}
+
+impl ClusterFault {
+    async fn fail_over(&self) -> anyhow::Result<()> {
+        let members = &self.members;
+        let old = members.owner(self.slot).await?;
+        let follows_old = format!("master_port:{}\r\nmaster_link_status:up", old.port());
+        let new = members.showing(&follows_old).await.pop();
+        let new = new.context("the primary has no replica")?;
+        run(&new, "CLUSTER FAILOVER").await?;
+        members.until_owned(self.slot, &new).await?;
+        let follows = || shows(&old, "INFO replication", "master_link_status:up");
+        until("the old primary is a replica", follows).await
+    }
+}
+
+impl Fault for ClusterFault {
+    fn name(&self) -> String {
+        match &self.maintenance {
+            Maintenance::Failover => "a planned failover".to_owned(),
+            Maintenance::Move(_) => format!("slot {} moves", self.slot),
+            Maintenance::Join => "a shard joins".to_owned(),
+            Maintenance::Leave(_) => "a shard leaves".to_owned(),
+            Maintenance::Freeze(server) => format!("host {} hung", server.port()),
+        }
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let Self { members, slot, .. } = self;
+        Box::pin(async move {
+            match &self.maintenance {
+                Maintenance::Failover => self.fail_over().await,
+                Maintenance::Move(target) | Maintenance::Leave(target) => {
+                    members.begin_move(*slot, target).await
+                }
+                Maintenance::Join => {
+                    members.admit_guest().await?;
+                    members.begin_move(*slot, &members.guest).await
+                }
+                Maintenance::Freeze(server) => Ok(server.pause().await?),
+            }
+        })
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let Self { members, slot, .. } = self;
+        Box::pin(async move {
+            match &self.maintenance {
+                Maintenance::Failover => Ok(()),
+                Maintenance::Move(target) => members.finish_move(*slot, target).await,
+                Maintenance::Join => members.finish_move(*slot, &members.guest).await,
+                Maintenance::Leave(target) => {
+                    members.finish_move(*slot, target).await?;
+                    members.remove_guest().await
+                }
+                Maintenance::Freeze(server) => Ok(server.resume().await?),
+            }
+        })
+    }
+}

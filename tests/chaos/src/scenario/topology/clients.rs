@@ -1,0 +1,153 @@
+//! The clients of a round: those that stay connected, and a stream of new processes.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::{KEYS, Round};
+use crate::client::{Habits, Orders};
+use crate::clock::now;
+use crate::faults::client::{How, Member, MemberFault};
+use crate::faults::until;
+use crate::record::Record;
+use crate::scenario::locks::{ENDING, TTL, finish, keys, one_life, ours};
+
+/// The number of clients that stay connected.
+const RESIDENTS: usize = 2;
+/// The number of new processes at a time.
+const NEWCOMERS: u64 = 2;
+
+/// Residents hold their locks for a while, so that a change of the primary meets valid leases.
+const HOLDING: Habits = Habits {
+    short_ms: 300,
+    long: 15,
+    to_the_end: 15,
+    dropped: 50,
+    several: 0,
+    reads: 0,
+};
+
+/// New processes try many locks in their short life.
+const HURRIED: Habits = Habits {
+    short_ms: 30,
+    long: 0,
+    to_the_end: 0,
+    dropped: 500,
+    ..HOLDING
+};
+
+pub(super) struct Clients {
+    residents: Vec<Arc<Member>>,
+    newcomers: JoinSet<anyhow::Result<()>>,
+    is_over: watch::Sender<bool>,
+    record: Arc<Record>,
+}
+
+impl Clients {
+    /// Starts the clients of the node at `url`. Returns when the residents have had their first lock.
+    pub(super) async fn start(
+        round: &Round<'_>,
+        url: &str,
+        quarantine: bool,
+    ) -> anyhow::Result<Self> {
+        let Round {
+            settings, record, ..
+        } = *round;
+        let orders = |name: String, number: u64| Orders {
+            name,
+            nodes: vec![url.to_owned()],
+            ledger: round.ledger.url(),
+            seed: settings.seed.wrapping_mul(100).wrapping_add(number),
+            tasks: 3,
+            keys: keys(KEYS),
+            prefix: String::new(),
+            ttl_ms: u64::try_from(TTL.as_millis()).unwrap_or(u64::MAX),
+            node_timeout_ms: 100,
+            pause_ms: 100,
+            quarantine,
+            warms_up: true,
+            habits: HOLDING,
+            bug: settings.bug.clone(),
+        };
+        let resident = |number| {
+            let orders = orders(format!("client {number}"), number);
+            ours(settings.program.clone(), orders, Arc::clone(record))
+        };
+        let residents = try_join_all((1..).take(RESIDENTS).map(resident)).await?;
+        let is_over = watch::Sender::new(false);
+        let mut newcomers = JoinSet::new();
+        for number in 1..=NEWCOMERS {
+            let orders = Orders {
+                pause_ms: 30,
+                warms_up: false,
+                habits: HURRIED,
+                ..orders(format!("newcomer-{number}"), 10 + number)
+            };
+            let (program, record) = (settings.program.clone(), Arc::clone(record));
+            newcomers.spawn(come_and_go(program, orders, record, is_over.subscribe()));
+        }
+        record.begin();
+        Ok(Self {
+            residents,
+            newcomers,
+            is_over,
+            record: Arc::clone(record),
+        })
+    }
+
+    /// Returns the pause of a random resident.
+    pub(super) fn pause(&self, rng: &mut StdRng) -> MemberFault {
+        MemberFault {
+            member: Arc::clone(&self.residents[rng.random_range(0..RESIDENTS)]),
+            how: How::Pause,
+        }
+    }
+
+    /// Waits until the first process of each resident has got this many different `locks`.
+    pub(super) async fn work_goes_on(&self, locks: usize) -> anyhow::Result<()> {
+        let since = now();
+        for resident in &self.residents {
+            let process = format!("{}.0", resident.name.replace(' ', "-"));
+            let works = || async { self.record.keys_won(&process, since).len() >= locks };
+            until(&format!("work goes on in {}", resident.name), works).await?;
+        }
+        Ok(())
+    }
+
+    /// Ends all clients, and waits for their last events.
+    pub(super) async fn finish(self) -> anyhow::Result<()> {
+        self.is_over.send_replace(true);
+        finish(&self.residents, &self.record).await;
+        self.newcomers.join_all().await.into_iter().collect()
+    }
+}
+
+/// Starts one process after another. Most live for less than a second, and some wait out a restart guard.
+async fn come_and_go(
+    program: PathBuf,
+    first: Orders,
+    record: Arc<Record>,
+    is_over: watch::Receiver<bool>,
+) -> anyhow::Result<()> {
+    let mut rng = StdRng::seed_from_u64(first.seed);
+    for life in (0..).take_while(|_| !*is_over.borrow()) {
+        let orders = Orders {
+            name: format!("{}.{life}", first.name),
+            seed: rng.random(),
+            ..first.clone()
+        };
+        let child = one_life(&program, orders, Arc::clone(&record)).await?;
+        let longest = if rng.random_ratio(1, 10) { 4_000 } else { 600 };
+        sleep(Duration::from_millis(rng.random_range(200..longest))).await;
+        child.process().say("drop").await?;
+        child.finish(ENDING).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! `lock-sentinel`: a primary, two replicas and three Sentinels.
+//!
+//! In each episode the primary fails or is replaced. Meanwhile one Sentinel fails, a client is paused, and the servers
+//! forget their scripts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use rand::RngExt;
+use rand::seq::{IndexedRandom, SliceRandom};
+use testkit::SentinelGroup;
+use tokio::time::Instant;
+
+use super::clients::Clients;
+use super::{Episode, Round};
+use crate::faults::sentinel::{
+    PrimaryFault, PrimaryTrouble, ScriptsFlushed, SentinelFault, SentinelTrouble,
+};
+use crate::faults::until;
+use crate::plan;
+
+/// Lets the Sentinels act within seconds. They still demote an old primary only after eight seconds. Redis 6.2 rejects the
+/// second command, and is then only slower.
+const HASTE: [&str; 2] = [
+    "SENTINEL SET locks down-after-milliseconds 1000 failover-timeout 3000",
+    "SENTINEL DEBUG info-period 1000 tilt-period 1000",
+];
+
+/// When the fault of the primary begins in its episode. The fault of a Sentinel is in place by then.
+const HEAD: Duration = Duration::from_millis(300);
+
+pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
+    let group = Arc::new(SentinelGroup::start(2).await?);
+    let clients = Clients::start(&round, &group.url(), true).await?;
+    let end = Instant::now() + round.length;
+    let mut primary = recovered(&group).await?;
+    let mut changes = 0;
+    // A round begins with the routine case, beside the most harmful fault of a Sentinel.
+    let mut deck = vec![(
+        PrimaryTrouble::Replaced { leader: 0 },
+        SentinelTrouble::Stale,
+    )];
+    while Instant::now() < end {
+        if deck.is_empty() {
+            deck = shuffled_troubles(&mut round);
+        }
+        let troubles = deck.pop().context("the deck is empty")?;
+        let episode = episode(&mut round, &group, primary, troubles, &clients);
+        plan::carry_out(episode.steps, round.record).await?;
+        let former = std::mem::replace(&mut primary, recovered(&group).await?);
+        changes += usize::from(former != primary);
+        clients.work_goes_on(1).await?;
+    }
+    round
+        .record
+        .note(format!("{changes} changes of the primary"));
+    clients.finish().await
+}
+
+/// Returns each trouble of the primary once, with a random trouble of a Sentinel.
+fn shuffled_troubles(round: &mut Round<'_>) -> Vec<(PrimaryTrouble, SentinelTrouble)> {
+    use PrimaryTrouble::{CutOff, Frozen, Killed, Replaced};
+    use SentinelTrouble::{Hung, Reset, Restarted, Stale};
+    let leader = round.rng.random_range(0..3);
+    let mut of_primary = [Replaced { leader }, Killed, Frozen, CutOff];
+    let mut of_sentinel = [Stale, Hung, Reset, Restarted];
+    of_primary.shuffle(&mut round.rng);
+    of_sentinel.shuffle(&mut round.rng);
+    of_primary.into_iter().zip(of_sentinel).collect()
+}
+
+fn episode(
+    round: &mut Round<'_>,
+    group: &Arc<SentinelGroup>,
+    server: usize,
+    (of_primary, of_sentinel): (PrimaryTrouble, SentinelTrouble),
+    clients: &Clients,
+) -> Episode {
+    let mut episode = Episode::default();
+    // An old primary that clients can reach must outlast the restart guard of the new one. The client is paused around
+    // the switch, with leases that the new primary lacks.
+    let (lasts, paused_at) = match of_primary {
+        PrimaryTrouble::Replaced { .. } => (round.time(6_000..=7_000), round.time(700..=1_200)),
+        PrimaryTrouble::CutOff => (round.time(7_000..=8_000), round.time(1_500..=3_000)),
+        PrimaryTrouble::Killed | PrimaryTrouble::Frozen => {
+            (round.time(500..=5_000), round.time(0..=3_000))
+        }
+    };
+    let fault = PrimaryFault {
+        group: Arc::clone(group),
+        server,
+        trouble: of_primary,
+    };
+    episode.add(HEAD, lasts, fault);
+
+    let mut sentinels = vec![0, 1, 2];
+    sentinels.retain(|leader| of_primary != PrimaryTrouble::Replaced { leader: *leader });
+    let fault = SentinelFault {
+        group: Arc::clone(group),
+        sentinel: sentinels
+            .choose(&mut round.rng)
+            .copied()
+            .unwrap_or_default(),
+        trouble: of_sentinel,
+    };
+    let sentinel_lasts = match of_sentinel {
+        SentinelTrouble::Stale => HEAD + lasts,
+        SentinelTrouble::Reset => Duration::ZERO,
+        SentinelTrouble::Hung | SentinelTrouble::Restarted => round.time(500..=5_000),
+    };
+    episode.add(Duration::ZERO, sentinel_lasts, fault);
+
+    let pause = clients.pause(&mut round.rng);
+    episode.add(HEAD + paused_at, round.time(1_000..=4_500), pause);
+    let flushed = ScriptsFlushed(Arc::clone(group));
+    episode.add(round.time(0..=5_000), Duration::ZERO, flushed);
+    episode
+}
+
+/// Waits until the Sentinels agree on a primary that has a replica, and know all servers. Returns the primary's number.
+async fn recovered(group: &SentinelGroup) -> anyhow::Result<usize> {
+    for sentinel in &group.sentinels {
+        for command in HASTE {
+            sentinel.command(command).await?;
+        }
+    }
+    let is_well = || async {
+        let Some(primary) = group.named_by(0).await else {
+            return false;
+        };
+        group.named_by(1).await == Some(primary)
+            && group.named_by(2).await == Some(primary)
+            && group.is_primary(primary).await
+            && group.replicas_of(primary).await > 0
+            && group.is_acquainted().await
+    };
+    until("the Sentinels agree on a primary with a replica", is_well).await?;
+    group.named_by(0).await.context("no primary is named")
+}

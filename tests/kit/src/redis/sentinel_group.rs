@@ -1,0 +1,156 @@
+//! A primary with its replicas, and three Sentinels that know it as the service `locks`.
+
+use std::io;
+use std::time::Duration;
+
+use crate::error::StartError;
+use crate::eventually::eventually;
+use crate::redis::{RedisServer, Sentinel};
+use crate::resp::Reply;
+
+/// The user of each Sentinel on the servers. So a test can cut one Sentinel off from one server.
+const USERS: [&str; 3] = ["sentinel-1", "sentinel-2", "sentinel-3"];
+/// How long servers and Sentinels may take to find each other, or to agree.
+const GOSSIP: Duration = Duration::from_secs(90);
+
+/// The running servers and Sentinels. They are stopped when this value is dropped.
+#[derive(Debug)]
+pub struct SentinelGroup {
+    /// The first one begins as the primary.
+    pub servers: Vec<RedisServer>,
+    /// Two of the three are a quorum.
+    pub sentinels: Vec<Sentinel>,
+}
+
+impl SentinelGroup {
+    /// Starts a primary and this many `replicas`. Returns when the Sentinels know all of them, and each other.
+    ///
+    /// # Errors
+    ///
+    /// As [`Sentinel::start`].
+    pub async fn start(replicas: usize) -> Result<Self, StartError> {
+        let mut group = Self {
+            servers: Vec::new(),
+            sentinels: Vec::new(),
+        };
+        for _ in 0..=replicas {
+            group.add_server().await?;
+        }
+        eventually(GOSSIP, async || group.replicas_of(0).await == replicas).await;
+        for number in 0..USERS.len() {
+            let port = group.servers[0].port();
+            let settings = format!(
+                "sentinel monitor locks 127.0.0.1 {port} 2\nsentinel auth-user locks {}\n\
+                 sentinel auth-pass locks secret",
+                USERS[number]
+            );
+            group.sentinels.push(Sentinel::start(&settings).await?);
+        }
+        eventually(GOSSIP, async || group.is_acquainted().await).await;
+        Ok(group)
+    }
+
+    async fn add_server(&mut self) -> Result<(), StartError> {
+        let mut builder = RedisServer::builder()
+            .arg("--repl-diskless-sync-delay")
+            .arg("0");
+        for user in USERS {
+            for word in ["--user", user, "on", ">secret", "allchannels", "+@all"] {
+                builder = builder.arg(word);
+            }
+        }
+        let server = builder.start().await?;
+        if let Some(primary) = self.servers.first() {
+            let port = primary.port().to_string();
+            let following = server.command(&["REPLICAOF", "127.0.0.1", &port]).await;
+            following.map_err(StartError::io("a replica does not respond"))?;
+        }
+        self.servers.push(server);
+        Ok(())
+    }
+
+    /// The URL of the service, with all Sentinels.
+    #[must_use]
+    pub fn url(&self) -> String {
+        let address = |sentinel: &Sentinel| sentinel.addr().to_string();
+        let hosts: Vec<_> = self.sentinels.iter().map(address).collect();
+        format!("redis+sentinel://{}/locks", hosts.join(","))
+    }
+
+    /// Whether each Sentinel knows all replicas and the other Sentinels.
+    pub async fn is_acquainted(&self) -> bool {
+        for sentinel in &self.sentinels {
+            if sentinel.count("REPLICAS").await + 1 < self.servers.len()
+                || sentinel.count("SENTINELS").await + 1 < self.sentinels.len()
+            {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns the number of the server that Sentinel number `sentinel` names, if it names one.
+    pub async fn named_by(&self, sentinel: usize) -> Option<usize> {
+        let port = self.sentinels[sentinel].named_port().await?;
+        self.servers.iter().position(|it| it.port() == port)
+    }
+
+    /// Whether server number `server` responds, and is a primary.
+    pub async fn is_primary(&self, server: usize) -> bool {
+        self.replication(server).await.contains("role:master")
+    }
+
+    /// Returns how many replicas have the data of server number `server`.
+    pub async fn replicas_of(&self, server: usize) -> usize {
+        let replication = self.replication(server).await;
+        replication.matches("state=online").count()
+    }
+
+    async fn replication(&self, server: usize) -> String {
+        match self.servers[server].command(&["INFO", "replication"]).await {
+            Ok(Reply::Text(info)) => String::from_utf8_lossy(&info).into_owned(),
+            _ => String::new(),
+        }
+    }
+
+    /// Lets the first Sentinel replace the primary. Returns the number of the new primary when that Sentinel names it.
+    ///
+    /// # Panics
+    ///
+    /// If no failover happens.
+    pub async fn fail_over(&self) -> usize {
+        let old = self.named_by(0).await;
+        eventually(GOSSIP, async || self.sentinels[0].begins_failover().await).await;
+        eventually(GOSSIP, async || self.named_by(0).await != old).await;
+        self.named_by(0).await.expect("the Sentinel names a server")
+    }
+
+    /// Decides whether Sentinel number `sentinel` may talk to server number `server`.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::command`].
+    pub async fn link(&self, sentinel: usize, server: usize, is_up: bool) -> io::Result<()> {
+        let (user, server) = (USERS[sentinel], &self.servers[server]);
+        let commands = if is_up { "+@all" } else { "-@all" };
+        server.command(&["ACL", "SETUSER", user, commands]).await?;
+        server.command(&["CLIENT", "KILL", "USER", user]).await?;
+        Ok(())
+    }
+
+    /// Decides whether Sentinel number `sentinel` hears of failovers. It hears of them from the servers, and from the
+    /// other Sentinels.
+    ///
+    /// # Errors
+    ///
+    /// As [`RedisServer::command`].
+    pub async fn inform(&self, sentinel: usize, is_informed: bool) -> io::Result<()> {
+        let sign = if is_informed { '+' } else { '-' };
+        let hellos = format!("ACL SETUSER default {sign}publish");
+        self.sentinels[sentinel].command(&hellos).await?;
+        for server in 0..self.servers.len() {
+            self.link(sentinel, server, is_informed).await?;
+        }
+        Ok(())
+    }
+}

@@ -52,7 +52,7 @@ impl SecureCluster {
         let builder = certificate.server("no").arg("--requirepass").arg("admin");
         let cluster = RedisCluster::with_tls(builder).await.unwrap();
         let mut rules = rules_of_the_guide();
-        rules.extend(["+cluster|slots", "+ping"].map(String::from));
+        rules.push("+cluster|slots".to_owned());
         for shard in cluster.shards() {
             user(shard, &rules).await;
         }

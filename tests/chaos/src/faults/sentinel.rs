@@ -1,10 +1,13 @@
 //! Faults of a primary behind Sentinels, and of one Sentinel.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
 use testkit::{Restart, SentinelGroup};
+use tokio::time::timeout;
 
+use super::client::MemberFault;
 use super::{Fault, until};
 
 /// What happens to the primary.
@@ -144,6 +147,73 @@ impl Fault for SentinelFault {
             }
             Ok(())
         })
+    }
+}
+
+/// The replicas of a server get none of its writes.
+#[derive(Debug)]
+pub(crate) struct ReplicasLag {
+    pub(crate) group: Arc<SentinelGroup>,
+    pub(crate) server: usize,
+}
+
+impl Fault for ReplicasLag {
+    fn name(&self) -> String {
+        "replicas lag".to_owned()
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let server = &self.group.servers[self.server];
+        Box::pin(async move {
+            server
+                .command(&["ACL", "SETUSER", "default", "-psync", "-sync"])
+                .await?;
+            server
+                .command(&["CLIENT", "KILL", "TYPE", "replica"])
+                .await?;
+            Ok(())
+        })
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let server = &self.group.servers[self.server];
+        let may_sync = move || async move {
+            server
+                .command(&["ACL", "SETUSER", "default", "+@all"])
+                .await
+                .is_ok()
+        };
+        Box::pin(until("the replicas may sync", may_sync))
+    }
+}
+
+/// A pause that begins when the Sentinels switch, so that the client holds leases which the new primary lacks.
+#[derive(Debug)]
+pub(crate) struct PausedAtSwitch {
+    pub(crate) group: Arc<SentinelGroup>,
+    /// The number of the old primary, and of a Sentinel without a fault.
+    pub(crate) server: usize,
+    pub(crate) witness: usize,
+    pub(crate) pause: MemberFault,
+}
+
+impl Fault for PausedAtSwitch {
+    fn name(&self) -> String {
+        format!("{} from the switch on", self.pause.name())
+    }
+
+    fn inject(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        let has_switched =
+            || async { self.group.named_by(self.witness).await != Some(self.server) };
+        Box::pin(async move {
+            // An election may fail, and then no switch comes.
+            let _ = timeout(Duration::from_secs(5), until("a switch", has_switched)).await;
+            self.pause.inject().await
+        })
+    }
+
+    fn undo(&self) -> BoxFuture<'_, anyhow::Result<()>> {
+        self.pause.undo()
     }
 }
 

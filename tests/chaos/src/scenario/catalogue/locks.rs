@@ -211,7 +211,7 @@ pub(super) fn all() -> Vec<Scenario> {
         Scenario {
             name: "lock-cluster",
             about: "a cluster has planned failovers, moves slots, gains and loses a shard, and has a frozen host",
-            length: Duration::from_secs(20),
+            length: Duration::from_secs(15),
             holds: TOPOLOGY,
             stage: Stage::Topology(Topology::Cluster),
             needs: anywhere,

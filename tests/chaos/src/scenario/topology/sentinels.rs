@@ -8,17 +8,19 @@ use std::time::Duration;
 
 use anyhow::Context;
 use rand::RngExt;
-use rand::seq::{IndexedRandom, SliceRandom};
+use rand::seq::SliceRandom;
 use testkit::SentinelGroup;
 use tokio::time::Instant;
 
 use super::clients::Clients;
 use super::{Episode, Round};
 use crate::faults::sentinel::{
-    PrimaryFault, PrimaryTrouble, ScriptsFlushed, SentinelFault, SentinelTrouble,
+    PausedAtSwitch, PrimaryFault, PrimaryTrouble, ReplicasLag, ScriptsFlushed, SentinelFault,
+    SentinelTrouble,
 };
 use crate::faults::until;
 use crate::plan;
+use crate::scenario::locks::TTL;
 
 /// Lets the Sentinels act within seconds. They still demote an old primary only after eight seconds. Redis 6.2 rejects the
 /// second command, and is then only slower.
@@ -30,17 +32,29 @@ const HASTE: [&str; 2] = [
 /// When the fault of the primary begins in its episode. The fault of a Sentinel is in place by then.
 const HEAD: Duration = Duration::from_millis(300);
 
+/// The faults of one episode.
+#[derive(Clone, Copy)]
+struct Troubles {
+    of_primary: PrimaryTrouble,
+    of_sentinel: SentinelTrouble,
+    /// Whether the replicas get no writes, from one ttl before the fault of the primary on. They then have no lock at all.
+    replicas_lag: bool,
+}
+
+/// A round begins with the routine case, under the worst circumstances.
+const FIRST: Troubles = Troubles {
+    of_primary: PrimaryTrouble::Replaced { leader: 0 },
+    of_sentinel: SentinelTrouble::Stale,
+    replicas_lag: true,
+};
+
 pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
     let group = Arc::new(SentinelGroup::start(2).await?);
     let clients = Clients::start(&round, &group.url(), true).await?;
     let end = Instant::now() + round.length;
     let mut primary = recovered(&group).await?;
     let mut changes = 0;
-    // A round begins with the routine case, beside the most harmful fault of a Sentinel.
-    let mut deck = vec![(
-        PrimaryTrouble::Replaced { leader: 0 },
-        SentinelTrouble::Stale,
-    )];
+    let mut deck = vec![FIRST];
     while Instant::now() < end {
         if deck.is_empty() {
             deck = shuffled_troubles(&mut round);
@@ -59,7 +73,7 @@ pub(super) async fn run(mut round: Round<'_>) -> anyhow::Result<()> {
 }
 
 /// Returns each trouble of the primary once, with a random trouble of a Sentinel.
-fn shuffled_troubles(round: &mut Round<'_>) -> Vec<(PrimaryTrouble, SentinelTrouble)> {
+fn shuffled_troubles(round: &mut Round<'_>) -> Vec<Troubles> {
     use PrimaryTrouble::{CutOff, Frozen, Killed, Replaced};
     use SentinelTrouble::{Hung, Reset, Restarted, Stale};
     let leader = round.rng.random_range(0..3);
@@ -67,52 +81,77 @@ fn shuffled_troubles(round: &mut Round<'_>) -> Vec<(PrimaryTrouble, SentinelTrou
     let mut of_sentinel = [Stale, Hung, Reset, Restarted];
     of_primary.shuffle(&mut round.rng);
     of_sentinel.shuffle(&mut round.rng);
-    of_primary.into_iter().zip(of_sentinel).collect()
+    let troubles = |(of_primary, of_sentinel)| Troubles {
+        of_primary,
+        of_sentinel,
+        replicas_lag: matches!(of_primary, Replaced { .. } | CutOff)
+            && round.rng.random_ratio(1, 4),
+    };
+    of_primary
+        .into_iter()
+        .zip(of_sentinel)
+        .map(troubles)
+        .collect()
 }
 
 fn episode(
     round: &mut Round<'_>,
     group: &Arc<SentinelGroup>,
     server: usize,
-    (of_primary, of_sentinel): (PrimaryTrouble, SentinelTrouble),
+    troubles: Troubles,
     clients: &Clients,
 ) -> Episode {
+    let Troubles {
+        of_primary,
+        of_sentinel,
+        replicas_lag,
+    } = troubles;
+    let head = if replicas_lag { TTL } else { HEAD };
     let mut episode = Episode::default();
-    // An old primary that clients can reach must outlast the restart guard of the new one. The client is paused around
-    // the switch, with leases that the new primary lacks.
-    let (lasts, paused_at) = match of_primary {
-        PrimaryTrouble::Replaced { .. } => (round.time(6_000..=7_000), round.time(700..=1_200)),
-        PrimaryTrouble::CutOff => (round.time(7_000..=8_000), round.time(1_500..=3_000)),
-        PrimaryTrouble::Killed | PrimaryTrouble::Frozen => {
-            (round.time(500..=5_000), round.time(0..=3_000))
-        }
+    // An old primary that clients can reach must outlast the restart guard of the new one.
+    let (lasts, is_reachable) = match of_primary {
+        PrimaryTrouble::Replaced { .. } => (round.time(6_000..=7_000), true),
+        PrimaryTrouble::CutOff => (round.time(7_000..=8_000), true),
+        PrimaryTrouble::Killed | PrimaryTrouble::Frozen => (round.time(500..=5_000), false),
     };
+    if replicas_lag {
+        let group = Arc::clone(group);
+        episode.add(Duration::ZERO, head + lasts, ReplicasLag { group, server });
+    }
     let fault = PrimaryFault {
         group: Arc::clone(group),
         server,
         trouble: of_primary,
     };
-    episode.add(HEAD, lasts, fault);
+    episode.add(head, lasts, fault);
 
     let mut sentinels = vec![0, 1, 2];
     sentinels.retain(|leader| of_primary != PrimaryTrouble::Replaced { leader: *leader });
+    sentinels.shuffle(&mut round.rng);
     let fault = SentinelFault {
         group: Arc::clone(group),
-        sentinel: sentinels
-            .choose(&mut round.rng)
-            .copied()
-            .unwrap_or_default(),
+        sentinel: sentinels[0],
         trouble: of_sentinel,
     };
     let sentinel_lasts = match of_sentinel {
-        SentinelTrouble::Stale => HEAD + lasts,
+        SentinelTrouble::Stale => head + lasts,
         SentinelTrouble::Reset => Duration::ZERO,
         SentinelTrouble::Hung | SentinelTrouble::Restarted => round.time(500..=5_000),
     };
     episode.add(Duration::ZERO, sentinel_lasts, fault);
 
     let pause = clients.pause(&mut round.rng);
-    episode.add(HEAD + paused_at, round.time(1_000..=4_500), pause);
+    if is_reachable {
+        let fault = PausedAtSwitch {
+            group: Arc::clone(group),
+            server,
+            witness: sentinels[1],
+            pause,
+        };
+        episode.add(head, lasts - round.time(500..=3_500), fault);
+    } else {
+        episode.add(round.time(0..=3_000), round.time(1_000..=4_500), pause);
+    }
     let flushed = ScriptsFlushed(Arc::clone(group));
     episode.add(round.time(0..=5_000), Duration::ZERO, flushed);
     episode

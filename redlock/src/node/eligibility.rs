@@ -32,6 +32,8 @@ struct Following {
     since: Moment,
     /// Whether the connection before it led to another server.
     has_moved: bool,
+    /// Whether the client has moved, or the server's promotion is younger than the restart guard.
+    is_after_failover: bool,
 }
 
 impl Eligibility {
@@ -78,16 +80,19 @@ impl Eligibility {
         } else if has_moved {
             self.demoted();
         }
+        let guard = self.peers.as_ref().and_then(Peers::quarantine);
+        let is_after_failover = has_moved || age.is_some_and(|age| Some(age) < guard);
         self.following = Some(Following {
             primary,
             since: now,
             has_moved,
+            is_after_failover,
         });
         self.update(name, info);
         if let Some(age) = age.filter(|_| !planted("fresh-promotion-ignored")) {
             self.quarantine.promoted(age, now);
         }
-        let may_lack_keys = has_moved || former.is_some() && self.quarantine.is_on();
+        let may_lack_keys = is_after_failover && former.is_some();
         if let Some(peers) = self.peers.as_ref().filter(|_| may_lack_keys) {
             peers.moves().notify_one();
         }
@@ -194,7 +199,10 @@ impl Eligibility {
     /// Whether another client may still count a grant of the former primary. A renewal on the new one would then keep a lease
     /// alive whose key has expired on the former one.
     fn old_primary_may_grant(&self) -> bool {
-        let Some(following) = self.following.as_ref().filter(|_| self.quarantine.is_on()) else {
+        let following = self.following.as_ref();
+        let Some(following) =
+            following.filter(|it| it.is_after_failover && self.quarantine.is_on())
+        else {
             return false;
         };
         let standing = following.primary.standing.borrow();

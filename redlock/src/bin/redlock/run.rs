@@ -154,14 +154,15 @@ async fn lock_and_run(
     result
 }
 
-/// Warns once if a node goes on without a majority of its Sentinels.
+/// Warns each time that a node begins to go on without a majority of its Sentinels.
 async fn warn_of_sentinels(redlock: &Redlock, output: Output) -> Infallible {
+    let mut earlier = Vec::new();
     loop {
         let warnings = redlock.unconfirmed_primaries();
-        if !warnings.is_empty() {
-            warnings.iter().for_each(|warning| output.warn(warning));
-            return std::future::pending().await;
+        for warning in warnings.iter().filter(|it| !earlier.contains(*it)) {
+            output.warn(warning);
         }
+        earlier = warnings;
         sleep(SENTINELS).await;
     }
 }

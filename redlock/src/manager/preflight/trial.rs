@@ -118,7 +118,12 @@ impl Trial<'_> {
             let failures = replies.filter_map(|(node, (_, reply))| Some((node, reply.err()?)));
             (claim, failures.collect::<Vec<_>>())
         };
-        let samples = join_all((0..SAMPLES).map(|_| read(random_claim(self.shared)))).await;
+        let sample = || join_all((0..SAMPLES).map(|_| read(random_claim(self.shared))));
+        let mut samples = sample().await;
+        if samples.iter().any(|(_, failures)| !failures.is_empty()) {
+            // The first calls to a shard load the script, and one late response may be a pause of the client.
+            samples = sample().await;
+        }
         if let Some((claim, _)) = samples.iter().find(|(_, failures)| failures.is_empty()) {
             self.claim = Arc::clone(claim);
         }

@@ -66,7 +66,7 @@ impl Progress {
     }
 
     /// Gives the text for a timeout during the rest of the current step.
-    #[cfg(feature = "cluster")]
+    #[cfg(any(feature = "cluster", feature = "sentinel"))]
     pub(crate) fn explain(&self, explanation: String) {
         self.0.lock().explanation = Some(explanation);
     }
@@ -92,7 +92,7 @@ impl fmt::Display for Step {
         f.write_str(match self {
             Self::Factory => "the function that finds the server is slow",
             #[cfg(any(feature = "cluster", feature = "sentinel"))]
-            Self::Discovery => "the hosts of the URL, or the servers that they name, are slow",
+            Self::Discovery => "the hosts of the URL are slow",
             Self::Lookup => "the look-up of the host name is slow",
             Self::Socket => "the host does not accept the connection",
             #[cfg(feature = "tls-no-provider")]

@@ -21,7 +21,7 @@ use crate::node::Request;
 
 const MOST_ATTEMPTS: usize = 2;
 /// The time limit of an attempt, unless the node timeout is longer.
-/// A cluster's client needs two seconds to give up a hung shard.
+/// The redis crate's client for a cluster needs two seconds to give up a hung shard.
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
 
 /// The attempts to open a spare connection to one node.

@@ -23,7 +23,12 @@ pub(super) async fn send(
         // goes to the right shard.
         response = run(&mut cluster, &command).await;
     }
-    response.map_err(|error| call_error(&error, &command))
+    let is_down = code(&response) == Some("CLUSTERDOWN");
+    response.map_err(|error| match call_error(&error, &command) {
+        // The server may have left the cluster, and the caller's client does not reload the slots then. A spare connection does.
+        CallError::Rejected(failure) if is_down => CallError::Silent(failure),
+        other => other,
+    })
 }
 
 /// Sends `command`, and loads the script if the shard lacks it.

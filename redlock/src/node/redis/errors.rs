@@ -23,10 +23,6 @@ pub(super) fn call_error(error: &RedisError, routes: bool) -> CallError {
 pub(super) fn cluster_error(error: &RedisError) -> CallError {
     match call_error(error, true) {
         CallError::Broken(failure) if error.is_timeout() => CallError::Silent(failure),
-        // The server may have left the cluster. A spare connection finds the slot's new server.
-        CallError::Rejected(failure) if error.code() == Some("CLUSTERDOWN") => {
-            CallError::Silent(failure)
-        }
         CallError::UnknownScript => CallError::Rejected(node_error(error, None, true)),
         other => other,
     }

@@ -40,8 +40,8 @@ impl fmt::Display for Address {
 /// The error of one server.
 pub(super) struct Failure {
     /// The role and the name of the server, and the text of the error.
-    pub(super) line: String,
-    pub(super) error: NodeError,
+    line: String,
+    error: NodeError,
 }
 
 impl Failure {

@@ -51,7 +51,7 @@ impl Sentinels {
             let tasks = asking.filter_map(|task| background::spawn(Clock::System, task));
             tasks.collect()
         });
-        let (mut session, choice) = discovery::choose(&self.board).await?;
+        let (mut session, choice) = discovery::choose(&self.board, progress).await?;
         let (primary, following) = Follower::start(Arc::clone(&self.board), choice);
         session.follow(primary, following);
         Ok(session)

@@ -28,7 +28,7 @@ use super::url::cluster::ClusterUrl;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{CallError, Progress, Step};
 
-/// How long a primary may take to connect before the client goes on without it. Its calls then fail until it has connected.
+/// How long a near primary may take to connect before the client goes on without it. Its calls then fail until it has connected.
 const SLOW_PRIMARY: Duration = Duration::from_millis(250);
 /// How long the other hosts may take to tell the slots, after one host has rejected the client for good.
 const OTHER_HOSTS: Duration = Duration::from_secs(1);
@@ -38,8 +38,8 @@ const RELOAD_PAUSE: Duration = Duration::from_millis(250);
 const NEXT_HOST: Duration = Duration::from_millis(20);
 const RELOAD_LIMIT: Duration = Duration::from_secs(1);
 
-const ANNOUNCE: &str = "clients must reach each primary at the address that the cluster announces \
-    (cluster-announce-ip, cluster-announce-port)";
+const ANNOUNCE: &str = "if the server works, the cluster may announce an address that clients cannot \
+    reach (cluster-announce-ip, cluster-announce-port)";
 
 /// The connections to a cluster.
 struct Router {
@@ -70,6 +70,7 @@ pub(super) async fn connect(
     progress: &Progress,
 ) -> Result<RedisSession, NodeError> {
     progress.begin(Step::Discovery);
+    let began = Instant::now();
     let host = |info: &ConnectionInfo| Host::new(info.clone(), Arc::clone(&dialer));
     let seeds: Vec<_> = url.seeds.iter().map(host).collect();
     let (home, slots) = first_slots(&seeds).await?;
@@ -85,7 +86,7 @@ pub(super) async fn connect(
         map: Mutex::new(Map { slots, hosts }),
         reloaded_at: tokio::sync::Mutex::new(None),
     });
-    router.connect_to_primaries(progress).await?;
+    router.connect_to_primaries(began, progress).await?;
     Ok(RedisSession::routed(move |command| {
         Box::pin(Arc::clone(&router).send(command))
     }))
@@ -112,8 +113,13 @@ async fn first_slots(seeds: &[Arc<Host>]) -> Result<(Arc<Host>, Slots), NodeErro
 }
 
 impl Router {
-    /// Succeeds if one primary is connected. Gives the others a little time, so that their first calls need not wait.
-    async fn connect_to_primaries(&self, progress: &Progress) -> Result<(), NodeError> {
+    /// Succeeds if one primary is connected. Then waits for the others as long again as it has taken since `began`, and
+    /// [`SLOW_PRIMARY`] more.
+    async fn connect_to_primaries(
+        &self,
+        began: Instant,
+        progress: &Progress,
+    ) -> Result<(), NodeError> {
         let primaries = self.primaries();
         let names: Vec<_> = primaries
             .iter()
@@ -123,7 +129,6 @@ impl Router {
             "no primary responds at {}; {ANNOUNCE}",
             names.join(", ")
         ));
-        let began = Instant::now();
         let connect = async |primary: &Arc<Host>| {
             let failed = |error| Failure::new("primary", primary.info(), error);
             primary.connection().await.map_err(failed)
@@ -133,7 +138,7 @@ impl Router {
         while let Some(outcome) = connecting.next().await {
             match outcome {
                 Ok(_) => {
-                    let _ = timeout(SLOW_PRIMARY.max(began.elapsed()), connecting.count()).await;
+                    let _ = timeout(began.elapsed() + SLOW_PRIMARY, connecting.count()).await;
                     return Ok(());
                 }
                 Err(failure) => failures.push(failure),

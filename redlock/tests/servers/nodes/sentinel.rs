@@ -117,3 +117,22 @@ async fn a_hung_sentinel_does_not_hide_a_wrong_password_or_service() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_timeout_says_whether_the_primary_or_the_sentinels_hang() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::of(&primary).await.unwrap();
+    let error = async || {
+        let redlock = unguarded().nodes([sentinel.service_url()]).build().unwrap();
+        redlock.try_lock("job").await.unwrap_err().to_string()
+    };
+    primary.pause().await.unwrap();
+    let text = error().await;
+    assert!(
+        text.contains(&format!("the primary {} is slow", primary.addr())),
+        "{text}"
+    );
+    sentinel.pause().await.unwrap();
+    let text = error().await;
+    assert!(text.contains("the Sentinels are slow"), "{text}");
+}

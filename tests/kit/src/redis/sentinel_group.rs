@@ -37,12 +37,11 @@ impl SentinelGroup {
             group.add_server().await?;
         }
         eventually(GOSSIP, async || group.replicas_of(0).await == replicas).await;
-        for number in 0..USERS.len() {
+        for user in USERS {
             let port = group.servers[0].port();
             let settings = format!(
-                "sentinel monitor locks 127.0.0.1 {port} 2\nsentinel auth-user locks {}\n\
-                 sentinel auth-pass locks secret",
-                USERS[number]
+                "sentinel monitor locks 127.0.0.1 {port} 2\nsentinel auth-user locks {user}\n\
+                 sentinel auth-pass locks secret"
             );
             group.sentinels.push(Sentinel::start(&settings).await?);
         }

@@ -199,7 +199,10 @@ fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
 
 /// Explains a wait in which the nodes that vote are no quorum.
 fn too_few_nodes(failures: &[NodeFailure]) -> String {
-    let is_fresh = |failure: &NodeFailure| matches!(failure.cause, Cause::Quarantined { .. });
+    // Give no such hint after a failover, which shows that this is no test.
+    let is_fresh = |failure: &NodeFailure| {
+        matches!(failure.cause, Cause::Quarantined { .. }) && !failure.detail.contains("took over")
+    };
     let hint = if failures.iter().any(is_fresh) {
         " (in tests, `--restart-guard off` skips this wait)"
     } else {

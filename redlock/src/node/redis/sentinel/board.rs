@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use redis::ConnectionInfo;
 use tokio::sync::watch;
 
 use crate::clock::Moment;
@@ -21,6 +22,8 @@ pub(super) struct Board {
     pub(super) dialer: Arc<Dialer>,
     /// One for each Sentinel, in the order of the URL.
     pub(super) reports: watch::Sender<Vec<Report>>,
+    /// Marked as changed at each attempt to connect to the primary.
+    pub(super) connecting: watch::Sender<()>,
     /// Marked as changed when a new connection needs fresh [`Details`].
     pub(super) details_wanted: watch::Sender<()>,
     pub(super) warnings: Mutex<Option<Arc<[String]>>>,
@@ -57,10 +60,17 @@ impl Board {
     pub(super) fn new(url: SentinelUrl, dialer: Arc<Dialer>) -> Self {
         Self {
             reports: watch::Sender::new(vec![None; url.sentinels.len()]),
+            connecting: watch::Sender::new(()),
             details_wanted: watch::Sender::new(()),
             warnings: Mutex::new(None),
             url,
             dialer,
         }
+    }
+
+    /// Returns how to reach the primary at `address`.
+    pub(super) fn primary_at(&self, address: &Address) -> ConnectionInfo {
+        let server = address.like(&self.url.sentinels[0]);
+        server.set_redis_settings(self.url.primary.clone())
     }
 }

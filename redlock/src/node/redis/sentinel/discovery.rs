@@ -1,7 +1,8 @@
 //! Chooses the server of a new connection.
 //!
 //! The client connects to each server that a Sentinel names, and checks its role. It then asks the Sentinels again, and
-//! counts only those votes. So a failover cannot slip in between the vote and the connection, because it closes connections.
+//! counts only those votes. The Sentinels close all connections to a server whose role they change. So the votes
+//! are right for as long as the connection is open.
 
 use std::time::Duration;
 
@@ -32,7 +33,11 @@ pub(super) struct Choice {
 }
 
 /// Returns a connection to the primary.
-pub(super) async fn choose(board: &Board) -> Result<(RedisSession, Choice), NodeError> {
+pub(super) async fn choose(
+    board: &Board,
+    progress: &Progress,
+) -> Result<(RedisSession, Choice), NodeError> {
+    board.connecting.send_replace(());
     let mut changes = board.reports.subscribe();
     let mut opening = FuturesUnordered::new();
     let mut discovery = Discovery {
@@ -53,6 +58,7 @@ pub(super) async fn choose(board: &Board) -> Result<(RedisSession, Choice), Node
         if let Some(outcome) = discovery.decide(&reports, Clock::System.now()) {
             return outcome;
         }
+        progress.explain(discovery.awaited());
         tokio::select! {
             biased;
             Some((number, opened)) = opening.next() => discovery.note(number, opened),
@@ -140,13 +146,15 @@ impl Discovery<'_> {
             Some(vote.details_asked_at) >= self.opened_at
         });
         let has_waited = self.patience.is_over(now);
-        let failed = reports.iter().flatten().filter(|it| it.is_err()).count();
-        let is_complete = failed + tally.votes().len() == reports.len();
+        let errors = || reports.iter().flatten().filter_map(|it| it.as_ref().err());
         if tally.votes().is_empty() {
-            // A host may be slow to connect, so silence alone ends no attempt.
-            let is_hopeless = is_complete || has_waited && failed > 0;
+            // A silent Sentinel may only be slow, so wait for it unless another one has rejected the client for good.
+            let failed = errors().filter(|it| *it.cause() != Cause::Timeout).count();
+            let is_hopeless =
+                failed == reports.len() || has_waited && errors().any(NodeError::is_lasting);
             return is_hopeless.then(|| Err(self.error_of_sentinels(reports)));
         }
+        let is_complete = errors().count() + tally.votes().len() == reports.len();
         let has_majority = |number: &usize| tally.confirmed_at(&self.server(*number)).is_some();
         if let Some(winner) = (0..self.candidates.len()).find(has_majority) {
             let age = tally.age(&self.server(winner), now);
@@ -193,7 +201,7 @@ impl Discovery<'_> {
         let Some(&number) = chosen.iter().find(|it| self.candidates[**it].is_open()) else {
             let failure = |number: &usize| {
                 let candidate = &self.candidates[*number];
-                let server = self.board.url.primary_at(&candidate.address);
+                let server = self.board.primary_at(&candidate.address);
                 Some(Failure::new("primary", &server, candidate.error()?.clone()))
             };
             let failures: Vec<_> = chosen.iter().map(failure).collect::<Option<_>>()?;
@@ -210,6 +218,14 @@ impl Discovery<'_> {
         Some(opened.map(|opened| (opened.session, choice)))
     }
 
+    /// Says which servers the client waits for.
+    fn awaited(&self) -> String {
+        match self.candidates.iter().find(|it| it.opened.is_none()) {
+            Some(candidate) => format!("the primary {} is slow", candidate.address),
+            None => "the Sentinels are slow".to_owned(),
+        }
+    }
+
     fn error_of_sentinels(&self, reports: &[Report]) -> NodeError {
         let failure = |(sentinel, report): (_, &Report)| match report {
             Some(Err(error)) => Failure::new("Sentinel", sentinel, error.clone()),
@@ -222,7 +238,7 @@ impl Discovery<'_> {
 
 /// Connects to `address`, and fails if the server is a replica.
 async fn open(board: &Board, address: &Address) -> Result<Opened, NodeError> {
-    let info = board.url.primary_at(address);
+    let info = board.primary_at(address);
     let session = RedisSession::open(&board.dialer, &info, &Progress::new()).await?;
     let mut run_id = None;
     for question in introspect::role_questions() {

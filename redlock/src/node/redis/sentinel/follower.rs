@@ -74,17 +74,21 @@ impl Follower {
             if std::mem::take(&mut self.awaits_agreement) {
                 standing.agreed_at = Some(now);
             }
-        } else {
+        } else if self.awaits_agreement {
+            // The Sentinels were divided when the client connected. Another connection helps only if they agree now.
             standing.successor = tally.winner().map(ToString::to_string);
+        } else {
+            let other = tally.majority_against(&choice.addresses);
+            standing.successor = other.map(ToString::to_string);
         }
         standing.is_disputed = confirmed_at.is_none() && tally.disputes(&choice.addresses);
         let goes_on_alone = choice.patience.is_over(now) && standing.successor.is_none();
         if goes_on_alone {
-            // This lasts only while the client runs. After a pause it must give the Sentinels another chance.
+            // Without a majority, responses count unconfirmed. But that ends with a pause of the client, during which the
+            // Sentinels may have switched.
             standing.confirmed_until = Some(now.after(LONGEST_GAP));
         }
-        let unconfirmed = choice.addresses.first().filter(|_| goes_on_alone);
-        warnings::update(&self.board, reports, unconfirmed);
+        warnings::update(&self.board, reports, &choice.addresses, goes_on_alone);
         confirmed_at.is_some()
     }
 }

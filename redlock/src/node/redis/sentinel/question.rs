@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
 use redis::{ConnectionInfo, FromRedisValue as _, Value};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::board::{Board, Details, INTERVAL, Vote};
 use crate::clock::Clock;
@@ -21,6 +22,8 @@ use crate::node::redis::session::RedisSession;
 const CONNECT: Duration = Duration::from_secs(10);
 /// After this time without a response, or the node timeout if that is longer, the connection is replaced.
 const SILENCE: Duration = Duration::from_secs(2);
+/// After this time without a response, a spare connection may ask too.
+const LATE: Duration = Duration::from_millis(250);
 
 const LOGIN: &str = "the login of the Sentinels stands at the end of the URL: \
     ?sentinel_username=…&sentinel_password=…";
@@ -29,6 +32,7 @@ const NO_SENTINEL: &str = "the server is no Sentinel; for a plain server write r
 /// Keeps the report of Sentinel number `number` up to date.
 pub(super) async fn keep_asking(board: Arc<Board>, number: usize) {
     let mut details_wanted = board.details_wanted.subscribe();
+    let mut connecting = board.connecting.subscribe();
     let mut sentinel = Sentinel {
         board: &board,
         info: &board.url.sentinels[number],
@@ -39,7 +43,20 @@ pub(super) async fn keep_asking(board: Arc<Board>, number: usize) {
     let mut question = Question::Details;
     loop {
         let next_at = Instant::now() + INTERVAL;
-        let report = sentinel.vote(question).await.map_err(with_advice);
+        let mut spare = Sentinel {
+            session: None,
+            last: None,
+            ..sentinel
+        };
+        let report = tokio::select! {
+            biased;
+            report = sentinel.vote(question) => report,
+            report = spare.vote_as_spare(&mut connecting) => {
+                sentinel = spare;
+                report
+            }
+        };
+        let report = report.map_err(with_advice);
         board.reports.send_modify(|all| all[number] = Some(report));
         question = match timeout_at(next_at, details_wanted.changed()).await {
             Ok(_) => Question::Details,
@@ -81,6 +98,29 @@ impl Sentinel<'_> {
         self.knew_the_service = true;
         self.last = Some(vote.clone());
         Ok(vote)
+    }
+
+    /// Asks over a new connection, beside a question that is late. The network may have dropped the old connection.
+    ///
+    /// Only an attempt to connect to the primary is worth that. Each further attempt replaces the new connection, which may
+    /// have begun during an outage that is over.
+    async fn vote_as_spare(
+        &mut self,
+        connecting: &mut watch::Receiver<()>,
+    ) -> Result<Vote, NodeError> {
+        let mut is_due = async || {
+            sleep(LATE).await;
+            // The board outlives this task, so there is no error.
+            let _ = connecting.changed().await;
+        };
+        is_due().await;
+        loop {
+            tokio::select! {
+                biased;
+                report = self.vote(Question::Details) => return report,
+                () = is_due() => {}
+            }
+        }
     }
 
     /// Asks over the open connection, or over a new one if that was closed.

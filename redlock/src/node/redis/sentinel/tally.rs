@@ -50,6 +50,14 @@ impl<'a> Tally<'a> {
         addresses.find(|address| self.confirmed_at(std::slice::from_ref(address)).is_some())
     }
 
+    /// Returns an address outside `server`, if a majority names such addresses. They may all lead to one server.
+    pub(super) fn majority_against(&self, server: &[Address]) -> Option<&'a Address> {
+        let addresses = self.votes.iter().map(|vote| &vote.address);
+        addresses
+            .filter(|it| !server.contains(it))
+            .nth(self.majority - 1)
+    }
+
     /// Whether a Sentinel names another server than `server`.
     pub(super) fn disputes(&self, server: &[Address]) -> bool {
         self.naming(server).count() < self.votes.len()

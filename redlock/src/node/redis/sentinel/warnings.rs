@@ -3,7 +3,8 @@
 use super::board::{Board, Report};
 use crate::background;
 use crate::node::primary::NO_MAJORITY;
-use crate::node::redis::hosts::{Address, Failure};
+use crate::node::redis::hosts::Address;
+use crate::node::redis::url;
 
 const NO_AGE: &str = "the Sentinels' user may not run SENTINEL MASTER (+sentinel|master), so a new \
     process does not notice a recent failover, which can give two holders";
@@ -11,10 +12,14 @@ const TWO: &str = "the URL has two Sentinels, so one failed Sentinel leaves no m
 const SHORT_GUARD: &str =
     "the restart guard is off or shorter than its default, so a failover can give two holders";
 
-/// Puts the present warnings on the board, and logs the new ones. `unconfirmed` is the server that the client uses without a
-/// majority.
-pub(super) fn update(board: &Board, reports: &[Report], unconfirmed: Option<&Address>) {
-    let present = find(board, reports, unconfirmed);
+/// Puts the present warnings on the board, and logs the new ones. The client uses the server with these `addresses`.
+pub(super) fn update(
+    board: &Board,
+    reports: &[Report],
+    addresses: &[Address],
+    goes_on_alone: bool,
+) {
+    let present = find(board, reports, addresses, goes_on_alone);
     let mut stored = board.warnings.lock();
     let earlier = stored.as_deref().unwrap_or_default();
     if earlier == present {
@@ -26,7 +31,7 @@ pub(super) fn update(board: &Board, reports: &[Report], unconfirmed: Option<&Add
         .cloned()
         .collect();
     let lacked_majority = earlier.iter().any(|it| it.starts_with(NO_MAJORITY));
-    let has_majority_again = lacked_majority && unconfirmed.is_none();
+    let has_majority_again = lacked_majority && !goes_on_alone;
     *stored = Some(present.into());
     drop(stored);
     let node = board.url.name.clone();
@@ -40,17 +45,30 @@ pub(super) fn update(board: &Board, reports: &[Report], unconfirmed: Option<&Add
     });
 }
 
-fn find(board: &Board, reports: &[Report], unconfirmed: Option<&Address>) -> Vec<String> {
+fn find(
+    board: &Board,
+    reports: &[Report],
+    addresses: &[Address],
+    goes_on_alone: bool,
+) -> Vec<String> {
     let mut warnings = Vec::new();
-    if let Some(address) = unconfirmed {
+    if let Some(address) = addresses.first().filter(|_| goes_on_alone) {
         warnings.push(format!(
             "{NO_MAJORITY} {address}; locks go on there, but a failover can give two holders"
         ));
     }
     for (sentinel, report) in board.url.sentinels.iter().zip(reports) {
-        if let Some(Err(error)) = report {
-            warnings.push(Failure::new("Sentinel", sentinel, error.clone()).line);
-        }
+        let problem = match report {
+            Some(Err(error)) => error.detail().to_owned(),
+            Some(Ok(vote)) if !addresses.contains(&vote.address) => {
+                format!("it names another primary, {}", vote.address)
+            }
+            _ => continue,
+        };
+        warnings.push(format!(
+            "Sentinel {}: {problem}",
+            url::name(sentinel.addr())
+        ));
     }
     let details = || reports.iter().flatten().flatten().map(|vote| vote.details);
     if details().any(|details| details.is_none()) {

@@ -5,7 +5,6 @@ use redis::{ConnectionInfo, RedisConnectionInfo};
 use super::invalid;
 use super::parts::Parts;
 use crate::error::ConfigError;
-use crate::node::redis::hosts::Address;
 
 const EXPECTED: &str = "expected redis+sentinel://[user:password@]host[:port][,host[:port]…]\
     /service[/database][?sentinel_username=…&sentinel_password=…]";
@@ -19,18 +18,12 @@ pub(in crate::node::redis) struct SentinelUrl {
     pub(in crate::node::redis) sentinels: Vec<ConnectionInfo>,
     pub(in crate::node::redis) service: String,
     /// The login and the database on the primary.
-    primary: RedisConnectionInfo,
+    pub(in crate::node::redis) primary: RedisConnectionInfo,
 }
 
 impl SentinelUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
         Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
-    }
-
-    /// Returns how to reach the primary at `address`.
-    pub(in crate::node::redis) fn primary_at(&self, address: &Address) -> ConnectionInfo {
-        let server = address.like(&self.sentinels[0]);
-        server.set_redis_settings(self.primary.clone())
     }
 
     fn read(url: &str) -> Result<Self, String> {

@@ -1,11 +1,12 @@
 //! The client follows the majority of its Sentinels. The tests set the votes, and use independent servers as primaries.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use redlock::{LossReason, Redlock};
-use testkit::{Delivery, Direction, Mode, Proxy, RedisServer, Sentinel, eventually};
+use redlock::{LossReason, Redlock, RestartGuard};
+use testkit::{Delivery, Direction, Mode, Port, Proxy, RedisServer, Sentinel, eventually};
 
 use crate::support::cli::{assert_status, stderr};
 use crate::support::sentinels::{
@@ -106,7 +107,9 @@ async fn one_restarted_sentinel_does_not_delay_a_new_process() {
     let sentinels = three_sentinels_of(&primary).await;
     let url = url_of(&sentinels);
     // Wait out a longer guard, because uptimes are whole seconds, and the Sentinels have started one after another.
-    drop(guarded(&url, 4 * SECOND).lock("warm-up").await.unwrap());
+    let builder = unguarded().nodes([&url]).ttl(SECOND).max_ttl(SECOND);
+    let patient = builder.restart_guard(RestartGuard::For(5 * SECOND));
+    drop(patient.build().unwrap().lock("warm-up").await.unwrap());
     sentinels[0].restart().await.unwrap();
     drop(guarded(&url, 2 * SECOND).try_lock("job").await.unwrap());
 }
@@ -121,6 +124,57 @@ async fn sentinels_that_name_one_server_by_different_addresses_are_a_majority() 
     let redlock = guarded(&url_of(&sentinels), 2 * SECOND);
     drop(redlock.lock("job").await.unwrap());
     assert_eq!(warnings(&redlock).await, "");
+}
+
+#[tokio::test]
+async fn a_client_follows_a_majority_that_names_the_new_primary_by_two_addresses() {
+    let [old, new] = two_servers().await;
+    let sentinels = three_sentinels_of(&old).await;
+    let redlock = unguarded().nodes([url_of(&sentinels)]).build().unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    let alias = Proxy::start(new.addr()).await;
+    point(&sentinels[0], new.addr()).await;
+    point(&sentinels[1], alias.addr()).await;
+    eventually(60 * SECOND, async || !guard.is_valid()).await;
+}
+
+/// Returns a proxy that drops all bytes of the connections from before the last rise of `outages`.
+async fn firewall(server: SocketAddr, outages: &Arc<AtomicUsize>) -> Proxy {
+    let (outages, mut born) = (Arc::clone(outages), None);
+    let hook = move |_, bytes: &mut Vec<u8>| {
+        let present = outages.load(Ordering::Relaxed);
+        if *born.get_or_insert(present) != present {
+            bytes.clear();
+        }
+        Delivery::Whole
+    };
+    Proxy::with_hook(server, hook).await
+}
+
+#[tokio::test]
+async fn a_firewall_that_forgets_all_connections_does_not_make_the_client_wait_for_its_timeouts() {
+    let outages = Arc::default();
+    let server = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::start("").await.unwrap();
+    let before_server = firewall(server.addr(), &outages).await;
+    let before_sentinel = firewall(sentinel.addr(), &outages).await;
+    point(&sentinel, before_server.addr()).await;
+    let builder = unguarded().nodes([url_at([before_sentinel.addr()])]);
+    let redlock = builder.node_timeout(600 * SECOND).build().unwrap();
+    let guard = redlock.lock("job").await.unwrap();
+    outages.fetch_add(1, Ordering::Relaxed);
+    renewed(&guard).await;
+}
+
+#[tokio::test]
+async fn a_dead_sentinel_does_not_cut_short_the_wait_for_slow_ones() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinel = Sentinel::of(&primary).await.unwrap();
+    let (dead, slow) = (Port::draw().unwrap(), Proxy::start(sentinel.addr()).await);
+    slow.set(Mode::Delay(millis(400)));
+    let builder = unguarded().nodes([url_at([dead.addr(), slow.addr()])]);
+    let redlock = builder.node_timeout(10 * SECOND).build().unwrap();
+    drop(redlock.try_lock("job").await.unwrap());
 }
 
 #[tokio::test]
@@ -196,6 +250,10 @@ async fn preflight_names_each_condition_of_the_promise_that_is_not_met() {
     let of_three = warnings(&unguarded).await;
     assert!(of_three.contains("restart guard is off"), "{of_three}");
     assert_eq!(of_three.lines().count(), 1, "{of_three}");
+    let other = RedisServer::start().await.unwrap();
+    point(&sentinels[0], other.addr()).await;
+    let is_named = async || warnings(&unguarded).await.contains("names another primary");
+    eventually(60 * SECOND, is_named).await;
 }
 
 #[tokio::test]

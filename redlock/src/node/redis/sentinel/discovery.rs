@@ -20,7 +20,8 @@ use crate::node::redis::hosts::{Address, Failure, combined};
 use crate::node::redis::introspect;
 use crate::node::redis::session::RedisSession;
 
-/// How long the other Sentinels may take after a majority, if their votes could shorten the restart guard.
+/// How long the client waits after a majority for votes that could shorten the restart guard, and for connections that could
+/// show a further address of the primary.
 const STRAGGLERS: Duration = Duration::from_millis(250);
 
 /// The chosen server.
@@ -159,7 +160,8 @@ impl Discovery<'_> {
         if let Some(winner) = (0..self.candidates.len()).find(has_majority) {
             let age = tally.age(&self.server(winner), now);
             let is_young = age.is_some_and(|age| Some(age) < self.board.dialer.restart_guard());
-            if self.candidates[winner].is_open() && is_young && !is_complete {
+            let may_be_alias = self.candidates.iter().any(|it| it.opened.is_none());
+            if self.candidates[winner].is_open() && (is_young && !is_complete || may_be_alias) {
                 let since = *self.majority_at.get_or_insert(now);
                 if now.since(since) < STRAGGLERS {
                     return None;

@@ -1,10 +1,11 @@
 //! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client cannot reach.
 
 use redlock::{RedisNode, Redlock};
-use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
+use testkit::{Mode, Port, Proxy, RedisCluster, eventually};
 
 use super::{NAMES, manager, without_timeouts};
-use crate::support::cli::{assert_status, bare, output, stderr, stdout};
+use crate::support::cli::{assert_status, stderr, stdout};
+use crate::support::users::against;
 use crate::support::{SECOND, command, renewed, unguarded};
 
 /// Gives the slot of `c` to the last shard, and removes its shard as `redis-cli --cluster del-node` does.
@@ -62,15 +63,6 @@ async fn a_client_from_a_factory_finds_the_slots_of_a_shard_that_has_left() {
     keeps_its_lease_when_the_shard_leaves(&cluster, &redlock).await;
 }
 
-/// Runs the command against the cluster at `url`, with its default node timeout.
-async fn against(url: &str, args: &[&str]) -> std::process::Output {
-    let mut command = bare(args);
-    command
-        .env("REDLOCK_NODES", url)
-        .env("REDLOCK_RESTART_GUARD", "off");
-    output(command).await
-}
-
 #[tokio::test]
 async fn a_frozen_host_fails_only_the_names_of_which_it_is_the_primary() {
     let mut cluster = RedisCluster::start().await.unwrap();
@@ -115,7 +107,7 @@ async fn a_shard_that_pauses_for_less_than_the_node_timeout_grants_the_lock() {
 
 #[tokio::test]
 async fn run_and_preflight_name_an_announced_address_that_cannot_be_reached() {
-    let server: RedisServer = RedisCluster::single_shard().await.unwrap();
+    let server = RedisCluster::single_shard().await.unwrap();
     let url = format!("redis+cluster://{}", server.addr());
     let (closed, silent) = (Port::draw().unwrap(), Proxy::start(server.addr()).await);
     silent.set(Mode::BlackHole);

@@ -88,8 +88,16 @@ async fn a_failover_with_a_replica_that_syncs_slowly_gives_no_second_holder() {
     let slow = &group.servers[2];
     command(slow, &["CONFIG", "SET", "replica-priority", "0"]).await;
     command(slow, &["CONFIG", "SET", "masterauth", "rejected"]).await;
-    // The leader reads the new priority at its next connection.
-    group.link(0, 2, true).await.unwrap();
+    let knows_priority = async || {
+        let Ok(Reply::List(replicas)) = group.sentinels[0].command("SENTINEL REPLICAS locks").await
+        else {
+            return false;
+        };
+        let priority = ["slave-priority", "0"].map(Reply::from);
+        let has_it = |replica: &Reply| matches!(replica, Reply::List(fields) if fields.chunks(2).any(|it| it == priority));
+        replicas.iter().any(has_it)
+    };
+    eventually(60 * SECOND, knows_priority).await;
     let holder = guarded(&group.url(), 10 * SECOND);
     let guard = holder.lock("job").await.unwrap();
     eventually(60 * SECOND, async || {

@@ -19,6 +19,15 @@ async fn two_servers() -> [RedisServer; 2] {
     RedisServer::fleet(2).await.unwrap().try_into().unwrap()
 }
 
+/// Returns a URL over which the first Sentinel responds before the others, and the proxies that delay those.
+async fn first_is_fastest(sentinels: &[Sentinel; 3]) -> (String, [Proxy; 2]) {
+    let [first, second, third] = sentinels.each_ref().map(Sentinel::addr);
+    let slow = [Proxy::start(second).await, Proxy::start(third).await];
+    slow[0].set(Mode::Delay(millis(10)));
+    slow[1].set(Mode::Delay(millis(30)));
+    (url_at([first, slow[0].addr(), slow[1].addr()]), slow)
+}
+
 async fn warnings(redlock: &Redlock) -> String {
     redlock.preflight().await.warnings.join("\n")
 }
@@ -87,12 +96,7 @@ async fn a_stale_sentinel_that_responds_first_gives_no_second_holder() {
     let [old, new] = two_servers().await;
     let sentinels = three_sentinels_of(&new).await;
     point(&sentinels[0], old.addr()).await;
-    let mut slow = Vec::new();
-    for sentinel in &sentinels[1..] {
-        slow.push(Proxy::start(sentinel.addr()).await);
-    }
-    slow.iter().for_each(|it| it.set(Mode::Delay(millis(20))));
-    let url = url_at([sentinels[0].addr(), slow[0].addr(), slow[1].addr()]);
+    let (url, _proxies) = first_is_fastest(&sentinels).await;
     command(&new, &["SET", "job", "the holder", "EX", "600"]).await;
     for _ in 0..5 {
         let redlock = unguarded().nodes([&url]).build().unwrap();
@@ -105,7 +109,7 @@ async fn a_stale_sentinel_that_responds_first_gives_no_second_holder() {
 async fn one_restarted_sentinel_does_not_delay_a_new_process() {
     let primary = RedisServer::start().await.unwrap();
     let sentinels = three_sentinels_of(&primary).await;
-    let url = url_of(&sentinels);
+    let (url, _proxies) = first_is_fastest(&sentinels).await;
     // Wait out a longer guard, because uptimes are whole seconds, and the Sentinels have started one after another.
     let builder = unguarded().nodes([&url]).ttl(SECOND).max_ttl(SECOND);
     let patient = builder.restart_guard(RestartGuard::For(5 * SECOND));
@@ -165,7 +169,7 @@ async fn a_firewall_that_forgets_all_connections_does_not_make_the_client_wait_f
     let before_sentinel = firewall(sentinel.addr(), &outages).await;
     point(&sentinel, before_server.addr()).await;
     let builder = unguarded().nodes([url_at([before_sentinel.addr()])]);
-    let redlock = builder.node_timeout(600 * SECOND).build().unwrap();
+    let redlock = builder.node_timeout(30 * SECOND).build().unwrap();
     let guard = redlock.lock("job").await.unwrap();
     outages.fetch_add(1, Ordering::Relaxed);
     renewed(&guard).await;

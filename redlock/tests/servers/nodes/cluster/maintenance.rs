@@ -1,7 +1,7 @@
 //! A cluster that shrinks, has a frozen or paused host, or announces addresses that the client cannot reach.
 
 use redlock::{RedisNode, Redlock};
-use testkit::{Mode, Port, Proxy, RedisCluster, eventually};
+use testkit::{Mode, Port, Proxy, RedisCluster, RedisServer, eventually};
 
 use super::{NAMES, manager, without_timeouts};
 use crate::support::cli::{assert_status, stderr, stdout};
@@ -107,18 +107,20 @@ async fn a_shard_that_pauses_for_less_than_the_node_timeout_grants_the_lock() {
 
 #[tokio::test]
 async fn run_and_preflight_name_an_announced_address_that_cannot_be_reached() {
-    let server = RedisCluster::single_shard().await.unwrap();
-    let url = format!("redis+cluster://{}", server.addr());
-    let (closed, silent) = (Port::draw().unwrap(), Proxy::start(server.addr()).await);
+    let (closed, unused) = (Port::draw().unwrap(), Port::draw().unwrap());
+    let silent = Proxy::start(unused.addr()).await;
     silent.set(Mode::BlackHole);
     for address in [closed.addr(), silent.addr()] {
-        let port = address.port().to_string();
-        command(&server, &["CONFIG", "SET", "cluster-announce-port", &port]).await;
-        let is_announced = async || {
-            format!("{:?}", command(&server, &["CLUSTER", "SLOTS"]).await)
-                .contains(&format!("Int({port})"))
-        };
-        eventually(60 * SECOND, is_announced).await;
+        let builder = RedisServer::builder()
+            .in_cluster()
+            .arg("--cluster-announce-port");
+        let server = builder
+            .arg(address.port().to_string())
+            .start()
+            .await
+            .unwrap();
+        command(&server, &["CLUSTER", "ADDSLOTS", "0"]).await;
+        let url = format!("redis+cluster://{}", server.addr());
         for args in [
             &["preflight"][..],
             &["run", "job", "--wait", "0", "--", "true"],

@@ -105,6 +105,15 @@ impl Sentinel {
         response.is_ok_and(|response| response == Reply::from("OK"))
     }
 
+    /// Whether the Sentinel leads a failover of `locks`. It names the new primary before the failover is over.
+    pub async fn leads_failover(&self) -> bool {
+        let Ok(Reply::List(fields)) = self.command("SENTINEL MASTER locks").await else {
+            return false;
+        };
+        let mut texts = fields.iter().filter_map(Reply::text);
+        texts.any(|text| text.contains("failover_in_progress"))
+    }
+
     /// Kills the Sentinel (SIGKILL).
     ///
     /// # Errors

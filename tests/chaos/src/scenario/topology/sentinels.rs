@@ -168,9 +168,13 @@ async fn recovered(group: &SentinelGroup) -> anyhow::Result<usize> {
         let Some(primary) = group.named_by(0).await else {
             return false;
         };
-        group.named_by(1).await == Some(primary)
-            && group.named_by(2).await == Some(primary)
-            && group.is_primary(primary).await
+        for (number, sentinel) in group.sentinels.iter().enumerate() {
+            // A leader that is reset would name the old primary with the new epoch, and never agree again.
+            if group.named_by(number).await != Some(primary) || sentinel.leads_failover().await {
+                return false;
+            }
+        }
+        group.is_primary(primary).await
             && group.replicas_of(primary).await > 0
             && group.is_acquainted().await
     };

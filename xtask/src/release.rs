@@ -101,12 +101,12 @@ pub(crate) fn record(Record { release }: &Record) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Copies the source of the examples, without their tests and manifests.
+/// Copies the source of the examples, without their tests, manifests and pages.
 fn copy_examples(from: &Path, to: &Path) -> anyhow::Result<()> {
     fs::create_dir(to)?;
     for entry in fs::read_dir(from)? {
         let name = entry?.file_name();
-        if name == "tests" || name == "Cargo.toml" {
+        if name == "tests" || name == "Cargo.toml" || name == "README.md" {
             continue;
         }
         if from.join(&name).is_dir() {

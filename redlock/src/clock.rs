@@ -28,6 +28,8 @@ pub(crate) enum Clock {
     Tokio {
         /// Unix time of moment zero.
         epoch: Duration,
+        /// How many seconds the time of day is ahead, in a simulation.
+        error: i64,
     },
 }
 
@@ -36,6 +38,7 @@ impl Clock {
     pub(crate) fn tokio() -> Self {
         Self::Tokio {
             epoch: unix_time().saturating_sub(tokio_time()),
+            error: 0,
         }
     }
 
@@ -44,6 +47,18 @@ impl Clock {
         let start = Duration::from_secs(1_700_000_000);
         Self::Tokio {
             epoch: start.saturating_sub(tokio_time()),
+            error: 0,
+        }
+    }
+
+    /// Returns tokio's clock with a time of day that is `seconds` ahead of the right one. The system's clock stays as it is.
+    pub(crate) fn wrong_by(self, seconds: i64) -> Self {
+        match self {
+            Self::System => self,
+            Self::Tokio { epoch, .. } => Self::Tokio {
+                epoch,
+                error: seconds,
+            },
         }
     }
 
@@ -56,11 +71,12 @@ impl Clock {
 
     /// Returns the microseconds since 1970 by the wall clock, which may jump.
     pub(crate) fn unix_micros(self) -> u64 {
-        let time = match self {
-            Self::System => unix_time(),
-            Self::Tokio { epoch } => epoch + tokio_time(),
+        let (time, error) = match self {
+            Self::System => (unix_time(), 0),
+            Self::Tokio { epoch, error } => (epoch + tokio_time(), error),
         };
-        u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+        let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
+        micros.saturating_add_signed(error.saturating_mul(1_000_000))
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod connection;
 mod eligibility;
+mod floor;
 mod info;
 mod peers;
 mod primary;
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+pub(crate) use self::floor::LongCounters;
 pub use self::info::{NodeInfo, Role};
 pub(crate) use self::info::{UNVERIFIED, WHOLE_CLUSTER};
 pub use self::peers::Peers;
@@ -123,6 +125,8 @@ pub struct NodeStatus {
     pub is_unverified: bool,
     /// How long the latest response took. The default node timeout follows it.
     pub(crate) response_time: Duration,
+    /// Why the node keeps long counters, although the manager has no `remember_tokens`.
+    pub(crate) long_counters: Option<LongCounters>,
     /// What an operator should know about the node's Sentinels.
     pub(crate) warnings: Option<Arc<[String]>>,
 }

@@ -75,7 +75,8 @@ impl Shared {
     /// Returns a claim on `keys` with a unique value, which names `owner` or else the manager's.
     pub(crate) fn claim(&self, keys: &Keys, access: Access, owner: Option<&str>) -> Arc<Claim> {
         let value = owner_value(owner.unwrap_or(&self.owner), self.nodes.rng.bytes());
-        let claim = Claim::new(Arc::clone(keys), value).remembered_for(self.nodes.limits.remember);
+        let life = self.nodes.limits.long_counter_life();
+        let claim = Claim::new(Arc::clone(keys), value).remembered_for(life);
         Arc::new(match access {
             Access::Exclusive => claim,
             Access::Shared => claim.shared(),

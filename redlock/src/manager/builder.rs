@@ -9,7 +9,7 @@ use crate::manager::Redlock;
 #[cfg(feature = "redis")]
 use crate::node::redis::{RedisNode, split_urls};
 use crate::node::{Node, Peers};
-use crate::protocol::limits::{Limits, REMEMBER_TOKENS};
+use crate::protocol::limits::Limits;
 use crate::protocol::resource::{MAX_NAME, invalid_owner, reserved, shorten};
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
@@ -52,6 +52,8 @@ pub struct Builder {
     restart_guard: RestartGuard,
     is_observer: bool,
     seed: Option<u64>,
+    /// How many seconds the time of day of a simulation is ahead.
+    clock_error: i64,
 }
 
 impl Redlock {
@@ -66,7 +68,7 @@ impl Redlock {
                 node_timeout: Duration::from_millis(50),
                 longest_node_timeout: Duration::from_secs(1),
                 drift_factor: 0.01,
-                remember: REMEMBER_TOKENS,
+                remember: None,
             },
             wait: None,
             max_hold: None,
@@ -75,6 +77,7 @@ impl Redlock {
             restart_guard: RestartGuard::MaxTtl,
             is_observer: false,
             seed: None,
+            clock_error: 0,
         }
     }
 }
@@ -156,11 +159,14 @@ impl Builder {
         self
     }
 
-    /// Sets how long nodes remember the last fencing token of a name after its last use. Each name takes about 170 bytes
-    /// on each node for this time. Without its counter, tokens still grow if the clocks of the clients differ by less
-    /// than the time since the last lease. No `max_ttl` may be longer. Default: 24 hours.
+    /// Sets how long nodes keep the token counter of a name after its last use. Each name takes about 135 bytes on each node
+    /// for this time. Without its counter, tokens still grow if the clocks of the clients differ by less than the time since
+    /// the last lease. No `max_ttl` may be longer.
+    ///
+    /// By default a counter lives for about a minute, and then the node's [floor](crate::safety) stands in for it. Where that
+    /// is not possible, as on a cluster, it lives for 24 hours. [`Redlock::preflight`] names such nodes.
     pub fn remember_tokens(mut self, time: Duration) -> Self {
-        self.limits.remember = time.min(CENTURY);
+        self.limits.remember = Some(time.min(CENTURY));
         self
     }
 
@@ -202,6 +208,14 @@ impl Builder {
         self
     }
 
+    /// Sets the time of day of a [simulation](Self::simulation) ahead of that of its nodes, or behind it.
+    #[cfg(feature = "sim")]
+    #[doc(hidden)]
+    pub fn wrong_clock(mut self, seconds_ahead: i64) -> Self {
+        self.clock_error = seconds_ahead;
+        self
+    }
+
     /// Checks the settings and returns the manager. Does no I/O and needs no runtime.
     ///
     /// # Errors
@@ -225,7 +239,16 @@ impl Builder {
         let wait = self
             .wait
             .unwrap_or_else(|| Some(LEAST_WAIT.max(quarantine.saturating_add(AFTER_QUARANTINE))));
-        let peers = Peers::new(limits, guard).observing(self.is_observer);
+        let is_simulated = nodes.iter().any(|node| node.is_simulated());
+        let (clock, rng) = match self.seed {
+            Some(seed) => (
+                Clock::replayed().wrong_by(self.clock_error),
+                Rng::seeded(seed),
+            ),
+            None if is_simulated => (Clock::tokio(), Rng::System),
+            None => (Clock::System, Rng::System),
+        };
+        let peers = Peers::new(limits, guard, clock).observing(self.is_observer);
         nodes.iter().for_each(|node| node.join(&peers));
         // Limit leases to the `max_ttl` that this client reports to the nodes. A restarted node is
         // kept from voting only for about the reported time, so a longer lease would be unsafe. An
@@ -233,12 +256,6 @@ impl Builder {
         let limits = Limits {
             max_ttl: peers.max_ttl(),
             ..limits
-        };
-        let is_simulated = nodes.iter().any(|node| node.is_simulated());
-        let (clock, rng) = match self.seed {
-            Some(seed) => (Clock::replayed(), Rng::seeded(seed)),
-            None if is_simulated => (Clock::tokio(), Rng::System),
-            None => (Clock::System, Rng::System),
         };
         crate::metrics::describe();
         let shared = Shared::new(
@@ -263,9 +280,9 @@ impl Limits {
             max_ttl,
             node_timeout: timeout,
             drift_factor: factor,
-            remember: allowed,
             ..
         } = self;
+        let allowed = self.long_counter_life();
         if !(0.0..=0.5).contains(&factor) {
             return Err(ConfigError::InvalidDriftFactor { factor });
         }

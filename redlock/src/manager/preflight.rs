@@ -9,7 +9,9 @@ use super::Redlock;
 use super::votes::Votes;
 use crate::background::with_timers;
 use crate::error::{Cause, NodeFailure, shown};
-use crate::node::{NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER};
+use crate::node::{
+    LongCounters, NodeInfo, NodeStatus, Reply, Request, Role, UNVERIFIED, WHOLE_CLUSTER,
+};
 use crate::round::Until;
 use crate::round::nodes::CONNECTING;
 
@@ -39,6 +41,9 @@ pub struct NodePreflight {
     /// Whether the user may lock only some of the names behind the
     /// [key prefix](crate::Builder::key_prefix). No lock could be tried then.
     pub restricts_names: bool,
+    /// Why the node keeps the counter of each name for 24 hours, and not for a minute. `None` if the manager has
+    /// [`remember_tokens`](crate::Builder::remember_tokens). This is no warning, because it matters only with many names.
+    pub long_counters: Option<String>,
     #[doc(hidden)]
     #[deprecated(note = "use `ineligible`")]
     pub barred: Option<Cause>,
@@ -48,6 +53,15 @@ impl Preflight {
     /// Whether a quorum of nodes votes.
     pub fn has_quorum(&self) -> bool {
         self.votes().has_quorum()
+    }
+
+    /// Returns one line for each node that keeps long counters.
+    #[doc(hidden)]
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        self.nodes.iter().filter_map(|node| {
+            let note = node.long_counters.as_ref()?;
+            Some(format!("note: {}: {note}", node.node))
+        })
     }
 
     /// Counts the nodes that vote.
@@ -200,6 +214,7 @@ impl Findings {
             _ => self.report.as_ref().err().cloned(),
         };
         let ineligible = self.rejection.or(failure).map(|failure| failure.cause);
+        let long_counters = self.status.long_counters.filter(|_| self.report.is_ok());
         #[expect(deprecated, reason = "earlier programs read it")]
         NodePreflight {
             node: node.to_owned(),
@@ -207,18 +222,29 @@ impl Findings {
             barred: ineligible.clone(),
             ineligible,
             restricts_names,
+            long_counters: long_counters.map(long_counters_note),
         }
     }
 }
 
+fn long_counters_note(reason: LongCounters) -> String {
+    format!(
+        "it keeps long counters, because {reason}: each name takes memory for 24 hours. With many \
+         names, set a shorter remember_tokens"
+    )
+}
+
 impl fmt::Display for Preflight {
-    /// Writes one line per node, then the warnings, then the problems that this check cannot detect.
+    /// Writes one line per node, then the warnings and notes, then the problems that this check cannot detect.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for node in &self.nodes {
             writeln!(f, "{node}")?;
         }
         for warning in &self.warnings {
             writeln!(f, "warning: {warning}")?;
+        }
+        for note in self.notes() {
+            writeln!(f, "{note}")?;
         }
         f.write_str(
             "not visible from here: FLUSHALL, a fail-over behind one address, a proxy that keeps connections over a \

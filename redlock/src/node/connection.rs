@@ -202,6 +202,7 @@ impl<S: Session + 'static> Connection<S> {
             postponed: self.state.backlog.postponed.taken(),
             publishes: known.publishes,
             hides_restarts: self.transport.is_cluster,
+            long_counters: known.eligibility.long_counters(),
             ..NodeStatus::of(rejection.as_ref())
         }
     }
@@ -264,6 +265,7 @@ impl State {
         known.handshake_at = Some(Instant::now());
         known.publishes = session.publishes();
         known.eligibility.missing_permission = session.missing_permission();
+        known.eligibility.without_floor = session.without_floor();
         drop(known);
         self.informed(info);
     }

@@ -1,4 +1,4 @@
-//! Decides which requests a node may apply, by what its server reports.
+//! Decides which requests a node may apply, and whether its counters may be short, by what its server reports.
 //!
 //! Real and simulated nodes share it, so a simulation runs the rules that real nodes keep.
 
@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::clock::{Clock, Moment};
 use crate::error::{Cause, NodeError, TOOK_OVER};
 use crate::failpoint::planted;
+use crate::node::floor::{LongCounters, NodeTime};
 use crate::node::primary::{CONFIRMATION, Primary};
 use crate::node::{NodeInfo, Peers, Request, Role, WHOLE_CLUSTER};
 use crate::protocol::resource::MAX_TTL_KEY;
@@ -22,6 +23,9 @@ pub(crate) struct Eligibility {
     is_replica: bool,
     /// The error for new locks, if the user may not run a command that they need.
     pub(crate) missing_permission: Option<NodeError>,
+    /// Why the connection does not use the server's floor, if it does not.
+    pub(crate) without_floor: Option<LongCounters>,
+    time: Option<NodeTime>,
     /// The latest connection, if Sentinels have named its server.
     following: Option<Following>,
 }
@@ -45,6 +49,8 @@ impl Eligibility {
             prolonged_by: None,
             is_replica: false,
             missing_permission: None,
+            without_floor: None,
+            time: None,
             following: None,
         }
     }
@@ -62,6 +68,34 @@ impl Eligibility {
     /// The longest lease of this client. `None` if the node belongs to no manager.
     pub(crate) fn max_ttl(&self) -> Option<Duration> {
         self.peers.as_ref().map(Peers::max_ttl)
+    }
+
+    /// The clock by which the manager proposes its tokens.
+    pub(crate) fn clients_clock(&self) -> Clock {
+        self.peers.as_ref().map_or(self.clock, |peers| peers.clock)
+    }
+
+    /// Returns the client's time of day, if its calls may raise the node's high-water mark to it.
+    pub(crate) fn time_for_mark(&self) -> Option<u64> {
+        self.short_counters()?.ok()
+    }
+
+    /// Returns why the node keeps long counters, although the manager has no `remember_tokens`.
+    pub(crate) fn long_counters(&self) -> Option<LongCounters> {
+        self.short_counters()?.err()
+    }
+
+    /// Returns the time for the high-water mark, or why there is none. `None` if no manager wants short counters.
+    fn short_counters(&self) -> Option<Result<u64, LongCounters>> {
+        let peers = self.peers.as_ref()?;
+        if peers.limits.remember.is_some() {
+            return None;
+        }
+        Some(match (self.without_floor, self.time) {
+            (Some(reason), _) => Err(reason),
+            (None, Some(time)) => time.confirm(peers.clock),
+            (None, None) => Err(LongCounters::ClockUnknown),
+        })
     }
 
     /// Notes a new connection to a server that Sentinels have named, and that reports `info`. A fresh promotion counts like a
@@ -101,6 +135,8 @@ impl Eligibility {
     /// Updates the state with the `INFO` of the node called `name`. Without one, restarts and changes of role cannot be
     /// recognised, and the node votes.
     pub(crate) fn update(&mut self, name: &str, info: Option<&NodeInfo>) {
+        let time = info.and_then(|info| info.unix_micros);
+        self.time = time.map(|time| NodeTime::new(time, self.clients_clock()));
         // Sentinels show a promotion also to a user who may not run `INFO`.
         let silent = self.following.as_ref().map(|_| NodeInfo::default());
         let (Some(peers), Some(info)) = (&self.peers, info.or(silent.as_ref())) else {

@@ -44,6 +44,8 @@ pub struct NodeInfo {
     /// The longest `max_ttl` that clients have told the server; zero if none has. `None` if the user may not use the key
     /// `redlock:max_ttl`.
     pub max_ttl: Option<Duration>,
+    /// The server's time of day, in microseconds since 1970.
+    pub(crate) unix_micros: Option<u64>,
 }
 
 /// A server's role in replication.
@@ -122,7 +124,7 @@ impl NodeInfo {
         (percent >= FULL).then(|| {
             format!(
                 "it uses {} % or more of its maxmemory of {limit} bytes, and grants no locks when \
-                 it is full; raise maxmemory, or shorten remember_tokens",
+                 it is full; raise maxmemory, or set a short remember_tokens if it keeps long counters",
                 percent.min(100) / 10 * 10
             )
         })

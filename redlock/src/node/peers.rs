@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use crate::clock::Clock;
 use crate::failpoint::planted;
 use crate::node::NodeInfo;
 use crate::protocol::limits::Limits;
@@ -17,6 +18,8 @@ use crate::protocol::restart::RestartGuard;
 #[derive(Clone, Debug)]
 pub struct Peers {
     pub(super) limits: Limits,
+    /// The clock of the manager.
+    pub(super) clock: Clock,
     guard: RestartGuard,
     /// Whether the manager takes no locks.
     is_observer: bool,
@@ -42,9 +45,10 @@ struct Server {
 }
 
 impl Peers {
-    pub(crate) fn new(limits: Limits, guard: RestartGuard) -> Self {
+    pub(crate) fn new(limits: Limits, guard: RestartGuard, clock: Clock) -> Self {
         Self {
             limits,
+            clock,
             guard,
             is_observer: false,
             servers: Arc::default(),
@@ -151,9 +155,9 @@ mod tests {
             node_timeout: second,
             longest_node_timeout: second,
             drift_factor: 0.0,
-            remember: 60 * second,
+            remember: None,
         };
-        Peers::new(limits, RestartGuard::MaxTtl)
+        Peers::new(limits, RestartGuard::MaxTtl, Clock::System)
     }
 
     fn server(run_id: &str) -> NodeInfo {

@@ -5,6 +5,7 @@ mod cluster;
 mod dial;
 mod dialect;
 mod errors;
+mod floor;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod hosts;
 mod introspect;

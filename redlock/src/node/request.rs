@@ -157,6 +157,15 @@ impl Request {
         }
     }
 
+    /// Whether the request grants tokens, or keeps a token in the counters.
+    pub(crate) fn uses_counters(&self) -> bool {
+        match self {
+            Self::Acquire { .. } | Self::Raise { .. } | Self::Extend { .. } => true,
+            Self::Heal { claim, token, .. } => claim.is_shared() || *token != FencingToken::ZERO,
+            Self::Release { .. } | Self::Inspect { .. } | Self::Info { .. } => false,
+        }
+    }
+
     /// Returns the claim of the request, if it has one.
     pub(crate) fn claim(&self) -> Option<&Arc<Claim>> {
         match self {

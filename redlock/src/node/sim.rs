@@ -3,6 +3,7 @@
 //! It follows the rules of the Lua scripts in tokio's time, so that paused tests decide when keys expire. The
 //! conformance suite checks this, also against a real server.
 
+mod counters;
 mod network;
 mod server;
 mod sharing;
@@ -15,15 +16,17 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
+use self::counters::Counters;
 pub use self::network::SimNetwork;
 pub use self::server::SimCounts;
-use self::server::{Released, Server, deliver_notices};
+use self::server::{Caller, Released, Server, deliver_notices};
 use self::transport::{SimSession, SimTransport};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::Connection;
 use crate::node::eligibility::Eligibility;
 use crate::node::{Node, NodeStatus, Peers, Request, Responder, Response, Subscriber};
+use crate::protocol::fencing::FencingToken;
 
 /// A lock node in this process. Clones are handles of the same node.
 ///
@@ -129,6 +132,25 @@ impl SimNode {
         self.server.lock().ahead = seconds_ahead;
     }
 
+    /// Lets the clock by which keys end jump ahead.
+    #[doc(hidden)]
+    pub fn jump(&self, by: Duration) {
+        self.server.lock().jump(by);
+    }
+
+    /// How many token counters exist now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counters(&self) -> usize {
+        self.server.lock().count_counters()
+    }
+
+    /// Drops all counters and the timer, and sets the floor and the high-water mark.
+    #[doc(hidden)]
+    pub fn set_floor(&self, floor: FencingToken) {
+        self.server.lock().counters = Counters::above(floor);
+    }
+
     /// Stops the node: requests fail until it is started again, and connections end.
     pub fn stop(&self) {
         let mut server = self.server.lock();
@@ -196,7 +218,8 @@ impl Direct {
         if self.start != Some(server.starts)
             || self.eligibility.quarantined() == Some(Duration::ZERO)
         {
-            self.eligibility.update(name, Some(&server.info(max_ttl)));
+            let info = server.info(max_ttl, self.eligibility.clients_clock());
+            self.eligibility.update(name, Some(&info));
             self.start = Some(server.starts);
         } else if let Some(max_ttl) = max_ttl {
             server.tell(max_ttl);
@@ -214,10 +237,15 @@ impl Direct {
             return Err(NodeError::unsent(Cause::Refused, "the node is stopped"));
         }
         self.refresh(name, server);
-        match self.eligibility.rejection(name, request) {
-            Some(rejection) => Err(rejection),
-            None => server.apply(Some(own), request),
+        if let Some(rejection) = self.eligibility.rejection(name, request) {
+            return Err(rejection);
         }
+        let caller = Caller {
+            handle: Some(own),
+            clock: self.eligibility.clients_clock(),
+            time: self.eligibility.time_for_mark(),
+        };
+        server.apply(caller, request)
     }
 }
 
@@ -268,7 +296,10 @@ impl Node for SimNode {
                 };
                 direct.eligibility.join(peers);
             }
-            Route::Network(connection, _) => connection.join(peers),
+            Route::Network(connection, transport) => {
+                transport.set_clients_clock(peers.clock);
+                connection.join(peers);
+            }
         }
     }
 

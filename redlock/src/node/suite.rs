@@ -17,6 +17,8 @@ use crate::protocol::resource::{Claim, owner_value};
 
 const TTL: Duration = Duration::from_secs(30);
 const RESPONSE_LIMIT: Duration = Duration::from_secs(5);
+/// A token far ahead of the time of day. A smaller one may be below the floor of a server that other clients use.
+const AHEAD: FencingToken = FencingToken::new(1 << 52).unwrap();
 
 /// Checks every rule of the [`Node`] contract that can be seen from one process.
 ///
@@ -413,31 +415,39 @@ impl Bench {
 
     async fn grants_ever_larger_tokens(&self) {
         let (one, both) = (keys(&["a"]), keys(&["b", "c"]));
+        let low = keys(&["d"]);
         let both: Arc<[String]> = [&one[..], &both[..]].concat().into();
-        let mut last = above(FencingToken::ZERO, 1_000);
-        self.grants(&one, last, last, "a new counter starts at the proposal")
-            .await;
-        for token in [above(last, 1), above(last, 2)] {
-            self.grants(&one, last, token, "a repeated proposal gets the next token")
-                .await;
-        }
-        last = above(last, 2);
         // Propose numbers with fewer and with more digits than the counter has. A node that
         // compares them as text gets the order wrong.
-        let (shorter, longer) = (
-            above(FencingToken::ZERO, 999),
-            above(FencingToken::ZERO, 10_000),
-        );
-        self.grants(
-            &one,
-            shorter,
-            above(last, 1),
-            "a smaller proposal gets the next token",
-        )
-        .await;
-        self.grants(&one, longer, longer, "a larger proposal is granted")
+        let shorter = above(FencingToken::ZERO, 999);
+        self.grants(&one, AHEAD, AHEAD, "a new counter starts at the proposal")
             .await;
-        last = longer;
+        for token in [above(AHEAD, 1), above(AHEAD, 2)] {
+            self.grants(
+                &one,
+                AHEAD,
+                token,
+                "a repeated proposal gets the next token",
+            )
+            .await;
+        }
+        let rule = "a smaller proposal gets the next token";
+        self.grants(&one, shorter, above(AHEAD, 3), rule).await;
+        let (holder, rule) = (claim(&low), "the holder records its token");
+        self.granted(&holder, TTL, "a free key is granted").await;
+        let raise = Request::Raise {
+            claim: Arc::clone(&holder),
+            token: shorter,
+        };
+        self.expect(raise, Reply::Done, rule).await;
+        let released = Reply::Released { listeners: 0 };
+        self.expect(release(&holder), released, "the holder releases")
+            .await;
+        let mut last = above(AHEAD, 10_000);
+        for keys in [&low, &one] {
+            self.grants(keys, last, last, "a larger proposal is granted")
+                .await;
+        }
         for keys in [&one, &both, &one, &both] {
             let claim = claim(keys);
             let token = self.granted(&claim, TTL, "a free key is granted").await;
@@ -460,7 +470,7 @@ impl Bench {
         let keys = keys(&["a"]);
         let (holder, other) = (claim(&keys), claim(&keys));
         let token = self.granted(&holder, TTL, "a free key is granted").await;
-        let (high, higher) = (above(token, 100), above(token, 200));
+        let (high, higher) = (above(AHEAD, 100), above(AHEAD, 200));
         let raise = |claim: &Arc<Claim>, token| Request::Raise {
             claim: Arc::clone(claim),
             token,
@@ -513,7 +523,7 @@ impl Bench {
         let keys = keys(&["a", "b"]);
         let second: Arc<[String]> = Arc::from([keys[1].clone()]);
         let (healed, other) = (claim(&keys), claim(&second));
-        let token = above(FencingToken::ZERO, 5_000);
+        let token = above(AHEAD, 5_000);
         let heal = Request::Heal {
             claim: Arc::clone(&healed),
             ttl: TTL,

@@ -7,7 +7,7 @@ use crate::protocol::restart::RestartGuard;
 /// The fixed part of the drift: Redis expires keys with a resolution of a millisecond, at both ends of the lease.
 const DRIFT_FLOOR: Duration = Duration::from_millis(2);
 
-/// How long a fencing counter lives after its last use, by default. No lease may outlive its counter.
+/// How long a long fencing counter lives after its last use, by default. No lease may outlive its counter.
 pub(crate) const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The longest `hold_at_least` of a writer, unless `max_ttl` is longer.
@@ -88,11 +88,16 @@ pub(crate) struct Limits {
     /// How far it grows for a distant or busy node. A timeout that was set does not grow.
     pub(crate) longest_node_timeout: Duration,
     pub(crate) drift_factor: f64,
-    /// How long a fencing counter lives after its last use.
-    pub(crate) remember: Duration,
+    /// The setting `remember_tokens`. Without it, a node with a floor keeps most counters for only a minute.
+    pub(crate) remember: Option<Duration>,
 }
 
 impl Limits {
+    /// Returns how long a node without a floor must keep a counter after its last use.
+    pub(crate) fn long_counter_life(&self) -> Duration {
+        self.remember.unwrap_or(REMEMBER_TOKENS)
+    }
+
     /// Checks that a lease of `ttl` is possible.
     pub(crate) fn check(&self, ttl: Duration) -> Result<(), TtlProblem> {
         if ttl > self.max_ttl {
@@ -175,14 +180,14 @@ mod tests {
 
     fn limits(drift_factor: f64) -> Limits {
         let ttl = Duration::from_secs(10);
-        let (node_timeout, remember) = (Duration::from_millis(50), REMEMBER_TOKENS);
+        let node_timeout = Duration::from_millis(50);
         Limits {
             ttl,
             max_ttl: ttl,
             node_timeout,
             longest_node_timeout: node_timeout,
             drift_factor,
-            remember,
+            remember: None,
         }
     }
 

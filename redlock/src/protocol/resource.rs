@@ -258,7 +258,8 @@ impl Claim {
         Self { remember, ..self }
     }
 
-    /// How long the fencing counters live after each request that uses them.
+    /// How long the fencing counters live after each request that uses them. A node may drop a counter sooner, if it keeps a
+    /// number that is at least as large for all names.
     pub fn remember(&self) -> Duration {
         self.remember
     }

@@ -67,8 +67,12 @@ fn summary(votes: &str, preflight: &Preflight) -> String {
     let warnings = preflight
         .warnings
         .iter()
-        .map(|warning| format!("\nwarning: {warning}"));
-    votes.to_owned() + &warnings.collect::<String>()
+        .map(|warning| format!("warning: {warning}"));
+    let lines = [votes.to_owned()].into_iter().chain(warnings);
+    lines
+        .chain(preflight.notes())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn votes(preflight: &Preflight) -> String {
@@ -98,6 +102,7 @@ fn node(node: &NodePreflight) -> Value {
         "ineligible": node.ineligible.as_ref().map(output::cause),
         // Keep `barred`, the former name of `ineligible`, for scripts that still read it.
         "barred": node.ineligible.as_ref().map(output::cause),
+        "long_counters": node.long_counters,
         "error": node.info.as_ref().err().map(output::node_failure),
         "info": node.info.as_ref().ok().and_then(Option::as_ref).map(info),
     })

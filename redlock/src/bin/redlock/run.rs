@@ -27,6 +27,8 @@ use crate::output::{self, Failure, Output, stderr};
 use crate::settings::Urls;
 use crate::status::{Exit, OK};
 
+/// The default of `--remember-tokens`.
+const REMEMBER_TOKENS: Duration = Duration::from_secs(24 * 60 * 60);
 /// Longest wait for releases after the command has ended, so that a node that is down does not delay the exit. Its key
 /// expires with the ttl.
 const CLOSING: Duration = Duration::from_millis(500);
@@ -62,7 +64,9 @@ pub(crate) async fn run(options: &Run, output: Output) -> Result<u8, Failure> {
 fn manager(options: &Run, output: Output) -> Result<Redlock, Failure> {
     let urls = Urls::read(&options.nodes)?;
     let redlock = urls.manager(&options.nodes, |builder| {
-        let builder = builder.ttl(options.ttl);
+        // Keep long counters. A job has few names, and other hosts may run an earlier version.
+        let remember = options.nodes.remember_tokens.unwrap_or(REMEMBER_TOKENS);
+        let builder = builder.ttl(options.ttl).remember_tokens(remember);
         match &options.owner {
             Some(owner) => builder.owner(owner),
             None => builder,

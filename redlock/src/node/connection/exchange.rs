@@ -235,7 +235,8 @@ impl<'a, S: Session + 'static> Exchange<'a, S> {
     }
 
     fn call(&mut self, requests: Vec<Pending>) {
-        let call = self.session.call(&requests);
+        let time = self.state.known.lock().eligibility.time_for_mark();
+        let call = self.session.call(&requests, time);
         self.open(requests, call);
     }
 

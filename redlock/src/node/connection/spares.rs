@@ -119,7 +119,7 @@ impl<S: Session + 'static> Spares<S> {
         let attempt = async move {
             let mut connected = opening.await.ok()?;
             if let Some(probe) = probe {
-                let reading = connected.session.call(&[probe]);
+                let reading = connected.session.call(&[probe], None);
                 reading.await.ok()?;
             }
             Some(Spare {

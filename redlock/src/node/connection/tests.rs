@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 
 use super::Connection;
 use super::Session;
+use crate::clock::Clock;
 use crate::node::{Peers, Request, Responder, Response};
 use crate::protocol::fencing::FencingToken;
 use crate::protocol::limits::Limits;
@@ -53,7 +54,7 @@ fn peers(max_ttl: Duration, node_timeout: Duration, guard: RestartGuard) -> Peer
         node_timeout,
         longest_node_timeout: node_timeout,
         drift_factor: 0.0,
-        remember: max_ttl,
+        remember: None,
     };
-    Peers::new(limits, guard)
+    Peers::new(limits, guard, Clock::tokio())
 }

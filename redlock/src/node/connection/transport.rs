@@ -11,7 +11,7 @@ use super::{Pending, Progress};
 use crate::clock::Clock;
 use crate::error::NodeError;
 use crate::node::primary::Primary;
-use crate::node::{NodeInfo, Response};
+use crate::node::{LongCounters, NodeInfo, Response};
 use crate::rng::Rng;
 
 /// Connects and logs in, and records its steps.
@@ -84,8 +84,14 @@ pub(crate) trait Session: Send {
         true
     }
 
-    /// Sends `requests` as one call when the returned future is first polled.
-    fn call(&mut self, requests: &[Pending]) -> Call<Self::RawResponse>;
+    /// Returns why calls leave out the server's floor, if the last [`introduce`](Self::introduce) has found that they must.
+    fn without_floor(&self) -> Option<LongCounters> {
+        None
+    }
+
+    /// Sends `requests` as one call when the returned future is first polled. With the client's `time` of day, the call
+    /// raises the high-water mark and makes short counters.
+    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Self::RawResponse>;
 
     /// Reads the response to `requests`: one reply each, in their order.
     fn replies(requests: &[Pending], response: Self::RawResponse) -> Vec<Response>;

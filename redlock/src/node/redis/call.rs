@@ -22,17 +22,50 @@ const NEW_TERMS: u8 = b't';
 const SAME_TERMS: u8 = b's';
 const RELEASE: u8 = b'r';
 
-/// Returns the command that runs `requests`, in order.
-pub(super) fn call(requests: &[Pending]) -> Cmd {
+/// The key of the floor and its timer. No counter has these names, because they lack a hash tag.
+/// NOTE: they must be in two slots, so that even a cluster of one shard rejects them.
+const FLOOR_KEYS: [&str; 2] = ["redlock:fence:floor", "redlock:fence:timer"];
+
+/// What a call does with the server's floor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Floor {
+    Unseen,
+    /// Its grants lie above the floor, and its counters are long.
+    Obeyed,
+    /// It also raises the high-water mark to this time of day, and makes short counters.
+    Raised(u64),
+}
+
+impl fmt::Display for Floor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unseen => Ok(()),
+            Self::Obeyed => f.write_str("-"),
+            Self::Raised(time) => write!(f, "{time:016}"),
+        }
+    }
+}
+
+/// Returns the command that runs `requests`, in order. It leaves out the `floor` if no request needs it.
+pub(super) fn call(requests: &[Pending], floor: Floor) -> Cmd {
     let count = requests.len();
     let requests = || requests.iter().map(|pending| &pending.request);
+    let needs_floor = floor != Floor::Unseen && requests().any(Request::uses_counters);
+    let (floor, floor_keys) = if needs_floor {
+        (floor, &FLOOR_KEYS[..])
+    } else {
+        (Floor::Unseen, &[][..])
+    };
     let keys = || requests().flat_map(keys);
-    let mut command = evalsha(count, keys().map(<[String]>::len).sum());
+    let key_count: usize = keys().map(<[String]>::len).sum();
+    let mut command = evalsha(count, key_count + floor_keys.len());
     for key in keys().flatten() {
         command.write_arg(key.as_bytes());
     }
+    command.arg(floor_keys);
     let plan = plan(requests().map(Terms::of));
     command.write_arg(&plan);
+    command.write_arg_fmt(floor);
     for (request, letter) in requests().zip(plan) {
         if letter == NEW_TERMS {
             command.write_arg_fmt(Terms::of(request));
@@ -49,11 +82,20 @@ pub(super) fn tell(max_ttl: Duration) -> Cmd {
     let mut command = evalsha(1, 1);
     command.arg(MAX_TTL_KEY);
     command.write_arg(&[NEW_TERMS]);
+    command.write_arg_fmt(Floor::Unseen);
     command.write_arg_fmt(Terms {
         ttl: told_for(max_ttl),
         ..Terms::new("max_ttl")
     });
     command.arg(millis(max_ttl));
+    command
+}
+
+/// Returns a command without requests, which names the keys of the floor and changes nothing.
+pub(super) fn with_floor_only() -> Cmd {
+    let mut command = evalsha(0, FLOOR_KEYS.len());
+    command.arg(&FLOOR_KEYS[..]).arg("");
+    command.write_arg_fmt(Floor::Unseen);
     command
 }
 
@@ -82,7 +124,7 @@ fn plan(terms: impl Iterator<Item = Terms>) -> Vec<u8> {
 /// Returns the lock keys of a request, and the counters and marks that its operation needs.
 fn keys(request: &Request) -> [&[String]; 3] {
     match (request, request.claim()) {
-        (Request::Release { .. }, Some(claim)) if !claim.is_shared() => [claim.keys(), &[], &[]],
+        (Request::Release { .. }, Some(claim)) => [claim.keys(), &[], &[]],
         (Request::Acquire { .. }, Some(claim)) => [claim.keys(), claim.counters(), claim.marks()],
         // Only an acquire needs the marks, the keys that waiting writers set. Leave them out here,
         // because they seldom exist, and a cluster that is moving a slot rejects a call with a
@@ -112,7 +154,7 @@ struct Terms {
     ttl: Duration,
     /// How many tokens to reserve.
     span: u32,
-    /// How long the counters live.
+    /// How long a long counter lives.
     remember: Duration,
     notify: bool,
 }

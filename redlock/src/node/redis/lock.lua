@@ -11,7 +11,8 @@
 --   acquire 1 10000 1 86400000 0
 --
 -- These are `operation`, `count` (of lock keys), `ttl`, `span` (how many tokens to reserve),
--- `remember` (how long counters live) and `notify` (1: publish a release). Times are milliseconds.
+-- `remember` (the life of a long counter) and `notify` (1: publish a release). Times are
+-- milliseconds.
 --
 -- Every word costs the node time, so most requests leave their terms out. ARGV[1] is the plan, with
 -- one letter for each request: `t` if its terms follow, `s` for the same terms as the last ones
@@ -20,6 +21,10 @@
 -- In KEYS a request is its lock keys, then their fencing counters, then the marks of waiting
 -- writers. Its lock keys are KEYS[first] to KEYS[last]. The counter of KEYS[i] is KEYS[i + count],
 -- and its mark is KEYS[i + 2 * count]. `operation`, at the end, says what each request has.
+--
+-- ARGV[2] says what the call does with the floor. If it is empty, the call does not see the floor.
+-- Otherwise the last two KEYS are the floor's key and its timer. With `-`, the call only obeys the
+-- floor. With the client's time of day, in microseconds and 16 digits, it also makes short counters.
 --
 -- A node at `maxmemory` rejects SET, unless the script has already written. It never rejects DEL or
 -- PEXPIRE. So operations on a held lease call one of these first, and work on a full node.
@@ -44,22 +49,70 @@ local function is_next_token(proposal, stored)
   return #stored == #proposal and stored < proposal
 end
 
+-- The floor ---------------------------------------------------------------------------------------
+
+-- The floor stands in for the counters that have expired. "Why a counter can expire" in safety.md
+-- has the rules. Its key holds the floor and the high-water mark, with 16 digits each.
+
+local LEAST, MOST = '0000000000000000', '9999999999999999'
+
+-- How long the timer runs, and how much longer than its lock key a short counter lives.
+-- NOTE: a short counter must outlive the timer.
+local TIMER, MINUTE = 50000, 60000
+
+-- The client's time of day is nil unless the call makes short counters.
+local time, floor_key = #ARGV[2] == 16 and ARGV[2] or nil, KEYS[#KEYS - 1]
+local floor, high_mark = LEAST, LEAST
+
+if ARGV[2] ~= '' then
+  local timer = KEYS[#KEYS]
+  local stored, left = try('GET', floor_key), try('PTTL', timer)
+  if type(stored) == 'string' and #stored == 33 then
+    floor, high_mark = stored:match('^(%d+) (%d+)$')
+  elseif stored then
+    floor = nil
+  end
+  if not floor or #floor ~= 16 then
+    -- The key is damaged, or cannot be read. No token is above this floor, so only grants fail.
+    floor, high_mark, time = MOST, MOST, nil
+  end
+  -- A timer has more time left than it began with if the node's clock was set back.
+  local has_run_out = type(left) ~= 'number' or left < 0 or left > TIMER
+  if has_run_out then
+    floor = high_mark
+  end
+  if time and (has_run_out or high_mark < time) then
+    local raised = high_mark < time and time or high_mark
+    -- NOTE: the timer may start only after the floor is written. A full node rejects that write.
+    if try('SET', floor_key, floor .. ' ' .. raised).ok then
+      high_mark = raised
+      if has_run_out then
+        try('SET', timer, '', 'PX', TIMER)
+      end
+    else
+      floor = high_mark
+    end
+  end
+end
+
 -- Free locks --------------------------------------------------------------------------------------
 
 -- The letters `t` and `r` of the plan, and the terms that `r` stands for.
 local NEW_TERMS, RELEASE, RELEASE_TERMS = 116, 114, 'release 1 0 0 0 1'
 
--- The terms that were given last. The two times are nil unless they belong to a usual acquire.
-local last_terms, usual_ttl, usual_remember
+-- The terms that were given last. The three times are nil unless they belong to a usual acquire.
+-- `usual_life` is the life of its counter.
+local last_terms, usual_ttl, usual_remember, usual_life
 
--- Runs the usual requests: an acquire of one key with one token, and its release. Begins with the
--- request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
+-- Runs the usual requests: an acquire of one key with one token, and its release. A usual proposal
+-- is above the floor, and not above the high-water mark if its counter is to be short. Begins with
+-- the request at KEYS[first] and ARGV[word], and adds to `replies` what `acquire` and `release` would.
 -- Stops at any other request or outcome, with its keys as they were. Returns the place of that
 -- request's keys, the place of its value, and its terms. The terms are nil if no request is left.
 local function run_usual(first, word)
   -- The node finds a function's own variables fastest.
   local keys, words, run, byte, number = KEYS, ARGV, try, string.byte, replies[1]
-  local plan = words[1] or ''
+  local plan, lowest, highest = words[1], floor, time and high_mark or MOST
   local letter = byte(plan, number + 1)
   while letter do
     local key = keys[first]
@@ -77,11 +130,16 @@ local function run_usual(first, word)
       if letter == NEW_TERMS then
         last_terms, word = words[word], word + 1
         usual_ttl, usual_remember = last_terms:match('^acquire 1 (%d+) 1 (%d+)')
+        usual_life = time and usual_ttl and string.format('%d', usual_ttl + MINUTE) or usual_remember
       end
-      local set = usual_ttl and run('SET', key, words[word], 'NX', 'PX', usual_ttl)
+      local proposal = words[word + 1]
+      if not (usual_ttl and #proposal == 16 and lowest < proposal and proposal <= highest) then
+        break
+      end
+      local set = run('SET', key, words[word], 'NX', 'PX', usual_ttl)
       if set and set.ok then
-        local counter, proposal = keys[first + 1], words[word + 1]
-        local stored = run('SET', counter, proposal, 'PX', usual_remember, 'GET')
+        local counter = keys[first + 1]
+        local stored = run('SET', counter, proposal, 'PX', usual_life, 'GET')
         if stored and not is_next_token(proposal, stored) then
           if type(stored) == 'string' then
             run('SET', counter, stored, 'PX', usual_remember)
@@ -107,7 +165,7 @@ local function run_usual(first, word)
 end
 
 -- Most calls end here. Creating the functions below costs a node more than a free lock does.
-local next_key, next_word, next_terms = run_usual(1, 2)
+local next_key, next_word, next_terms = run_usual(1, 3)
 if not next_terms then
   return replies
 end
@@ -150,14 +208,43 @@ local function token_in(counter, stored, span)
   return number + span
 end
 
+-- Returns `proposal`, or `span` above the floor if that is more.
+local function above_floor(proposal, span)
+  if floor == MOST then
+    -- Report why the key cannot be read, if that is the cause.
+    call('GET', floor_key)
+  end
+  local least = token_in(floor_key, floor, span)
+  return least > tonumber(proposal) and string.format('%.0f', least) or proposal
+end
+
+-- Returns the life of a counter that holds `token`, beside a lock key with `lock_life` left.
+local function life(terms, token, lock_life)
+  local number = time and tonumber(token)
+  if not number then
+    return terms.remember
+  end
+  -- NOTE: the second must not count from the mark, or tokens that are ahead could lift it in steps.
+  if number > tonumber(high_mark) and number < math.max(time, floor) + 1000000 then
+    local raised = string.format('%016.0f', number)
+    if try('SET', floor_key, floor .. ' ' .. raised).ok then
+      high_mark = raised
+    end
+  end
+  local is_short = number <= tonumber(high_mark)
+  return is_short and string.format('%d', math.max(lock_life, 0) + MINUTE) or terms.remember
+end
+
 -- Exclusive leases --------------------------------------------------------------------------------
 
--- Raises the counters to one number: at least `top`, and at least `span` above each of them.
--- Returns this number.
-local function reserve(first, last, terms, top)
+-- Raises the counters to one number: at least `proposal`, and at least `span` above the floor and
+-- each of them. Returns this number.
+local function reserve(first, last, terms, proposal)
+  local top = above_floor(proposal, tonumber(terms.span))
+  local top_life = life(terms, top, terms.ttl)
   for i = first + terms.count, last + terms.count do
     -- One command is enough if the proposal is above the counter, which is the usual case.
-    local stored = call('SET', KEYS[i], top, 'PX', terms.remember, 'GET')
+    local stored = call('SET', KEYS[i], top, 'PX', top_life, 'GET')
     if stored and (terms.span ~= '1' or not is_next_token(top, stored)) then
       local is_token, needed = pcall(token_in, KEYS[i], stored, tonumber(terms.span))
       if not is_token then
@@ -165,8 +252,9 @@ local function reserve(first, last, terms, top)
         error(needed, 0)
       elseif needed > tonumber(top) then
         top = string.format('%.0f', needed)
+        top_life = life(terms, top, terms.ttl)
         for raised = first + terms.count, i do
-          call('SET', KEYS[raised], top, 'PX', terms.remember)
+          call('SET', KEYS[raised], top, 'PX', top_life)
         end
       end
     end
@@ -223,12 +311,16 @@ local function extend(first, last, terms, value, token)
   end
   for i = first, last do
     -- A renewal with a shorter ttl must not cut a longer lease.
-    if call('PTTL', KEYS[i]) < tonumber(terms.ttl) then
+    local left = call('PTTL', KEYS[i])
+    if left < tonumber(terms.ttl) then
       call('PEXPIRE', KEYS[i], terms.ttl)
+      left = terms.ttl
     end
     -- A counter must not expire before the lease whose token it holds.
-    if call('PEXPIRE', KEYS[i + terms.count], terms.remember) == 0 then
-      call('SET', KEYS[i + terms.count], token, 'PX', terms.remember)
+    local counter = KEYS[i + terms.count]
+    local counter_life = life(terms, time and try('GET', counter) or token, left)
+    if call('PEXPIRE', counter, counter_life) == 0 then
+      call('SET', counter, token, 'PX', counter_life)
     end
   end
   return 1
@@ -242,11 +334,14 @@ local function rare_operations()
     if token == '0' then
       return
     end
-    for i = first + terms.count, last + terms.count do
-      local stored = token_in(KEYS[i], call('GET', KEYS[i]) or 0, 0)
-      call('PEXPIRE', KEYS[i], terms.remember)
+    for i = first, last do
+      local counter = KEYS[i + terms.count]
+      local stored = token_in(counter, call('GET', counter) or 0, 0)
+      local lock_life = math.max(call('PTTL', KEYS[i]), terms.ttl)
+      local counter_life = life(terms, math.max(stored, token), lock_life)
+      call('PEXPIRE', counter, counter_life)
       if stored < tonumber(token) then
-        call('SET', KEYS[i], token, 'PX', terms.remember)
+        call('SET', counter, token, 'PX', counter_life)
       end
     end
   end
@@ -341,17 +436,18 @@ local function reader_operations()
   local MOST_READERS, FULL = 256, 'redlock:shared:full'
 
   -- Reads a lock key. Returns the remaining time of the reader with `value` as `own` (0 if it is
-  -- not listed), and those of the other readers as `rests`, beside their `values`. Returns nil if
-  -- the key holds anything but a list of readers.
+  -- not listed), those of the other readers as `rests`, beside their `values`, and that of the key
+  -- as `left`. Returns nil if the key holds anything but a list of readers.
   local function read(key, value)
     local values, rests, text = {}, {}, holder(key)
-    local lock = { own = 0, values = values, rests = rests }
+    local lock = { own = 0, left = 0, values = values, rests = rests }
     if not text then
       return lock
     elseif text == true or text:sub(1, #SHARED + 1) ~= SHARED .. '\n' then
       return nil
     end
     local left, length, count = call('PTTL', key), #SHARED, 0
+    lock.left = left
     for reader, early in text:gmatch('\n([^\n]+)\n(%d+)') do
       length = length + #reader + #early + 2
       local rest = left - early
@@ -399,7 +495,8 @@ local function reader_operations()
     end
     top = string.format('%.0f', top)
     for i = first, last do
-      call('SET', KEYS[i + terms.count], top, 'PX', terms.remember)
+      local lock_life = math.max(locks[i].left, terms.ttl)
+      call('SET', KEYS[i + terms.count], top, 'PX', life(terms, top, lock_life))
       write(KEYS[i], locks[i], value, math.max(locks[i].own, tonumber(terms.ttl)))
     end
     return top
@@ -420,7 +517,7 @@ local function reader_operations()
         return { FULL, call('PTTL', KEYS[i]) }
       end
     end
-    local top = enter(first, last, terms, locks, value, proposal)
+    local top = enter(first, last, terms, locks, value, above_floor(proposal, 1))
     return top == proposal and 1 or top
   end
 
@@ -456,7 +553,7 @@ local function reader_operations()
       local lock = read(KEYS[i], value)
       if lock and lock.own > 0 then
         -- The first write, which a full node accepts.
-        call('PEXPIRE', KEYS[i + terms.count], terms.remember)
+        call('PEXPIRE', KEYS[i], lock.left)
         local own = math.min(lock.own, tonumber(terms.ttl))
         local is_held = write(KEYS[i], lock, value, own)
         if not is_held and terms.notify then
@@ -490,7 +587,7 @@ local function operation(name)
   elseif name == 'inspect' then
     return rare_operations()[name], 1, 0
   elseif name == 'leave' then
-    return reader_operations()[name], 2, 1
+    return reader_operations()[name], 1, 1
   elseif name == 'join' then
     return reader_operations()[name], 3, 2
   end

@@ -146,6 +146,7 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
         value.filter(|value| !value.is_empty())
     };
     let is_replica = field("role").is_some_and(|role| ["slave", "replica"].contains(&role));
+    let unix_micros = field("server_time_usec").and_then(|micros| micros.parse().ok());
     Ok(Some(NodeInfo {
         run_id: field("run_id").map(str::to_owned),
         version: field("valkey_version")
@@ -164,10 +165,9 @@ pub(super) fn info(value: &Value) -> Result<Option<NodeInfo>, NodeError> {
         max_memory: field("maxmemory")
             .and_then(|bytes| bytes.parse().ok())
             .filter(|bytes| *bytes > 0),
-        clock_ahead_ms: field("server_time_usec")
-            .and_then(|micros| micros.parse().ok())
-            .map(ahead),
+        clock_ahead_ms: unix_micros.map(ahead),
         max_ttl: told(max_ttl),
+        unix_micros,
     }))
 }
 

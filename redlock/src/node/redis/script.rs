@@ -35,6 +35,8 @@ pub(super) fn load() -> Cmd {
 pub(super) fn load_by_eval() -> Cmd {
     let mut command = redis::cmd("EVAL");
     command.arg(SOURCE.as_str()).arg(1).arg(MAX_TTL_KEY);
+    // An empty plan, and no floor.
+    command.arg("").arg("");
     command
 }
 

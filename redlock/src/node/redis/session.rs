@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
-use futures_util::future::{OptionFuture, join, join3, join4};
+use futures_util::future::{OptionFuture, join, join3, join5};
 use redis::aio::{ConnectionLike, MultiplexedConnection};
 use redis::{
     AsyncConnectionConfig, Cmd, ConnectionAddr, ConnectionInfo, PushInfo, PushKind, Value,
@@ -13,14 +13,15 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::task::coop::unconstrained;
 
+use super::call::Floor;
 use super::dial::{Dialer, Link};
 use super::dialect::{Dialect, Login};
 use super::socket::Reset;
-use super::{call, errors, permissions, reply, script, wrong_server};
+use super::{call, errors, floor, permissions, reply, script, wrong_server};
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallError, CallLimits, Notice, Pending, Progress, Session};
 use crate::node::primary::Primary;
-use crate::node::{NodeInfo, Request, Response};
+use crate::node::{LongCounters, NodeInfo, Request, Response};
 
 /// The prefix of the channel on which the release of a key is published.
 const CHANNEL: &str = "redlock:released:";
@@ -43,6 +44,7 @@ pub(super) struct RedisSession {
     dialect: Dialect,
     publishes: bool,
     missing_permission: Option<NodeError>,
+    without_floor: Option<LongCounters>,
     primary: Option<Primary>,
     /// The task that owns the socket, and the one that follows the Sentinels. Both end when the session is dropped.
     #[cfg_attr(
@@ -95,6 +97,7 @@ impl RedisSession {
                 keys: KEYS,
             },
             missing_permission: None,
+            without_floor: None,
             primary: None,
             tasks: driver,
             reset,
@@ -120,6 +123,7 @@ impl RedisSession {
             events,
             limits,
             missing_permission: None,
+            without_floor: Some(LongCounters::Slots),
             primary: None,
             tasks: JoinSet::new(),
             reset: Reset::default(),
@@ -250,10 +254,18 @@ impl Session for RedisSession {
         self.missing_permission.clone()
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Value> {
+    fn without_floor(&self) -> Option<LongCounters> {
+        self.without_floor
+    }
+
+    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Value> {
+        let floor = match self.without_floor {
+            Some(_) => Floor::Unseen,
+            None => time.map_or(Floor::Obeyed, Floor::Raised),
+        };
         match requests.first().map(|pending| &pending.request) {
             Some(Request::Info { max_ttl }) => self.ask_info(*max_ttl),
-            _ => (self.send)(call::call(requests)),
+            _ => (self.send)(call::call(requests, floor)),
         }
     }
 
@@ -333,9 +345,11 @@ impl RedisSession {
         let asking = self.ask_info(max_ttl);
         let checking = permissions::check(&self.send);
         let trying = OptionFuture::from(self.try_notices());
-        let (loaded, info, missing_permission, publishes) =
-            join4(loading, asking, checking, trying).await;
+        let checking_floor = floor::check(&self.send);
+        let (loaded, info, missing_permission, publishes, without_floor) =
+            join5(loading, asking, checking, trying, checking_floor).await;
         self.missing_permission = missing_permission;
+        self.without_floor = without_floor;
         self.publishes = publishes == Some(true);
         (loaded, info)
     }

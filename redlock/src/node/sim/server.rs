@@ -7,9 +7,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::error::{Cause, NodeError};
+use super::counters::{Counters, Life};
+use crate::clock::Clock;
+use crate::error::NodeError;
 use crate::node::{NodeInfo, Reply, Request};
-use crate::protocol::fencing::{FencingToken, counter_key, granted, raised};
+use crate::protocol::fencing::{FencingToken, counter_key, raised};
 use crate::protocol::limits::{millis, told_for};
 use crate::protocol::resource::Claim;
 
@@ -39,7 +41,7 @@ pub struct SimCounts {
 pub(super) struct Server {
     name: String,
     pub(super) keys: BTreeMap<String, (String, Duration)>,
-    pub(super) counters: BTreeMap<String, FencingToken>,
+    pub(super) counters: Counters,
     /// The longest `max_ttl` that a client has told, and when it is forgotten.
     max_ttl: (Duration, Duration),
     clock: NodeClock,
@@ -56,6 +58,16 @@ pub(super) struct Server {
     subscriptions: Vec<Subscription>,
     /// Notices that are not delivered yet; see [`deliver_notices`].
     notices: Vec<(Released, String, String)>,
+}
+
+/// The client that has sent a request.
+#[derive(Clone, Copy)]
+pub(super) struct Caller {
+    /// Waiters of this handle for the same keys do not count as subscribers to a release.
+    pub(super) handle: Option<usize>,
+    pub(super) clock: Clock,
+    /// The client's time of day, if the request raises the high-water mark.
+    pub(super) time: Option<u64>,
 }
 
 /// Receives the stop of a node.
@@ -103,6 +115,11 @@ impl NodeClock {
         self.since = Some((Instant::now(), shown));
         self.rate = rate;
     }
+
+    fn jump(&mut self, by: Duration) {
+        let shown = self.now();
+        self.since = Some((Instant::now(), shown + by));
+    }
 }
 
 impl Server {
@@ -110,7 +127,7 @@ impl Server {
         Self {
             name: name.to_owned(),
             keys: BTreeMap::new(),
-            counters: BTreeMap::new(),
+            counters: Counters::default(),
             max_ttl: (Duration::ZERO, Duration::ZERO),
             clock: NodeClock {
                 rate: 1.0,
@@ -135,13 +152,22 @@ impl Server {
         self.ahead_at_start = self.ahead;
         if !keep_data {
             self.keys.clear();
-            self.counters.clear();
+            self.counters = Counters::default();
             self.max_ttl = (Duration::ZERO, Duration::ZERO);
         }
     }
 
     pub(super) fn set_clock_rate(&mut self, rate: f64) {
         self.clock.set_rate(rate);
+    }
+
+    pub(super) fn jump(&mut self, by: Duration) {
+        self.clock.jump(by);
+    }
+
+    /// How many counters exist now.
+    pub(super) fn count_counters(&mut self) -> usize {
+        self.counters.len(self.clock.now())
     }
 
     /// Tells `released` of releases of one of `keys`.
@@ -180,9 +206,10 @@ impl Server {
 
     /// Returns the keys with `prefix` that are held now, and have a counter.
     pub(super) fn held_keys(&mut self, prefix: &str) -> Vec<String> {
-        self.expire();
+        let now = self.expire();
+        self.counters.begin(now, None);
         let keys = self.keys.keys().filter(|key| key.starts_with(prefix));
-        let counted = keys.filter(|key| self.counters.contains_key(&counter_key(key)));
+        let counted = keys.filter(|key| self.counters.get(&counter_key(key)).is_some());
         counted.cloned().collect()
     }
 
@@ -205,7 +232,8 @@ impl Server {
         before
     }
 
-    pub(super) fn info(&mut self, max_ttl: Option<Duration>) -> NodeInfo {
+    /// Returns what the node tells a client with this `max_ttl` and this clock.
+    pub(super) fn info(&mut self, max_ttl: Option<Duration>, client: Clock) -> NodeInfo {
         let now = self.clock.now();
         let up = self.started.map_or(i64::MAX, |started| {
             i64::try_from((now - started).as_secs()).unwrap_or(i64::MAX)
@@ -217,18 +245,17 @@ impl Server {
             eviction: Some("noeviction".to_owned()),
             clock_ahead_ms: Some(1_000 * self.ahead),
             max_ttl: max_ttl.map(|max_ttl| self.tell(max_ttl)),
+            unix_micros: Some(client.wrong_by(self.ahead).unix_micros()),
             ..NodeInfo::default()
         }
     }
 
-    /// Applies `request`. Waiters of `own` for the same keys do not count as subscribers to a
-    /// release.
-    pub(super) fn apply(
-        &mut self,
-        own: Option<usize>,
-        request: &Request,
-    ) -> Result<Reply, NodeError> {
-        let now = self.expire();
+    /// Applies the `request` of `caller`.
+    pub(super) fn apply(&mut self, caller: Caller, request: &Request) -> Result<Reply, NodeError> {
+        let (now, own) = (self.expire(), caller.handle);
+        if request.uses_counters() {
+            self.counters.begin(now, caller.time);
+        }
         if let Some(response) = self.apply_for_reader(request, now, own) {
             return response;
         }
@@ -241,7 +268,7 @@ impl Server {
             } => {
                 return self.acquire(claim, (now, *ttl), *proposal, *span);
             }
-            Request::Raise { claim, token } => self.raise(claim, *token),
+            Request::Raise { claim, token } => self.raise(claim, now, *token),
             Request::Extend { claim, ttl, token } => self.extend(claim, (now, *ttl), *token),
             Request::Heal { claim, ttl, token } => self.heal(claim, (now, *ttl), *token),
             Request::Release {
@@ -254,7 +281,9 @@ impl Server {
             Request::Inspect { keys } => {
                 Reply::Keys(keys.iter().map(|key| self.inspect(key, now)).collect())
             }
-            Request::Info { max_ttl } => Reply::Info(Some(Box::new(self.info(*max_ttl)))),
+            Request::Info { max_ttl } => {
+                Reply::Info(Some(Box::new(self.info(*max_ttl, caller.clock))))
+            }
         })
     }
 
@@ -274,31 +303,24 @@ impl Server {
         let mut token = proposal;
         // Raise the counters one after another, as the Lua script does. If one counter is used up,
         // the counters before it stay raised.
-        for (place, key) in claim.counters().iter().enumerate() {
-            let Some(needed) = granted(self.counters.get(key).copied(), token, span) else {
-                return Err(NodeError::new(
-                    Cause::Protocol,
-                    "the fencing counter is used up",
-                ));
-            };
-            token = needed;
-            self.counters.extend(
-                claim.counters()[..=place]
-                    .iter()
-                    .map(|key| (key.clone(), token)),
-            );
+        let life = life(claim, end(lease) - lease.0);
+        for (place, counter) in claim.counters().iter().enumerate() {
+            token = self.counters.grant(counter, token, span)?;
+            for counter in &claim.counters()[..=place] {
+                self.counters.set(counter, token, life);
+            }
         }
         self.set(claim, lease);
         self.counts.grants += 1;
         Ok(Reply::Granted { token })
     }
 
-    fn raise(&mut self, claim: &Claim, token: FencingToken) -> Reply {
+    fn raise(&mut self, claim: &Claim, now: Duration, token: FencingToken) -> Reply {
         if !self.holds(claim) {
             return Reply::NotHeld;
         }
         self.counts.write_backs += 1;
-        self.raise_counters(claim, token);
+        self.raise_counters(claim, (now, Duration::ZERO), token);
         Reply::Done
     }
 
@@ -306,13 +328,13 @@ impl Server {
         if !self.holds(claim) {
             return Reply::NotHeld;
         }
-        for key in claim.keys().iter() {
+        for (key, counter) in claim.keys().iter().zip(claim.counters()) {
             if let Some((_, expires)) = self.keys.get_mut(key) {
                 *expires = end(lease).max(*expires);
+                let kept = self.counters.get(counter).unwrap_or(token);
+                self.counters
+                    .set(counter, kept, life(claim, *expires - lease.0));
             }
-        }
-        for counter in claim.counters() {
-            self.counters.entry(counter.clone()).or_insert(token);
         }
         Reply::Done
     }
@@ -332,7 +354,7 @@ impl Server {
             self.counts.heals += 1;
         }
         self.set(claim, lease);
-        self.raise_counters(claim, token);
+        self.raise_counters(claim, lease, token);
         Reply::Done
     }
 
@@ -416,16 +438,26 @@ impl Server {
         }
     }
 
-    fn raise_counters(&mut self, claim: &Claim, token: FencingToken) {
-        for key in claim.counters() {
-            let stored = self.counters.get(key).copied();
-            // Write the fencing counter only if the token is larger, as the Lua script does. In
-            // particular, token zero must not create a counter. An extension restores only a
-            // missing counter, so it would leave that zero in place of the lease's token.
-            if stored.map_or(0, FencingToken::get) < token.get() {
-                self.counters.insert(key.clone(), raised(stored, token));
-            }
+    fn raise_counters(&mut self, claim: &Claim, lease: Lease, token: FencingToken) {
+        // Token zero must not create a counter. An extension restores only a missing counter, so it
+        // would leave that zero in place of the lease's token.
+        if token == FencingToken::ZERO {
+            return;
         }
+        for (key, counter) in claim.keys().iter().zip(claim.counters()) {
+            let expires = self.keys.get(key).map(|(_, expires)| *expires);
+            let left = end(lease).max(expires.unwrap_or_default()) - lease.0;
+            let token = raised(self.counters.get(counter), token);
+            self.counters.set(counter, token, life(claim, left));
+        }
+    }
+}
+
+/// Returns how long a counter of `claim` may live, beside a lock key with `left` to live.
+pub(super) fn life(claim: &Claim, left: Duration) -> Life {
+    Life {
+        lock: left,
+        remember: claim.remember(),
     }
 }
 

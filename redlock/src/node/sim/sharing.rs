@@ -3,11 +3,10 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use super::server::Server;
-use crate::error::{Cause, NodeError};
+use super::server::{Server, life};
 use crate::failpoint::planted;
 use crate::node::{KeyState, Reply, Request, Response};
-use crate::protocol::fencing::{FencingToken, granted, raised};
+use crate::protocol::fencing::{FencingToken, raised};
 use crate::protocol::limits::millis;
 use crate::protocol::resource::{Claim, FULL, MOST_READERS, SHARED};
 
@@ -147,27 +146,21 @@ impl Server {
     fn stay(&mut self, reading: &Reading<'_>, locks: Vec<Lock<'_>>, now: Duration) -> Response {
         let mut token = reading.token;
         for counter in reading.claim.counters() {
-            let stored = self.counters.get(counter).copied();
-            let next = if reading.operation == Operation::Join {
-                granted(stored, token, 1)
+            token = if reading.operation == Operation::Join {
+                self.counters.grant(counter, token, 1)?
             } else {
-                Some(raised(stored, token))
+                raised(self.counters.get(counter), token)
             };
-            token = next
-                .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))?;
         }
-        self.counters.extend(
-            reading
-                .claim
-                .counters()
-                .iter()
-                .map(|counter| (counter.clone(), token)),
-        );
         let is_healed =
             reading.operation == Operation::Rejoin && locks.iter().any(|lock| lock.own.is_zero());
         self.counts.heals += u64::from(is_healed);
-        for Lock { key, others, own } in locks {
+        for (Lock { key, others, own }, counter) in locks.into_iter().zip(reading.claim.counters())
+        {
             let time = Duration::from_millis(millis(reading.time));
+            let rests = others.iter().map(|(_, rest)| *rest);
+            let left = rests.fold(own.max(time), Duration::max);
+            self.counters.set(counter, token, life(reading.claim, left));
             self.write(key, others, (reading.claim.value(), own.max(time)), now);
         }
         if reading.operation != Operation::Join {

@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::network::SimNetwork;
-use super::server::{OnStop, Server, deliver_notices};
+use super::server::{Caller, OnStop, Server, deliver_notices};
 use crate::clock::Clock;
 use crate::error::{Cause, NodeError};
 use crate::node::connection::{Call, CallLimits, Notice, Pending, Session, Transport};
@@ -28,6 +28,8 @@ pub(super) struct SimTransport {
     server: Arc<Mutex<Server>>,
     network: Arc<Mutex<SimNetwork>>,
     rng: Arc<Rng>,
+    /// The clock of the manager. The node's time of day follows it.
+    clients_clock: Arc<Mutex<Clock>>,
     /// The present connection, and spare ones.
     connections: Arc<Mutex<Vec<Weak<SimConnection>>>>,
 }
@@ -50,9 +52,16 @@ pub(super) struct SimConnection {
     events: UnboundedSender<Event>,
 }
 
+/// A call on its way to the node.
+struct Sent {
+    id: u64,
+    caller: Caller,
+    requests: Vec<Request>,
+}
+
 struct Traffic {
     /// Calls on their way to the node, in order.
-    sent: VecDeque<(u64, Vec<Request>)>,
+    sent: VecDeque<Sent>,
     /// Responses on their way back, and when they arrive.
     responses: BTreeMap<u64, (Instant, Vec<Response>)>,
     last_id: u64,
@@ -69,6 +78,7 @@ impl SimTransport {
             server: Arc::clone(server),
             network,
             rng: Arc::new(Rng::seeded(seed)),
+            clients_clock: Arc::new(Mutex::new(Clock::tokio())),
             connections: Arc::default(),
         }
     }
@@ -98,6 +108,14 @@ impl SimTransport {
 
     pub(super) fn set_network(&self, network: SimNetwork) {
         *self.network.lock() = network;
+    }
+
+    pub(super) fn set_clients_clock(&self, clock: Clock) {
+        *self.clients_clock.lock() = clock;
+    }
+
+    fn clients_clock(&self) -> Clock {
+        *self.clients_clock.lock()
     }
 
     fn network(&self) -> SimNetwork {
@@ -158,10 +176,12 @@ impl Session for SimSession {
         &mut self,
         max_ttl: Option<Duration>,
     ) -> Result<Option<NodeInfo>, NodeError> {
-        Ok(Some(self.connection.transport.server.lock().info(max_ttl)))
+        let transport = &self.connection.transport;
+        let clock = transport.clients_clock();
+        Ok(Some(transport.server.lock().info(max_ttl, clock)))
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Vec<Response>> {
+    fn call(&mut self, requests: &[Pending], time: Option<u64>) -> Call<Vec<Response>> {
         let is_release = |pending: &&Pending| matches!(pending.request, Request::Release { .. });
         let retries = requests
             .iter()
@@ -174,7 +194,13 @@ impl Session for SimSession {
             .lock()
             .counts
             .repeated_releases += retries as u64;
+        let caller = Caller {
+            handle: None,
+            clock: self.connection.transport.clients_clock(),
+            time,
+        };
         let (id, arrives) = self.connection.depart(
+            caller,
             requests
                 .iter()
                 .map(|pending| pending.request.clone())
@@ -246,7 +272,7 @@ impl Drop for SimSession {
 
 impl SimConnection {
     /// A call leaves. Returns when it arrives.
-    fn depart(&self, requests: Vec<Request>) -> (u64, Instant) {
+    fn depart(&self, caller: Caller, requests: Vec<Request>) -> (u64, Instant) {
         let delay = self.transport.delay();
         let is_lost = self.transport.loses(self.transport.network().request_loss);
         let mut traffic = self.traffic();
@@ -257,14 +283,23 @@ impl SimConnection {
             self.die(&mut traffic);
         }
         if !traffic.is_dead {
-            traffic.sent.push_back((departed.0, requests));
+            traffic.sent.push_back(Sent {
+                id: departed.0,
+                caller,
+                requests,
+            });
         }
         departed
     }
 
     /// The node applies call `id`, after all calls before it.
     fn arrive(&self, id: u64) {
-        while let Some((next, requests)) = self.next_until(id) {
+        while let Some(Sent {
+            id: next,
+            caller,
+            requests,
+        }) = self.next_until(id)
+        {
             let mut server = self.transport.server.lock();
             if !server.up || server.starts != self.start {
                 // Drop the call and count it as lost. The node has stopped or restarted, so it no
@@ -274,7 +309,7 @@ impl SimConnection {
             }
             let responses: Vec<_> = requests
                 .iter()
-                .map(|request| server.apply(None, request))
+                .map(|request| server.apply(caller, request))
                 .collect();
             let granted = requests
                 .iter()
@@ -290,9 +325,9 @@ impl SimConnection {
         }
     }
 
-    fn next_until(&self, id: u64) -> Option<(u64, Vec<Request>)> {
+    fn next_until(&self, id: u64) -> Option<Sent> {
         let mut traffic = self.traffic();
-        if traffic.sent.front()?.0 > id {
+        if traffic.sent.front()?.id > id {
             None
         } else {
             traffic.sent.pop_front()
@@ -320,7 +355,7 @@ impl SimConnection {
     /// Whether the release of the lock that `request` acquires is on its way already.
     fn has_release_of(&self, request: &Request) -> bool {
         let traffic = self.traffic();
-        let mut sent = traffic.sent.iter().flat_map(|(_, requests)| requests);
+        let mut sent = traffic.sent.iter().flat_map(|call| &call.requests);
         sent.any(|other| {
             let is_release = matches!(other, Request::Release { .. });
             is_release

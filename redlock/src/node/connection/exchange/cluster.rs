@@ -77,7 +77,7 @@ impl<S: Session + 'static> Exchange<'_, S> {
         while let Some(next) = self.lanes.next_call(&lane, self.session.limits().keys) {
             let requests: Vec<_> = next.into_iter().filter_map(|it| self.admit(it)).collect();
             if !requests.is_empty() {
-                let call = self.session.call(&requests);
+                let call = self.session.call(&requests, None);
                 self.open.add(requests, Some(lane), call);
                 break;
             }

@@ -35,7 +35,8 @@ impl<S: Session + 'static> Exchange<'_, S> {
         let count = call.requests.len();
         let replies = match response {
             Err(CallError::Rejected(error))
-                if count > 1 && (*error.cause() == Cause::Auth || error.is_about_slots()) =>
+                if (*error.cause() == Cause::Auth || error.is_about_slots())
+                    && self.has_other_keys(&call.requests) =>
             {
                 self.retry_singly(call.requests, &error);
                 return Ok(());
@@ -75,8 +76,21 @@ impl<S: Session + 'static> Exchange<'_, S> {
         outcome
     }
 
-    /// Sends each of `requests` again, in a call of its own. The server has rejected their shared call before it ran,
-    /// because one key is forbidden or in another slot. The replay keeps the order.
+    /// Whether a request of a call may have been rejected for keys that are not its own: those of another request, or of the
+    /// floor. An operator can forbid the floor's keys while the connection is open.
+    fn has_other_keys(&self, requests: &[Pending]) -> bool {
+        match requests {
+            [] => false,
+            [only] => {
+                let has_floor = !self.state.is_cluster && self.session.without_floor().is_none();
+                has_floor && only.request.uses_counters() && !only.is_alone
+            }
+            _ => true,
+        }
+    }
+
+    /// Sends each of `requests` again, in a call of its own. The server has rejected their call before it ran, because one
+    /// key is forbidden or in another slot. The replay keeps the order, and first tries the keys of the floor again.
     fn retry_singly(&mut self, mut requests: Vec<Pending>, error: &NodeError) {
         let mut known = self.state.known.lock();
         // Learn from the error that the server has hash slots, because a sharded database behind

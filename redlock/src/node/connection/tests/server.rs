@@ -268,7 +268,7 @@ impl Session for Link {
         self.server.lock().primary.clone()
     }
 
-    fn call(&mut self, requests: &[Pending]) -> Call<Self::RawResponse> {
+    fn call(&mut self, requests: &[Pending], _time: Option<u64>) -> Call<Self::RawResponse> {
         let requests: Vec<_> = requests.iter().map(|it| it.request.clone()).collect();
         let mut server = self.server.lock();
         let (fate, kind) = ((server.fate)(), server.kind);

@@ -1,0 +1,91 @@
+//! The client's part of a node's floor, the one number that stands in for all counters that have expired.
+//!
+//! The node's part is in `lock.lua`. "Why a counter can expire" in [`crate::safety`] has the rules.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::clock::{Clock, Moment};
+use crate::failpoint::planted;
+
+/// How far a client's clock may be ahead of the node's, if the client is to raise the high-water mark.
+const MOST_LEAD: Duration = Duration::from_secs(5);
+
+/// Why a node keeps long counters for a client with default settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LongCounters {
+    /// The server rejects a call with the keys of the floor, because they are in two slots.
+    Slots,
+    /// The server rejects those keys for another reason, usually an ACL.
+    Forbidden,
+    ClockUnknown,
+    ClockAhead,
+}
+
+impl fmt::Display for LongCounters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Slots => f.write_str("the server divides its keys into hash slots"),
+            Self::Forbidden => f.write_str(
+                "the server rejects the keys redlock:fence:floor and redlock:fence:timer \
+                 (allow `~redlock:*`)",
+            ),
+            Self::ClockUnknown => f.write_str("the client cannot read the server's clock in INFO"),
+            Self::ClockAhead => write!(
+                f,
+                "the client's clock is more than {MOST_LEAD:?} ahead of the server's"
+            ),
+        }
+    }
+}
+
+/// The time of day of a node, as its `INFO` has told it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NodeTime {
+    unix_micros: u64,
+    /// A moment after the response arrived, so the node's clock is never taken for later than it is.
+    read_at: Moment,
+}
+
+impl NodeTime {
+    /// Notes the time in a response that has arrived.
+    pub(crate) fn new(unix_micros: u64, clock: Clock) -> Self {
+        Self {
+            unix_micros,
+            read_at: clock.now(),
+        }
+    }
+
+    /// Returns the time of day by `clock`, unless it is too far ahead of the node's.
+    ///
+    /// The node's time is carried forward on the clock of the leases. So a jump of the client's wall clock shows at once.
+    pub(crate) fn confirm(self, clock: Clock) -> Result<u64, LongCounters> {
+        let latest =
+            Duration::from_micros(self.unix_micros) + clock.now().since(self.read_at) + MOST_LEAD;
+        let time = clock.unix_micros();
+        if Duration::from_micros(time) > latest && !planted("clock-ahead-raises-mark") {
+            return Err(LongCounters::ClockAhead);
+        }
+        Ok(time)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_may_be_five_seconds_ahead_of_the_node_and_any_time_behind() {
+        let clock = Clock::replayed();
+        let node = NodeTime::new(clock.unix_micros(), clock);
+        tokio::time::advance(Duration::from_secs(60)).await;
+        for seconds in [-3_600, 0, 5] {
+            let client = clock.wrong_by(seconds);
+            assert_eq!(node.confirm(client), Ok(client.unix_micros()));
+        }
+        assert_eq!(
+            node.confirm(clock.wrong_by(6)),
+            Err(LongCounters::ClockAhead)
+        );
+    }
+}

@@ -1,0 +1,27 @@
+//! The keys of a server's [floor](crate::node::floor), and whether a connection may use them.
+
+use redis::{Cmd, Value};
+
+use super::call;
+use crate::error::Cause;
+use crate::node::connection::{Call, CallError};
+use crate::node::floor::LongCounters;
+
+/// Tries the keys of the floor with `send`. Returns why the connection must do without them, if it must.
+///
+/// A client that does not see the floor relies on its clock. So a failure that passes, such as `BUSY`, leaves the floor in use.
+pub(super) fn check(
+    send: &dyn Fn(Cmd) -> Call<Value>,
+) -> impl Future<Output = Option<LongCounters>> + Send + use<> {
+    let trying = send(call::with_floor_only());
+    async move {
+        let Err(CallError::Rejected(error)) = trying.await else {
+            return None;
+        };
+        match error.cause() {
+            Cause::NotReady | Cause::Replica => None,
+            _ if error.is_about_slots() => Some(LongCounters::Slots),
+            _ => Some(LongCounters::Forbidden),
+        }
+    }
+}

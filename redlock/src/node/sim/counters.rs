@@ -1,0 +1,132 @@
+//! The token counters and the floor of a simulated node, under the rules of `lock.lua`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::error::{Cause, NodeError};
+use crate::failpoint::planted;
+use crate::protocol::fencing::{FencingToken, granted, raised};
+
+/// How long the timer runs.
+const TIMER: Duration = Duration::from_secs(50);
+/// How much longer than its lock key a short counter lives.
+const MINUTE: Duration = Duration::from_secs(60);
+/// A counter raises the high-water mark if it is less than this above the time of day or the floor.
+const NEAR_MICROS: u64 = 1_000_000;
+
+/// The counters of one node. Times are by the node's clock.
+#[derive(Default)]
+pub(super) struct Counters {
+    /// The token of each counter, and when it expires.
+    stored: BTreeMap<String, (FencingToken, Duration)>,
+    floor: u64,
+    high_mark: u64,
+    /// When the timer runs out.
+    timer: Duration,
+    call: Call,
+}
+
+/// The call that the node runs.
+#[derive(Clone, Copy, Default)]
+struct Call {
+    now: Duration,
+    /// The client's time of day, if the client makes short counters.
+    time: Option<u64>,
+}
+
+/// How long a counter may live.
+#[derive(Clone, Copy)]
+pub(super) struct Life {
+    /// The remaining time of its lock key.
+    pub(super) lock: Duration,
+    /// The life of a long counter.
+    pub(super) remember: Duration,
+}
+
+impl Counters {
+    /// Returns a node's counters whose floor and high-water mark are at `floor`.
+    pub(super) fn above(floor: FencingToken) -> Self {
+        Self {
+            floor: floor.get(),
+            high_mark: floor.get(),
+            ..Self::default()
+        }
+    }
+
+    /// Begins a call at the node's time `now`. With the client's `time` of day, the call raises the high-water mark.
+    pub(super) fn begin(&mut self, now: Duration, time: Option<u64>) {
+        self.call = Call { now, time };
+        let Some(time) = time else { return };
+        if self.timer <= now {
+            if !planted("timer-leaves-floor") {
+                self.floor = self.high_mark;
+            }
+            self.timer = now + TIMER;
+            self.stored.retain(|_, (_, expires)| *expires > now);
+        }
+        self.high_mark = self.high_mark.max(time);
+    }
+
+    /// Returns how many counters exist at `now`.
+    pub(super) fn len(&self, now: Duration) -> usize {
+        let is_alive = |(_, expires): &&(FencingToken, Duration)| *expires > now;
+        self.stored.values().filter(is_alive).count()
+    }
+
+    /// Returns the token in a counter at the time of the call.
+    pub(super) fn get(&self, counter: &str) -> Option<FencingToken> {
+        let (token, expires) = self.stored.get(counter)?;
+        (*expires > self.call.now).then_some(*token)
+    }
+
+    /// Returns the top of `span` tokens that are above the floor and above `counter`, and at least `proposal`.
+    pub(super) fn grant(
+        &self,
+        counter: &str,
+        proposal: FencingToken,
+        span: u32,
+    ) -> Result<FencingToken, NodeError> {
+        let stored = self.get(counter);
+        let last = match stored {
+            Some(stored) if planted("counter-hides-floor") => stored,
+            _ => raised(stored, self.floor()),
+        };
+        granted(Some(last), proposal, span)
+            .ok_or_else(|| NodeError::new(Cause::Protocol, "the fencing counter is used up"))
+    }
+
+    /// Stores `token` in a counter, which is short unless the token is above the high-water mark.
+    pub(super) fn set(&mut self, counter: &str, token: FencingToken, life: Life) {
+        let life = if !self.covers(token) {
+            life.remember
+        } else if planted("counter-ends-before-timer") {
+            life.lock
+        } else {
+            life.lock + MINUTE
+        };
+        let expires = self.call.now + life;
+        self.stored.insert(counter.to_owned(), (token, expires));
+    }
+
+    /// Returns the floor that the call obeys.
+    fn floor(&self) -> FencingToken {
+        let has_run_out = self.timer <= self.call.now;
+        let floor = if has_run_out {
+            self.high_mark
+        } else {
+            self.floor
+        };
+        FencingToken::new(floor).unwrap_or(FencingToken::ZERO)
+    }
+
+    /// Whether the call may keep `token` in a short counter. Raises the high-water mark to a token that is near.
+    fn covers(&mut self, token: FencingToken) -> bool {
+        let Some(time) = self.call.time else {
+            return false;
+        };
+        if token.get() < time.max(self.floor) + NEAR_MICROS {
+            self.high_mark = self.high_mark.max(token.get());
+        }
+        token.get() <= self.high_mark || planted("short-counter-above-mark")
+    }
+}

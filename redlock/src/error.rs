@@ -16,7 +16,11 @@ use crate::protocol::resource::{InvalidName, MAX_NAME, MOST_READERS};
 #[non_exhaustive]
 pub enum LockError {
     /// Another client holds the resource.
-    #[error("`{resource}` {}", held(holder.as_deref(), *retry_after, *never_expires, *too_many_readers))]
+    #[error(
+        "{}`{resource}` {}",
+        if *has_several_names { "one of " } else { "" },
+        held(&who(holder.as_deref(), *is_own), *retry_after, *never_expires, *too_many_readers)
+    )]
     #[non_exhaustive]
     Contended {
         /// The requested resource.
@@ -32,9 +36,19 @@ pub enum LockError {
         never_expires: bool,
         /// Whether a reader was rejected because 256 processes read already.
         too_many_readers: bool,
+        /// Whether `resource` has several names, of which some may be free.
+        #[doc(hidden)]
+        has_several_names: bool,
+        /// Whether the holder is this process.
+        #[doc(hidden)]
+        is_own: bool,
     },
     /// No quorum of nodes granted the lock, because nodes did not respond or do not vote.
-    #[error("no quorum of lock nodes granted `{resource}`: {}", list(nodes))]
+    #[error(
+        "no quorum of lock nodes granted `{resource}`: {}{}",
+        list(nodes),
+        hint_for_tests(nodes)
+    )]
     #[non_exhaustive]
     Unavailable {
         /// The requested resource.
@@ -274,8 +288,16 @@ impl From<InvalidName> for LockError {
     }
 }
 
+fn who(holder: Option<&str>, is_own: bool) -> String {
+    match holder {
+        Some(owner) if is_own => format!("this process ({owner})"),
+        Some(owner) => owner.to_owned(),
+        None => "another client".to_owned(),
+    }
+}
+
 fn held(
-    holder: Option<&str>,
+    holder: &str,
     retry_after: Duration,
     never_expires: bool,
     too_many_readers: bool,
@@ -287,15 +309,24 @@ fn held(
         );
     }
     if never_expires {
-        return "has a key that never expires, so it is no lease and may be data; \
+        return "has a key that never expires. If it is the lock of another library, wait for its \
+            release, because another key would not exclude it. If it is data, \
             `Builder::key_prefix` keeps locks apart"
             .to_owned();
     }
     format!(
-        "is held by {}; its lease runs another {} unless renewed",
-        holder.unwrap_or("another client"),
+        "is held by {holder}; its lease runs another {} unless renewed",
         shown(retry_after)
     )
+}
+
+/// Says how tests avoid the wait, if one of `nodes` has just started.
+pub(crate) fn hint_for_tests(nodes: &[NodeFailure]) -> &'static str {
+    if nodes.iter().any(NodeFailure::has_just_started) {
+        " (in tests, `RestartGuard::Off` skips this wait)"
+    } else {
+        ""
+    }
 }
 
 /// Writes a time for people: whole seconds, rounded up, or milliseconds below one second.

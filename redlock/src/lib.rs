@@ -4,7 +4,7 @@
 //! use redlock::Redlock;
 //!
 //! #[tokio::main]
-//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! async fn main() -> anyhow::Result<()> {
 //!     // One node is enough to try it. In production, list three or five.
 //!     let redlock = Redlock::builder().nodes(["redis://localhost"]).build()?;
 //! #   let redlock = Redlock::builder().node(redlock::SimNode::new("a")).build()?;

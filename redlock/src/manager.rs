@@ -62,7 +62,7 @@ impl Redlock {
     /// By default the request gives up after about 16 seconds. [`wait`](LockRequest::wait) changes
     /// that, and `wait(None)` waits until the lock is free.
     ///
-    /// Nodes keep a small token counter for each name, for 24 hours after its last use; see
+    /// Nodes keep a small token counter for each name, usually for a minute after its lease; see
     /// [`remember_tokens`](crate::Builder::remember_tokens).
     ///
     /// ```
@@ -184,7 +184,14 @@ impl Redlock {
                 max_ttl: Some(nodes.limits.max_ttl),
             })
         });
-        wait_until(timeout, || nodes.has_quorum()).await
+        let is_ready = || {
+            let has_quorum = nodes.has_quorum();
+            if !has_quorum && !self.votes().has_quorum() {
+                self.shared.log_quarantine(&self.node_failures());
+            }
+            has_quorum
+        };
+        wait_until(timeout, is_ready).await
     }
 
     /// Returns each node's name, and the reason if it does not vote on new locks now. The order is that of the

@@ -127,7 +127,7 @@ pub struct NodeStatus {
     pub(crate) response_time: Duration,
     /// Why the node keeps long counters, although the manager has no `remember_tokens`.
     pub(crate) long_counters: Option<LongCounters>,
-    /// What an operator should know about the node's Sentinels.
+    /// What an operator should know about the node's URL or its Sentinels.
     pub(crate) warnings: Option<Arc<[String]>>,
 }
 

@@ -3,14 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::clock::Moment;
+use crate::error::{Cause, NodeFailure, hint_for_tests, join_failures};
 use crate::key_cache::KeyCache;
+use crate::lease::Lease;
 use crate::lease::renewals::Renewals;
 use crate::node::{Peers, Request};
 use crate::protocol::fencing::{FencingToken, MAX_TOKEN};
 use crate::protocol::limits::Access;
-use crate::protocol::resource::{Claim, owner_value};
+use crate::protocol::resource::{Claim, owner_of, owner_value};
 use crate::queue::{FirstReaders, Keys, PERMIT_WAIT, WaitQueue};
 use crate::round::nodes::Nodes;
 use crate::round::{OnDecided, Round};
@@ -18,6 +22,9 @@ use crate::round::{OnDecided, Round};
 /// Most attempts at a time. With more, a burst of attempts delays all responses past their
 /// timeouts: 1,024 on two cores sometimes did.
 const ATTEMPTS: usize = 256;
+
+/// How much longer than it has said a quarantine may last: the node votes after one more `INFO`.
+const QUARANTINE_SLACK: Duration = Duration::from_secs(2);
 
 /// What all handles, guards and requests of one manager share.
 pub(crate) struct Shared {
@@ -32,6 +39,8 @@ pub(crate) struct Shared {
     /// The largest tokens seen that were ahead of the time of day. Nodes agree on a proposal above them in one round trip.
     tokens: KeyCache<FencingToken>,
     attempts: Semaphore,
+    /// The end of the quarantine that the log has named last.
+    logged_until: Mutex<Option<Moment>>,
 }
 
 impl Shared {
@@ -53,6 +62,7 @@ impl Shared {
             wait,
             tokens: KeyCache::default(),
             attempts: Semaphore::new(ATTEMPTS),
+            logged_until: Mutex::new(None),
         }
     }
 
@@ -81,6 +91,30 @@ impl Shared {
             Access::Exclusive => claim,
             Access::Shared => claim.shared(),
         })
+    }
+
+    /// Whether this process has set `value`, which a node has on one of `keys`.
+    pub(crate) fn has_set(&self, keys: &Keys, value: &[u8]) -> bool {
+        let is_its_value = |lease: Lease| lease.claim().value().as_bytes() == value;
+        self.queue.holder(keys).is_some_and(is_its_value) || owner_of(value) == default_owner()
+    }
+
+    /// Logs why locks wait, if some of the nodes that have failed wait out the restart guard. Each such time gets one line.
+    pub(crate) fn log_quarantine(&self, failures: &[NodeFailure]) {
+        let remaining = |failure: &NodeFailure| match failure.cause {
+            Cause::Quarantined { remaining } => Some(remaining),
+            _ => None,
+        };
+        let Some(longest) = failures.iter().filter_map(remaining).max() else {
+            return;
+        };
+        let now = self.nodes.clock.now();
+        let end = now.after(longest + QUARANTINE_SLACK);
+        let logged_until = self.logged_until.lock().replace(end);
+        if logged_until.is_none_or(|until| until < now) {
+            let (nodes, hint) = (join_failures(failures), hint_for_tests(failures));
+            tracing::info!("locks wait for the restart guard: {nodes}{hint}");
+        }
     }
 
     /// Proposes the top of `range` tokens, all above `floor`. It follows the time of day in microseconds, so tokens
@@ -133,4 +167,21 @@ impl Drop for Shared {
         self.renewals.close();
         self.nodes.flush();
     }
+}
+
+/// Returns the owner that names this process: `host:pid`.
+pub(crate) fn default_owner() -> String {
+    #[cfg(unix)]
+    let host = rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned();
+    #[cfg(not(unix))]
+    let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
+    let host: String = host
+        .chars()
+        .filter(char::is_ascii_graphic)
+        .take(100)
+        .collect();
+    format!("{host}:{}", std::process::id())
 }

@@ -4,6 +4,7 @@ mod cli;
 mod diagnostics;
 mod documents;
 mod features;
+mod foreign_urls;
 mod former_names;
 mod leases;
 mod locking;

@@ -2,13 +2,13 @@
 //!
 //! Set `REDLOCK_NODES` to your Redis servers, and start `cargo run -p blocking-locks`.
 
-use std::error::Error;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use redlock::{LockError, Redlock};
 
-fn main() -> Result<(), Box<dyn Error>> {
-    let nodes = std::env::var("REDLOCK_NODES").map_err(|_| "REDLOCK_NODES is not set")?;
+fn main() -> anyhow::Result<()> {
+    let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     let redlock = Redlock::builder()
         .nodes([nodes])
         // A single attempt fails if the nodes take longer, so allow for a busy machine.

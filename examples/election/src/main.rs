@@ -4,20 +4,20 @@
 //! Set `REDLOCK_NODES` to three Redis servers. Start `cargo run -p election -- ada` in one terminal, and the same with
 //! other names in others. Ctrl-C kills the leader.
 
-use std::error::Error;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use redlock::{LockState, Redlock, RunError};
 
 /// After a leader has died, there is no leader for this time.
 const TTL: Duration = Duration::from_secs(2);
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn Error>> {
+async fn main() -> anyhow::Result<()> {
     let name = std::env::args()
         .nth(1)
-        .ok_or("this candidate has no name: cargo run -p election -- ada")?;
-    let nodes = std::env::var("REDLOCK_NODES").map_err(|_| "REDLOCK_NODES is not set")?;
+        .context("this candidate has no name: cargo run -p election -- ada")?;
+    let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     // Other processes see the owner. A service uses its address, so that they can send requests to it.
     let redlock = Redlock::builder()
         .nodes([nodes])

@@ -1,7 +1,7 @@
 use redlock::Redlock;
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> anyhow::Result<()> {
     // One node is enough to try it. In production, list three or five.
     let redlock = Redlock::builder().nodes([nodes()]).build()?;
 

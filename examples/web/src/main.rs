@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -17,10 +18,10 @@ use tokio::time::sleep;
 const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt::init();
     let metrics = PrometheusBuilder::new().install_recorder()?;
-    let nodes = std::env::var("REDLOCK_NODES").map_err(|_| "REDLOCK_NODES is not set")?;
+    let nodes = std::env::var("REDLOCK_NODES").context("REDLOCK_NODES is not set")?;
     let redlock = Redlock::builder().nodes([nodes]).build()?;
     let app = Router::new()
         .route("/orders/{id}/pay", post(pay))
@@ -31,7 +32,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let leader = tokio::spawn(lead(redlock.clone()));
 
     let mut terminate = signal(SignalKind::terminate())?;
-    let address = std::env::args().nth(1).ok_or("expected an address")?;
+    let address = std::env::args().nth(1).context("expected an address")?;
     let listener = tokio::net::TcpListener::bind(address).await?;
     axum::serve(listener, app)
         .with_graceful_shutdown(async move { terminate.recv().await.unwrap_or_default() })

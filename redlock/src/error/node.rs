@@ -85,6 +85,12 @@ impl NodeFailure {
         }
     }
 
+    /// Whether the node waits out the restart guard after a start, and not after a failover.
+    #[doc(hidden)]
+    pub fn has_just_started(&self) -> bool {
+        matches!(self.cause, Cause::Quarantined { .. }) && !self.detail.starts_with(TOOK_OVER)
+    }
+
     /// Returns the cause and the detail, for people.
     pub(crate) fn reason(&self) -> String {
         match in_words(&self.cause, &self.detail) {

@@ -112,6 +112,9 @@ impl WaitingTask<'_> {
         if failure.is_hopeless {
             return Err(failure.error);
         }
+        if let LockError::Unavailable { nodes, .. } = &failure.error {
+            self.shared.log_quarantine(nodes);
+        }
         self.last_error = Some(failure.error);
         Ok(())
     }

@@ -14,7 +14,7 @@ use crate::protocol::resource::{MAX_NAME, invalid_owner, reserved, shorten};
 use crate::protocol::restart::RestartGuard;
 use crate::rng::Rng;
 use crate::round::nodes::Nodes;
-use crate::shared::Shared;
+use crate::shared::{Shared, default_owner};
 
 /// The default `wait`: at least this long, and so much longer than a restarted node does not vote.
 const LEAST_WAIT: Duration = Duration::from_secs(15);
@@ -335,21 +335,4 @@ fn check_prefix(prefix: &str) -> Result<(), ConfigError> {
         ));
     }
     reserved(prefix).map_or(Ok(()), reject)
-}
-
-/// `host:pid`.
-fn default_owner() -> String {
-    #[cfg(unix)]
-    let host = rustix::system::uname()
-        .nodename()
-        .to_string_lossy()
-        .into_owned();
-    #[cfg(not(unix))]
-    let host = std::env::var("COMPUTERNAME").unwrap_or_else(|_| "host".to_owned());
-    let host: String = host
-        .chars()
-        .filter(char::is_ascii_graphic)
-        .take(100)
-        .collect();
-    format!("{host}:{}", std::process::id())
 }

@@ -1,6 +1,7 @@
 //! Checks the state of every node before a lock needs it, and warns about problems.
 
 mod trial;
+mod twins;
 
 use std::fmt;
 
@@ -152,7 +153,8 @@ impl Redlock {
                 problems.push(format!("does not vote, because it is too slow: {detail}"));
             }
             TrialResult::Failed(failure)
-                if failure.cause == Cause::Refused && !findings.is_explained() =>
+                if matches!(failure.cause, Cause::Refused | Cause::SameServer { .. })
+                    && !findings.is_explained() =>
             {
                 problems.push(format!("does not vote: {}", failure.reason()));
             }

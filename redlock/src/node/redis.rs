@@ -83,6 +83,7 @@ use crate::rng::Rng;
 pub struct RedisNode {
     connection: Connection<RedisSession>,
     dialer: Arc<Dialer>,
+    url_warning: Option<Arc<[String]>>,
     #[cfg(feature = "sentinel")]
     sentinels: Option<Arc<sentinel::Sentinels>>,
 }
@@ -144,7 +145,14 @@ impl RedisNode {
 
     fn by_url(url: &str, dialer: Dialer) -> Result<Self, ConfigError> {
         match Kind::of(url) {
-            Kind::Server => Ok(Self::at(url::parse(url)?, dialer)),
+            Kind::Server => {
+                let url::ServerUrl { info, warning } = url::parse(url)?;
+                let url_warning = warning.map(|warning| Arc::from([warning]));
+                Ok(Self {
+                    url_warning,
+                    ..Self::at(info, dialer)
+                })
+            }
             #[cfg(feature = "cluster")]
             Kind::Cluster => {
                 let url = Arc::new(url::cluster::ClusterUrl::parse(url)?);
@@ -257,6 +265,12 @@ impl RedisNode {
         })
     }
 
+    /// Says which parameters of the node's URL are ignored. For the `redlock` command.
+    #[doc(hidden)]
+    pub fn url_warning(&self) -> Option<&str> {
+        Some(self.url_warning.as_ref()?.first()?)
+    }
+
     /// Sends `command` over a connection of its own, without a time limit. For the `redlock` command.
     #[doc(hidden)]
     pub async fn query(&self, command: Cmd) -> Result<Value, NodeError> {
@@ -281,6 +295,7 @@ impl RedisNode {
         Self {
             connection: Connection::new(name.into(), transport),
             dialer,
+            url_warning: None,
             #[cfg(feature = "sentinel")]
             sentinels: None,
         }
@@ -318,6 +333,9 @@ impl Node for RedisNode {
     }
 
     fn join(&self, peers: &Peers) {
+        if let Some(warning) = self.url_warning() {
+            tracing::warn!(node = %self.name(), "{warning}");
+        }
         self.dialer.join(peers);
         self.connection.join(peers);
     }
@@ -339,10 +357,12 @@ impl Node for RedisNode {
     }
 
     fn status(&self) -> NodeStatus {
+        let warnings = self.url_warning.clone();
+        #[cfg(feature = "sentinel")]
+        let warnings = warnings.or_else(|| self.sentinels.as_ref()?.warnings());
         NodeStatus {
             is_unverified: self.dialer.is_unverified(),
-            #[cfg(feature = "sentinel")]
-            warnings: self.sentinels.as_ref().and_then(|it| it.warnings()),
+            warnings,
             ..self.connection.status()
         }
     }

@@ -342,6 +342,8 @@ impl<'a> Ticket<'a> {
             LockError::Contended {
                 resource: name.to_owned(),
                 retry_after,
+                has_several_names: self.keys.len() > 1,
+                is_own: holder.is_some(),
                 holder,
                 never_expires: false,
                 too_many_readers: false,

@@ -11,6 +11,7 @@ mod inspect;
 mod list_and_watch;
 mod losses;
 mod max_ttl;
+mod obstacles;
 mod outputs;
 mod preflight;
 mod process_tree;

@@ -1,5 +1,6 @@
 //! What the crate reports about locks and nodes.
 
+mod messages;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod observer;

@@ -184,8 +184,9 @@ impl Failure {
     /// The key of `resource` never expires.
     pub(crate) fn data(resource: &str) -> Self {
         Self::contended(format!(
-            "the key of `{resource}` never expires, so it is no lease and may be data of another \
-             program. Keep locks apart from data with --key-prefix. If it is a forgotten lock, \
+            "the key of `{resource}` never expires. If it is the lock of another library, wait for \
+             its release: a key prefix or a forced release would end the exclusion. If it is data, \
+             keep locks apart with --key-prefix. If it is a forgotten lock, \
              `redlock release --force --include-data` deletes it"
         ))
         .with("never_expires", json!(true))
@@ -247,7 +248,9 @@ impl Failure {
 
 impl From<LockError> for Failure {
     fn from(error: LockError) -> Self {
-        let message = error.to_string();
+        let message = error
+            .to_string()
+            .replace("`RestartGuard::Off`", "`--restart-guard off`");
         match reason(&error) {
             LockError::Contended {
                 resource,
@@ -268,7 +271,9 @@ impl From<LockError> for Failure {
             LockError::Unavailable { nodes, .. }
                 if nodes.iter().any(|node| node.cause == Cause::WrongType) =>
             {
-                let advice = "--key-prefix keeps locks apart from data";
+                let advice = "if the key is the lock of another library, such as Redisson, wait for \
+                    its release: a key prefix would end the exclusion. If it is data, --key-prefix \
+                    keeps locks apart";
                 Self::unavailable(format!("{message}; {advice}")).with_nodes(nodes)
             }
             LockError::Unavailable { nodes, .. } => Self::unavailable(message).with_nodes(nodes),

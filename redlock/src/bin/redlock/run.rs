@@ -3,6 +3,7 @@
 mod acquire;
 mod child;
 mod family;
+mod obstacles;
 mod signals;
 mod supervisor;
 mod target;
@@ -138,7 +139,11 @@ async fn lock_and_run(
             result = run_job(guard, &target, options, signals, output) => result,
         },
         Ok(Start::Skipped) => {
-            output.event("skipped", json!({ "resources": options.resources() }));
+            if options.nodes.json {
+                let held = obstacles::held(&redlock, &target).await;
+                let resources = options.resources();
+                output.event("skipped", json!({ "resources": resources, "held": held }));
+            }
             Ok(Exit::Status(OK))
         }
         Ok(Start::Interrupted(signal)) => Ok(Exit::Signal(signal as i32)),
@@ -242,10 +247,11 @@ async fn spread(guard: &Guard, signals: &mut Signals) {
 }
 
 /// Returns the variables of the command. `None` removes one that an outer run has set.
-fn environment(target: &Target<'_>, guard: &Guard) -> [(&'static str, Option<String>); 3] {
+fn environment(target: &Target<'_>, guard: &Guard) -> [(&'static str, Option<String>); 4] {
     [
         ("REDLOCK_FENCE", Some(guard.fence().to_string())),
-        ("REDLOCK_RESOURCE", Some(target.locked(guard).join("\n"))),
+        (obstacles::RESOURCE, Some(target.locked(guard).join("\n"))),
+        (obstacles::OUTER, obstacles::outer_names()),
         ("REDLOCK_SLOT", target.slot(guard).map(|it| it.to_string())),
     ]
 }

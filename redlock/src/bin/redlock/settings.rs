@@ -105,6 +105,9 @@ impl Urls {
                 let warning = format!("{node}: its certificate is not checked (#insecure)");
                 Output::new(options.json).warn(&warning);
             }
+            if let Some(warning) = node.url_warning() {
+                Output::new(options.json).warn(&format!("{}: {warning}", node.name()));
+            }
         }
         let builder = nodes
             .into_iter()
@@ -158,9 +161,13 @@ impl Urls {
                     self.source
                 ));
             }
-            // If the error's text already has an example URL, only name where the bad URL came
-            // from. Other errors get the list of allowed URL forms appended below.
-            ConfigError::InvalidUrl { reason, .. } if reason.contains("://") => self.source,
+            // If the error's text already has an example URL, or is about a parameter, only name
+            // where the bad URL came from. Other errors get the list of allowed URL forms below.
+            ConfigError::InvalidUrl { reason, .. }
+                if reason.contains("://") || reason.contains("parameter") =>
+            {
+                self.source
+            }
             ConfigError::InvalidNodeTimeout { .. } => "--node-timeout",
             ConfigError::InvalidOwner { .. } => "--owner",
             ConfigError::InvalidKeyPrefix { .. } => "--key-prefix or REDLOCK_KEY_PREFIX",

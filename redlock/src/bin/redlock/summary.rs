@@ -117,8 +117,8 @@ impl fmt::Display for Summary {
                 write!(f, "held by {holder} on {on} of {of} nodes")
             }
             Self::Data => f.write_str(
-                "the key never expires, so it is no lease and may be data; --include-data shows \
-                 it, and --key-prefix keeps locks apart",
+                "the key never expires, so it may be the lock of another library, or data; \
+                 --include-data shows it. If it is data, --key-prefix keeps locks apart",
             ),
             Self::Free { slots, .. } if !slots.is_empty() => {
                 let slots: Vec<_> = slots.iter().map(ToString::to_string).collect();

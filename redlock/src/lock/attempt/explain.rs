@@ -1,6 +1,6 @@
 //! The error of a failed attempt, from the responses of the nodes.
 
-use super::Attempt;
+use super::{Acquisition, Attempt};
 use crate::error::{Cause, LockError, NodeError, NodeFailure};
 use crate::node::{Reply, Response};
 use crate::protocol::quorum::{Outcome, on_quorum};
@@ -27,13 +27,17 @@ impl Attempt<'_> {
                 value
             }
         });
+        let holder = on_quorum(holders, verdict.responses.len());
+        let Acquisition { shared, keys, .. } = self.acquisition;
         LockError::Contended {
             resource: self.acquisition.name.to_owned(),
             retry_after: held()
                 .filter_map(|(_, remaining)| remaining)
                 .min()
                 .unwrap_or(limits.max_ttl),
-            holder: on_quorum(holders, verdict.responses.len()).map(owner_of),
+            holder: holder.map(owner_of),
+            has_several_names: keys.len() > 1,
+            is_own: holder.is_some_and(|value| shared.has_set(keys, value)),
             never_expires: verdict.is_blocked_by_data(),
             too_many_readers: held().any(|(value, _)| is_full(value)),
         }

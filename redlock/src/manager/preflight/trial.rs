@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
 
+use super::twins;
 use crate::error::{Cause, NodeFailure};
 use crate::node::{NodeInfo, Reply, Request, Subscriber};
 use crate::protocol::fencing::FencingToken;
@@ -16,7 +17,7 @@ use crate::round::{Until, Verdict};
 use crate::shared::Shared;
 
 /// How long the key lives, if its release does not arrive.
-const TTL: Duration = Duration::from_secs(1);
+pub(super) const TTL: Duration = Duration::from_secs(1);
 /// How many late responses in a row show that a node is too slow. One late response may be a pause
 /// of the client.
 const ATTEMPTS: usize = 3;
@@ -65,6 +66,7 @@ impl Trial<'_> {
         };
         trial.find_shards(reports).await;
         let failed_shards = trial.avoid_failed_shards().await;
+        trial.find_twins(reports).await;
         trial.lock_and_release().await;
         trial.find_forbidden_keys().await;
         for (node, failure) in failed_shards {
@@ -131,6 +133,22 @@ impl Trial<'_> {
             .into_iter()
             .flat_map(|(_, failures)| failures)
             .collect()
+    }
+
+    /// Fails each node without a run id that is the same as another one.
+    async fn find_twins(&mut self, reports: &[Report]) {
+        let is_suspect = |node: &usize| {
+            matches!(
+                reports[*node],
+                Ok(None | Some(NodeInfo { run_id: None, .. }))
+            ) && matches!(self.outcomes[*node], TrialResult::Locked)
+        };
+        let suspects: Vec<_> = (0..reports.len()).filter(is_suspect).collect();
+        if suspects.len() > 1 {
+            for (node, failure) in twins::find(self.shared, self.claim.keys(), &suspects).await {
+                self.outcomes[node] = TrialResult::Failed(failure);
+            }
+        }
     }
 
     async fn lock_and_release(&mut self) {

@@ -82,7 +82,9 @@ impl RedisSession {
             // Mask the password, because a server may echo the login in its error.
             let secret = info.redis_settings().password();
             let failure = errors::node_error(&error, secret, false).into_unsent();
-            errors::explain_connecting(failure, &error, progress.current(), info.addr())
+            let failure =
+                errors::explain_connecting(failure, &error, progress.current(), info.addr());
+            wrong_server::suspect_sentinel(failure, info.addr())
         })?;
         Ok(Self {
             send: sender_over(connection.clone(), info.addr()),
@@ -238,8 +240,13 @@ impl Session for RedisSession {
             wrong_server::reject_sentinel(&info, address)?;
         }
         let info = reply::info(&info)?;
-        loaded.map_err(failed)?;
-        Ok(info)
+        match (loaded.map_err(failed), &self.address) {
+            (Ok(_), _) => Ok(info),
+            (Err(error), Some(address)) if info.is_none() => {
+                Err(wrong_server::suspect_sentinel(error, address))
+            }
+            (Err(error), _) => Err(error),
+        }
     }
 
     fn primary(&self) -> Option<Primary> {

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "cluster")]
 pub(super) mod cluster;
+mod parameters;
 #[cfg(any(feature = "cluster", feature = "sentinel"))]
 mod parts;
 #[cfg(feature = "sentinel")]
@@ -17,6 +18,9 @@ use crate::error::ConfigError;
 use crate::protocol::resource::shorten;
 
 const EXPECTED: &str = "expected redis://[user:password@]host[:port][/db]";
+const CLUSTER_FORM: &str = "redis+cluster://[user:password@]host[:port][,host[:port]…]";
+const SENTINEL_FORM: &str =
+    "redis+sentinel://[user:password@]host[:port][,host[:port]…]/service[/database]";
 const ENCODING: &str =
     "in user and password write `/` as %2F, `?` as %3F, `#` as %23, `@` as %40 and `%` as %25";
 const ONLY_INSECURE: &str = "only `#insecure` may follow the address";
@@ -43,9 +47,40 @@ impl Kind {
     }
 }
 
+/// The URL of one server.
+#[derive(Debug)]
+pub(super) struct ServerUrl {
+    pub(super) info: ConnectionInfo,
+    /// Says which parameters are ignored, if there are any.
+    pub(super) warning: Option<String>,
+}
+
 /// Parses the URL of one server. Errors show no part of its password.
-pub(super) fn parse(url: &str) -> Result<ConnectionInfo, ConfigError> {
-    read(url).map_err(|reason| invalid(url, reason))
+pub(super) fn parse(url: &str) -> Result<ServerUrl, ConfigError> {
+    let info = read(url).map_err(|reason| invalid(url, in_our_form(url).unwrap_or(reason)))?;
+    let warning = parameters::check(url, &info).map_err(|reason| invalid(url, reason))?;
+    Ok(ServerUrl { info, warning })
+}
+
+/// Shows our form of a `url` that cannot be read, if other clients write Sentinels, a cluster or a list in this way.
+fn in_our_form(url: &str) -> Option<String> {
+    let scheme = scheme(url)?.to_ascii_lowercase();
+    let (_, parameters) = url.split_once('?').unwrap_or_default();
+    let names_service = parameters.contains("master") || parameters.contains("sentinel");
+    let mut rests = url.split(';').skip(1);
+    if scheme.contains("sentinel") || names_service && url.contains(',') {
+        Some(format!(
+            "for Sentinels, write {SENTINEL_FORM}, or rediss+sentinel:// for TLS"
+        ))
+    } else if scheme.contains("cluster") {
+        Some(format!(
+            "for a cluster, write {CLUSTER_FORM}, or rediss+cluster:// for TLS"
+        ))
+    } else if rests.any(|rest| text::scheme(rest.trim_start()).is_some()) {
+        Some("a list of independent nodes has commas, as in redis://a,redis://b".to_owned())
+    } else {
+        None
+    }
 }
 
 /// Returns the error for a `url` that needs `feature`.
@@ -117,7 +152,7 @@ fn check_bare_hosts(url: &str) -> Result<(), String> {
         let urls = urls.collect::<Vec<_>>().join(",");
         return Err(format!("it has no scheme; expected {urls}"));
     }
-    if let Some(("redis" | "rediss", rest)) = url.split_once("://") {
+    if let Some(("redis" | "rediss" | "valkey" | "valkeys", rest)) = url.split_once("://") {
         let authority = rest.split(['/', '?', '#']).next().unwrap_or(rest);
         let hosts = authority.rsplit('@').next().unwrap_or(authority);
         if hosts.contains(',') && are_addresses(hosts) {
@@ -148,16 +183,13 @@ pub(super) fn name_as(kind: &str, address: &ConnectionAddr) -> String {
 }
 
 /// Replaces `secret` in the error `text`. Also removes the arguments of an unknown command, where a
-/// server echoes only the start of a long password.
+/// server echoes the start of a long password, or of the script.
 pub(super) fn without_secret(text: &str, secret: Option<&str>) -> String {
+    let text = text
+        .split_once(", with args beginning with")
+        .map_or(text, |(start, _)| start);
     match secret.filter(|secret| !secret.is_empty()) {
-        Some(secret) => {
-            let text = text
-                .split(", with args beginning with")
-                .next()
-                .unwrap_or(text);
-            text.replace(secret, "***")
-        }
+        Some(secret) => text.replace(secret, "***"),
         None => text.to_owned(),
     }
 }
@@ -180,7 +212,7 @@ mod tests {
 
     #[test]
     fn names_show_neither_user_nor_password_nor_database() {
-        let name_of = |url: &str| name(parse(url).unwrap().addr());
+        let name_of = |url: &str| name(parse(url).unwrap().info.addr());
         assert_eq!(
             name_of("redis://me:secret@10.0.0.1:7000/3"),
             "redis://10.0.0.1:7000"
@@ -233,7 +265,7 @@ mod tests {
                     "unix:///run/x?pass=",
                 ] {
                     let url = format!("{start}{password}{place}");
-                    let shown = match parse(&url) {
+                    let shown = match parse(&url).map(|url| url.info) {
                         Ok(info) if info.redis_settings().password().is_some() => name(info.addr()),
                         Ok(info) => panic!("{url} is taken for {:?}", info.addr()),
                         Err(error) => format!("{error} {error:?}"),
@@ -260,7 +292,7 @@ mod tests {
                 "{message}"
             );
         }
-        let encoded = parse("redis://me:12%2F34@host").unwrap();
+        let encoded = parse("redis://me:12%2F34@host").unwrap().info;
         assert_eq!(encoded.redis_settings().password(), Some("12/34"));
     }
 

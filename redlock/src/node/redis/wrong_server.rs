@@ -52,3 +52,16 @@ pub(super) fn reject_sentinel(response: &Value, address: &ConnectionAddr) -> Res
     let detail = format!("the server is a Sentinel, which holds no locks; write {url}/{service}");
     Err(NodeError::new(Cause::Protocol, detail).into_lasting())
 }
+
+/// Adds advice to a `failure` while connecting, if the server lacks a command that only a Sentinel usually lacks. A Sentinel
+/// rejects such a command even before the login, so its `INFO` may be out of reach.
+pub(super) fn suspect_sentinel(failure: NodeError, address: &ConnectionAddr) -> NodeError {
+    if errors::missing(&failure) != Some(errors::Missing::Command) {
+        return failure;
+    }
+    let url = url::name_as("sentinel", address);
+    failure.with_advice(&format!(
+        "if the server is a Sentinel, write {url}/SERVICE[/DATABASE], and its password as \
+         ?sentinel_password=…"
+    ))
+}

@@ -107,7 +107,7 @@ async fn one_shard_of_a_cluster_gets_the_same_answer_each_time() {
         shards[2].addr()
     );
     both_do("a shard", &url, &[], Expected::Refused(cause)).await;
-    let own_slot = ["--key-prefix", "{a}"];
+    let own_slot = ["--key-prefix", "{a}", "--remember-tokens", "24h"];
     both_do("its own slot", &url, &own_slot, Expected::Works).await;
 
     let blind = user(&shards[2], &["~*", "&*", "+@all", "-info"]).await;

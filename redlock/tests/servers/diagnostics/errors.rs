@@ -29,12 +29,16 @@ async fn contention_names_the_holder_and_the_rest_of_its_lease() {
         Some("10.0.0.7:8080")
     );
     // The holder is in the same process, in another one, and has several names.
-    for error in [
-        one.lock("leader").wait(millis(20)).await.unwrap_err(),
-        other.lock("leader").wait(millis(200)).await.unwrap_err(),
-        other.try_lock("leader").await.unwrap_err(),
-        other.try_lock(["leader", "zebra"]).await.unwrap_err(),
+    for (request, shown) in [
+        (
+            one.lock("leader").wait(millis(20)),
+            "this process (10.0.0.7:8080)",
+        ),
+        (other.lock("leader").wait(millis(200)), "10.0.0.7:8080"),
+        (other.try_lock("leader"), "10.0.0.7:8080"),
+        (other.try_lock(["leader", "zebra"]), "10.0.0.7:8080"),
     ] {
+        let error = request.await.unwrap_err();
         assert!(error.is_contended(), "{error:?}");
         assert!(
             error
@@ -43,12 +47,8 @@ async fn contention_names_the_holder_and_the_rest_of_its_lease() {
             "{error:?}"
         );
         assert_eq!(holder(&error), Some("10.0.0.7:8080"), "{error:?}");
-        assert!(
-            error
-                .to_string()
-                .contains("is held by 10.0.0.7:8080; its lease runs another "),
-            "{error}"
-        );
+        let expected = format!("is held by {shown}; its lease runs another ");
+        assert!(error.to_string().contains(&expected), "{error}");
     }
     guard.release().await.unwrap();
     assert_eq!(other.inspect("leader").await.holder(), None);

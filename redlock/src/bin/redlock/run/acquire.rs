@@ -6,10 +6,12 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use redlock::node::join_failures;
 use redlock::{Cause, Guard, Inspection, LockError, LockRequest, NodeFailure, Redlock};
+use serde_json::json;
 use tokio::time::sleep;
 
 use crate::options::{IfHeld, Run, Wait};
 use crate::output::{Failure, Output};
+use crate::run::obstacles::{held, warn_of_outer_run};
 use crate::run::target::Target;
 
 /// A longer wait for the lock is explained. Its cause is checked this often.
@@ -41,8 +43,12 @@ pub(crate) async fn acquire(
             Some(Wait::For(wait)) => target.lock(redlock).wait(wait),
             Some(Wait::Forever) => target.lock(redlock).wait(None),
         };
-        Ok(Some(with_limits(request, options).await?))
+        match with_limits(request, options).await {
+            Ok(guard) => Ok(Some(guard)),
+            Err(error) => Err(failure(redlock, target, error).await),
+        }
     };
+    warn_of_outer_run(redlock, target, output).await;
     let guard = tokio::select! {
         biased;
         acquired = acquiring => acquired?,
@@ -54,6 +60,38 @@ pub(crate) async fn acquire(
         guard.renew_fast();
     }
     Ok(guard)
+}
+
+/// Converts `error`. If the lock has several names, the failure names those that are held.
+async fn failure(redlock: &Redlock, target: &Target<'_>, mut error: LockError) -> Failure {
+    let reason = match &mut error {
+        LockError::TimedOut { last, .. } => &mut **last,
+        other => other,
+    };
+    let LockError::Contended {
+        resource,
+        has_several_names,
+        ..
+    } = reason
+    else {
+        return error.into();
+    };
+    let held = held(redlock, target).await;
+    if *has_several_names && !held.is_empty() {
+        *resource = held.join(", ");
+        *has_several_names = false;
+    }
+    Failure::from(error).with("held", json!(held))
+}
+
+/// Returns the names for which the run waits.
+async fn held_label(redlock: &Redlock, target: &Target<'_>) -> String {
+    let held = held(redlock, target).await;
+    if held.is_empty() {
+        target.label()
+    } else {
+        held.join(", ")
+    }
 }
 
 /// Says why the wait lasts, and again whenever that changes. Returns only if the lock cannot
@@ -76,7 +114,7 @@ async fn explain(redlock: &Redlock, target: &Target<'_>, options: &Run, output: 
                 Ok(holders) => holders.filter(|_| options.if_held == IfHeld::Wait),
             };
             if let Some(holders) = holders {
-                let label = target.label();
+                let label = held_label(redlock, target).await;
                 output.warn(&format!("waiting for `{label}`, held by {holders}"));
                 explained = Some(Obstacle::Holder);
             }
@@ -91,7 +129,13 @@ async fn holders(redlock: &Redlock, target: &Target<'_>) -> Result<Option<String
     let mut inspections = join_all(choices.iter().map(|it| redlock.inspect(it))).await;
     inspections.retain(|inspection| !inspection.is_blocked_by_data());
     if inspections.is_empty() {
-        return Err(Failure::data(&choices[0].names().join(", ")));
+        let held = held(redlock, target).await;
+        let names = if held.is_empty() {
+            choices[0].names()
+        } else {
+            &held
+        };
+        return Err(Failure::data(&names.join(", ")).with("held", json!(names)));
     }
     let holders: Option<Vec<_>> = inspections.iter().map(Inspection::holder).collect();
     Ok(holders.map(|holders| holders.join(", ")))
@@ -178,7 +222,7 @@ async fn acquire_unless_held(
             LockError::Unavailable { .. } if started.elapsed() < limit => {}
             LockError::Unavailable { .. }
                 if options.wait.is_none() && error.retry_after().is_some() => {}
-            _ => return Err(error.into()),
+            _ => return Err(failure(redlock, target, error).await),
         }
         sleep(Duration::from_millis(rand::random_range(10..50))).await;
     }
@@ -200,10 +244,7 @@ fn no_majority(target: &Target<'_>, failures: &[NodeFailure]) -> String {
 /// Explains a wait in which the nodes that vote are no quorum.
 fn too_few_nodes(failures: &[NodeFailure]) -> String {
     // Give no such hint after a failover, which shows that this is no test.
-    let is_fresh = |failure: &NodeFailure| {
-        matches!(failure.cause, Cause::Quarantined { .. }) && !failure.detail.contains("took over")
-    };
-    let hint = if failures.iter().any(is_fresh) {
+    let hint = if failures.iter().any(NodeFailure::has_just_started) {
         " (in tests, `--restart-guard off` skips this wait)"
     } else {
         ""

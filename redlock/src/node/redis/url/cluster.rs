@@ -2,11 +2,10 @@
 
 use redis::ConnectionInfo;
 
-use super::invalid;
 use super::parts::Parts;
+use super::{CLUSTER_FORM, invalid};
 use crate::error::ConfigError;
 
-const EXPECTED: &str = "expected redis+cluster://[user:password@]host[:port][,host[:port]…]";
 const DEFAULT_PORT: u16 = 6379;
 
 /// Some servers of a cluster.
@@ -19,7 +18,7 @@ pub(in crate::node::redis) struct ClusterUrl {
 
 impl ClusterUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
-        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
+        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; expected {CLUSTER_FORM}")))
     }
 
     fn read(url: &str) -> Result<Self, String> {

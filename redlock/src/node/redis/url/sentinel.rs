@@ -2,12 +2,11 @@
 
 use redis::{ConnectionInfo, RedisConnectionInfo};
 
-use super::invalid;
 use super::parts::Parts;
+use super::{SENTINEL_FORM, invalid};
 use crate::error::ConfigError;
 
-const EXPECTED: &str = "expected redis+sentinel://[user:password@]host[:port][,host[:port]…]\
-    /service[/database][?sentinel_username=…&sentinel_password=…]";
+const PARAMETERS: &str = "[?sentinel_username=…&sentinel_password=…]";
 const DEFAULT_PORT: u16 = 26379;
 
 /// Sentinels, and the service whose primary they know.
@@ -23,7 +22,8 @@ pub(in crate::node::redis) struct SentinelUrl {
 
 impl SentinelUrl {
     pub(in crate::node::redis) fn parse(url: &str) -> Result<Self, ConfigError> {
-        Self::read(url).map_err(|reason| invalid(url, format!("{reason}; {EXPECTED}")))
+        let with_form = |reason| format!("{reason}; expected {SENTINEL_FORM}{PARAMETERS}");
+        Self::read(url).map_err(|reason| invalid(url, with_form(reason)))
     }
 
     fn read(url: &str) -> Result<Self, String> {

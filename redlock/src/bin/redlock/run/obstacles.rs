@@ -1,0 +1,69 @@
+//! Finds out which names of `redlock run` are held, and whether an outer run holds them.
+
+use std::env;
+
+use futures_util::future::join_all;
+use redlock::{Inspection, Redlock, Resource};
+
+use crate::output::{self, Output};
+use crate::run::target::Target;
+
+/// The variable with the names of the run around this process.
+pub(crate) const RESOURCE: &str = "REDLOCK_RESOURCE";
+/// The variable with the names of the runs around that one.
+pub(crate) const OUTER: &str = "REDLOCK_OUTER_RESOURCE";
+
+/// Returns the names that outer runs have locked, one on each line. `None` if this run is not nested.
+pub(crate) fn outer_names() -> Option<String> {
+    let nearest = env::var(RESOURCE).ok()?;
+    Some(match env::var(OUTER) {
+        Ok(others) => format!("{others}\n{nearest}"),
+        Err(_) => nearest,
+    })
+}
+
+/// Warns if this run cannot get its lock while an outer run lasts.
+pub(crate) async fn warn_of_outer_run(redlock: &Redlock, target: &Target<'_>, output: Output) {
+    let Some(outer) = outer_names() else { return };
+    let is_outer = |name: &&String| outer.lines().any(|line| line == *name);
+    let mut blocked = Vec::new();
+    for choice in target.choices() {
+        // Ask the nodes too, because the outer run may use other nodes or another key prefix.
+        let names: Resource = choice.names().iter().filter(is_outer).collect();
+        let held = held_names(redlock, target, &names).await;
+        if held.is_empty() {
+            return;
+        }
+        blocked.extend(held);
+    }
+    output.warn(&format!(
+        "the outer `redlock run` holds `{}`, and locks are not reentrant, so this run cannot get \
+         it; lock each name only once",
+        output::name(&blocked.join(", "))
+    ));
+}
+
+/// Returns the names that have kept `target` out. Of several names, these are the ones that are held now. Empty for slots.
+pub(crate) async fn held(redlock: &Redlock, target: &Target<'_>) -> Vec<String> {
+    match &target.choices()[..] {
+        _ if matches!(target, Target::Slots { .. }) => Vec::new(),
+        [several] if several.names().len() > 1 => held_names(redlock, target, several).await,
+        choices => choices.iter().flat_map(Resource::names).cloned().collect(),
+    }
+}
+
+/// Inspects each name of `resource`, and returns those that keep `target` out.
+async fn held_names(redlock: &Redlock, target: &Target<'_>, resource: &Resource) -> Vec<String> {
+    let keeps_out = |inspection: &Inspection| {
+        let has_readers = inspection.value() == Some(b"redlock:shared");
+        let may_share = has_readers && matches!(target, Target::Shared(_));
+        inspection.is_blocked_by_data() || inspection.value().is_some() && !may_share
+    };
+    let names = resource.names();
+    let inspections = join_all(names.iter().map(|name| redlock.inspect(name))).await;
+    let held = names
+        .iter()
+        .zip(inspections)
+        .filter(|(_, it)| keeps_out(it));
+    held.map(|(name, _)| name.clone()).collect()
+}

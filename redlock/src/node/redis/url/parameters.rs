@@ -1,0 +1,113 @@
+//! The parameters of a plain URL. Other Redis clients read many that this crate does not.
+//!
+//! No message shows a value, because it may be a secret.
+
+use redis::{ConnectionAddr, ConnectionInfo};
+use url::Url;
+
+use super::{SENTINEL_FORM, name};
+
+/// The values with which other clients turn an option off.
+const OFF: [&str; 8] = ["0", "f", "false", "n", "no", "off", "disable", "disabled"];
+/// Parts of the names of parameters whose value may be a secret.
+const SECRETS: [&str; 6] = ["pass", "pwd", "auth", "token", "secret", "key"];
+
+/// Checks the parameters of `url`, which was read as `info`. Returns a warning if some are ignored.
+///
+/// Fails if another client would read the URL as another database, or as one with TLS.
+pub(super) fn check(url: &str, info: &ConnectionInfo) -> Result<Option<String>, String> {
+    let Ok(url) = Url::parse(url) else {
+        return Ok(None);
+    };
+    let mut ignored = Ignored::default();
+    for (given, value) in url.query_pairs() {
+        let (name, value) = (given.to_lowercase(), value.to_lowercase());
+        let is_understood = match (&*name, info.addr()) {
+            ("protocol", _) => true,
+            ("user" | "pass", ConnectionAddr::Unix(_)) => given == name,
+            ("db" | "database", _) => agrees_with_database(&name, &value, info)?,
+            ("ssl" | "tls", address) => agrees_with_scheme(&name, &value, address)?,
+            _ => false,
+        };
+        if !is_understood {
+            ignored.add(&given, &value);
+        }
+        ignored.may_be_in_secret |= SECRETS.iter().any(|part| name.contains(part));
+    }
+    Ok(ignored.warning())
+}
+
+/// Whether the parameter names the URL's database. False if its value is no number.
+fn agrees_with_database(name: &str, value: &str, info: &ConnectionInfo) -> Result<bool, String> {
+    let used = info.redis_settings().db();
+    match value.trim().parse::<i64>() {
+        Ok(named) if named != used => {
+            let form = match info.addr() {
+                ConnectionAddr::Unix(_) => format!("only `db={named}`"),
+                _ => format!("`/{named}` behind the address"),
+            };
+            Err(format!(
+                "the parameter `{name}` names database {named}, but the rest of the URL means \
+                 database {used}. Drop the parameter, which keeps the locks in database {used}. Or \
+                 write {form} once all clients have stopped: locks in two databases do not exclude \
+                 each other"
+            ))
+        }
+        named => Ok(named.is_ok()),
+    }
+}
+
+/// Whether the parameter asks for nothing that the scheme lacks. False if it has no meaning.
+fn agrees_with_scheme(name: &str, value: &str, address: &ConnectionAddr) -> Result<bool, String> {
+    match address {
+        _ if value.is_empty() => Ok(false),
+        _ if OFF.contains(&value) => Ok(true),
+        ConnectionAddr::Tcp(..) => {
+            let secure = self::name(address).replacen("redis", "rediss", 1);
+            Err(format!(
+                "the parameter `{name}` does not turn TLS on, so a password would be sent in plain \
+                 text; write {secure}, with the same login and database"
+            ))
+        }
+        ConnectionAddr::TcpTls { .. } => Ok(true),
+        _ => Ok(false),
+    }
+}
+
+/// The parameters that have no effect.
+#[derive(Default)]
+struct Ignored {
+    names: Vec<String>,
+    has_unnamed: bool,
+    names_service: bool,
+    /// Whether the next parameter may be the rest of a secret with an `&`.
+    may_be_in_secret: bool,
+}
+
+impl Ignored {
+    fn add(&mut self, name: &str, value: &str) {
+        let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
+        let is_plain = name.len() <= 40 && name.bytes().all(is_word) && !value.is_empty();
+        if is_plain && !self.may_be_in_secret {
+            self.names.push(format!("`{name}`"));
+        } else {
+            self.has_unnamed = true;
+        }
+        let name = name.to_lowercase();
+        self.names_service |= ["master", "sentinel"].iter().any(|it| name.contains(it));
+    }
+
+    fn warning(mut self) -> Option<String> {
+        if self.has_unnamed {
+            self.names.push("one that is not shown".to_owned());
+        }
+        let advice = if self.names_service {
+            format!("for Sentinels, write {SENTINEL_FORM}")
+        } else {
+            "only the address, the login and the database count".to_owned()
+        };
+        let names = self.names.join(", ");
+        (!names.is_empty())
+            .then(|| format!("parameters of its URL are ignored ({names}); {advice}"))
+    }
+}

@@ -1,0 +1,171 @@
+//! What the command says about the key or the server that is in its way.
+
+use serde_json::{Value, json};
+use testkit::{RedisCluster, RedisServer, Sentinel};
+
+use crate::support::cli::{assert_status, manager, output, redlock, stderr, stdout};
+use crate::support::secrets::ENDS;
+use crate::support::users::{against, user};
+use crate::support::{command, lock_keys};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_redlock");
+
+/// Runs the command with `line`, in which `REDLOCK` stands for a nested `redlock run`. Returns its standard error.
+async fn said(servers: &[RedisServer], line: &str, status: i32) -> String {
+    let words = line.split(' ').flat_map(|word| match word {
+        "REDLOCK" => vec![PROGRAM, "run"],
+        word => vec![word],
+    });
+    let output = output(redlock(servers, &Vec::from_iter(words))).await;
+    assert_status(&output, status);
+    stderr(&output)
+}
+
+#[tokio::test]
+async fn a_nested_run_warns_if_an_outer_run_holds_its_name() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for (line, status) in [
+        ("run x -- REDLOCK x --if-held skip -- false", 0),
+        ("run x -- REDLOCK x --wait 0 -- true", 75),
+        ("run w x -- REDLOCK x y --wait 0 -- true", 75),
+        ("run x -- REDLOCK y -- REDLOCK x --if-held skip -- false", 0),
+        ("run x --shared -- REDLOCK x --wait 0 -- true", 75),
+    ] {
+        let said = said(&servers, line, status).await;
+        assert!(
+            said.contains("the outer `redlock run` holds `x`"),
+            "{line}: {said}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_nested_run_that_can_get_its_lock_does_not_warn() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    for line in [
+        "run x -- REDLOCK y -- true",
+        "run x -- REDLOCK x --key-prefix other: -- true",
+        "run x --shared -- REDLOCK x --shared -- true",
+        "run x --slots 2 -- REDLOCK x --slots 2 -- true",
+    ] {
+        assert_eq!(said(&servers, line, 0).await, "", "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_run_with_several_names_says_which_one_is_held() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let holder = manager(&servers);
+    let _invoice = holder.lock("invoice").await.unwrap();
+    let _readers = holder.lock_shared("catalog").await.unwrap();
+    for names in ["account invoice", "catalog invoice --shared"] {
+        let at_once = said(&servers, &format!("run {names} --wait 0 -- true"), 75).await;
+        assert!(
+            at_once.starts_with("redlock: `invoice` is held"),
+            "{at_once}"
+        );
+        for (options, status) in [("--wait 0", 75), ("--if-held skip", 0)] {
+            let line = format!("run {names} {options} --json -- true");
+            let event: Value = said(&servers, &line, status).await.trim().parse().unwrap();
+            assert_eq!(event["held"], json!(["invoice"]), "{event}");
+        }
+    }
+    let waited = said(&servers, "run account invoice --wait 4s -- true", 75).await;
+    assert!(waited.contains("waiting for `invoice`"), "{waited}");
+    assert!(waited.contains(": `invoice` is held"), "{waited}");
+}
+
+#[tokio::test]
+async fn the_advice_on_a_foreign_key_allows_for_the_lock_of_another_library() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    command(&servers[0], &["SET", "lasting", "theirs"]).await;
+    command(&servers[0], &["HSET", "hash", "theirs", "1"]).await;
+    for (line, status) in [
+        ("run lasting --wait 0 -- true", 75),
+        ("run hash --wait 0 -- true", 69),
+        ("release --force lasting", 75),
+    ] {
+        let said = said(&servers, line, status).await;
+        assert!(said.contains("lock of another library"), "{said}");
+        assert!(said.contains("would end the exclusion"), "{said}");
+    }
+    let inspected = stdout(&output(redlock(&servers, &["inspect", "lasting"])).await);
+    let error = manager(&servers).try_lock("lasting").await.unwrap_err();
+    for said in [inspected, error.to_string()] {
+        assert!(said.contains("lock of another library"), "{said}");
+    }
+}
+
+#[tokio::test]
+async fn the_error_of_a_fresh_node_names_the_flag_that_skips_the_wait() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let line = "run job --restart-guard 600 --wait 0 -- true";
+    let said = said(&servers, line, 69).await;
+    assert!(said.contains("`--restart-guard off`"), "{said}");
+}
+
+#[tokio::test]
+async fn run_and_preflight_warn_of_an_ignored_parameter() {
+    let server = RedisServer::start().await.unwrap();
+    let url = server.url() + "?socket_timeout=5";
+    let run = against(&url, &["run", "job", "--", "true"]).await;
+    assert_status(&run, 0);
+    assert!(stderr(&run).contains("`socket_timeout`"), "{run:?}");
+    let preflight = against(&url, &["preflight", "--strict"]).await;
+    assert_status(&preflight, 69);
+    assert!(
+        stdout(&preflight).contains("`socket_timeout`"),
+        "{preflight:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_plain_url_of_a_sentinel_gets_our_form_whatever_the_sentinel_rejects() {
+    let password = ENDS.concat();
+    let open = Sentinel::start("").await.unwrap();
+    let guarded = Sentinel::start(&format!("requirepass {password}"))
+        .await
+        .unwrap();
+    for (login, sentinel, rest) in [
+        ("", &open, "/1?master_name=locks"),
+        ("", &guarded, ""),
+        (&format!(":{password}@"), &guarded, "/2"),
+    ] {
+        let url = format!("redis://{login}{}{rest}", sentinel.addr());
+        let run = against(&url, &["run", "job", "--", "true"]).await;
+        assert_status(&run, 69);
+        let said = stderr(&run);
+        let ours = format!("write redis+sentinel://{}/SERVICE", sentinel.addr());
+        assert!(said.contains(&ours), "{url}: {said}");
+        assert!(
+            !said.contains("with args") && !said.contains(&password),
+            "{said}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn preflight_notices_one_cluster_that_is_listed_three_times() {
+    let cluster = RedisCluster::start().await.unwrap();
+    let url = |shard: &RedisServer| format!("redis+cluster://{}", shard.addr());
+    let urls: Vec<_> = cluster.shards().iter().map(url).collect();
+    let preflight = against(&urls.join(","), &["preflight"]).await;
+    assert_status(&preflight, 69);
+    let said = stdout(&preflight);
+    assert_eq!(said.matches("the same server as").count(), 2, "{said}");
+    assert_eq!(lock_keys(cluster.shards()).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn preflight_tells_servers_without_info_apart_by_a_key() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let mut urls = Vec::new();
+    for server in &servers {
+        urls.push(user(server, &["~*", "&*", "+@all", "-info"]).await);
+    }
+    let distinct = stdout(&against(&urls.join(","), &["preflight"]).await);
+    assert!(distinct.starts_with("all 3 nodes vote"), "{distinct}");
+    urls[2] = urls[0].replace("127.0.0.1", "localhost");
+    let twice = stdout(&against(&urls.join(","), &["preflight"]).await);
+    assert!(twice.contains("the same server as"), "{twice}");
+}

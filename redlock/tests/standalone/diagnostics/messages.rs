@@ -1,0 +1,94 @@
+//! What errors and the log tell a programmer.
+
+use futures_util::future::try_join_all;
+use redlock::{Builder, Redlock, SimNode};
+
+use crate::support::simulated::{process, three_nodes};
+use crate::support::{SECOND, logs};
+
+/// Returns a manager whose three nodes have just started.
+fn over_fresh_nodes(name: &str) -> Redlock {
+    let nodes = (0..3).map(|number| SimNode::new(format!("{name}-{number}")));
+    let nodes = nodes.inspect(|node| node.start(false));
+    nodes
+        .fold(Redlock::builder(), Builder::node)
+        .build()
+        .unwrap()
+}
+
+fn assert_one_line_explains_the_wait(name: &str) {
+    let lines = logs::about(name);
+    let [(tracing::Level::INFO, line)] = &lines[..] else {
+        panic!("{lines:?}");
+    };
+    for words in ["started recently", "another 12 s", "`RestartGuard::Off`"] {
+        assert!(line.contains(words), "{line}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn locks_that_wait_for_the_restart_guard_log_one_line() {
+    logs::keep();
+    let redlock = over_fresh_nodes("awaited");
+    let locks = (0..10).map(|number| redlock.lock(format!("order:{number}")).into_future());
+    try_join_all(locks).await.unwrap();
+    assert_one_line_explains_the_wait("awaited");
+}
+
+#[tokio::test(start_paused = true)]
+async fn ready_logs_one_line_while_it_waits_for_the_restart_guard() {
+    logs::keep();
+    assert!(over_fresh_nodes("readied").ready(20 * SECOND).await);
+    assert_one_line_explains_the_wait("readied");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_fresh_node_says_how_tests_skip_the_wait() {
+    let error = over_fresh_nodes("tried").try_lock("job").await.unwrap_err();
+    assert!(error.to_string().contains("`RestartGuard::Off`"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_nested_lock_says_that_this_process_is_the_holder() {
+    let nodes = three_nodes();
+    let with_default_owner = || {
+        let handles = nodes.iter().cloned();
+        handles
+            .fold(Redlock::builder(), Builder::node)
+            .build()
+            .unwrap()
+    };
+    let (named, first, second) = (
+        process(&nodes, 1),
+        with_default_owner(),
+        with_default_owner(),
+    );
+    for (holder, asker, expected) in [
+        (&named, &named, "held by this process (process 1)"),
+        (&first, &first, "held by this process ("),
+        (&first, &second, "held by this process ("),
+        (&named, &first, "held by process 1;"),
+    ] {
+        let guard = holder.lock("job").await.unwrap();
+        for request in [asker.try_lock("job"), asker.lock("job").wait(SECOND)] {
+            let error = request.await.unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+        guard.release().await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_several_names_says_that_one_of_them_is_held() {
+    let nodes = three_nodes();
+    let (holder, asker) = (process(&nodes, 1), process(&nodes, 2));
+    let _guard = holder.lock("invoice").await.unwrap();
+    let error = asker.try_lock(["account", "invoice"]).await.unwrap_err();
+    let error = error.to_string();
+    assert!(
+        error.starts_with("one of `account, invoice` is held"),
+        "{error}"
+    );
+    let error = asker.try_lock("invoice").await.unwrap_err().to_string();
+    assert!(error.starts_with("`invoice` is held"), "{error}");
+}

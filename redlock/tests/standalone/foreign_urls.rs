@@ -1,0 +1,144 @@
+//! URLs that other Redis clients read, and this crate must not misread.
+
+use redlock::RedisNode;
+
+use crate::support::secrets::{ENDS, printed};
+use crate::support::{logs, unguarded};
+
+fn rejection(url: &str) -> String {
+    RedisNode::open(url).unwrap_err().to_string()
+}
+
+fn warning(url: &str) -> Option<String> {
+    let node = RedisNode::open(url).unwrap_or_else(|error| panic!("{url}: {error}"));
+    node.url_warning().map(str::to_owned)
+}
+
+#[test]
+fn a_parameter_that_names_another_database_is_rejected_with_both_ways_out() {
+    for (url, kept, form) in [
+        ("redis://host?db=5", 0, "`/5`"),
+        ("redis://host/?timeout=1&DB=5", 0, "`/5`"),
+        ("rediss://me:pw@host/3?database=5", 3, "`/5`"),
+        ("valkey://host/5?db=5&db=0", 5, "`/0`"),
+        ("unix:///run/redis.sock?database=5", 0, "`db=5`"),
+    ] {
+        let error = rejection(url);
+        let keeping = format!("Drop the parameter, which keeps the locks in database {kept}");
+        assert!(error.contains(&keeping), "{url}: {error}");
+        assert!(error.contains(form), "{url}: {error}");
+        assert!(error.contains("once all clients have stopped"), "{error}");
+    }
+}
+
+#[test]
+fn a_parameter_that_asks_for_tls_is_rejected_with_the_right_scheme() {
+    for parameter in ["ssl=true", "ssl=True", "ssl=1", "SSL=yes", "tls=true"] {
+        let error = rejection(&format!("redis://:secret@host:7000?{parameter}"));
+        assert!(error.contains("write rediss://host:7000"), "{error}");
+    }
+}
+
+#[test]
+fn parameters_that_agree_with_the_url_get_no_warning() {
+    for url in [
+        "redis://host?",
+        "redis://host?db=0",
+        "redis://host/5?db=5",
+        "redis://host?ssl=false",
+        "redis://host?ssl=False&tls=0",
+        "rediss://host?ssl=true",
+        "redis://host?protocol=resp3",
+        "unix:///run/redis.sock?db=5&user=me&pass=secret",
+    ] {
+        assert_eq!(warning(url), None, "{url}");
+    }
+}
+
+#[test]
+fn other_parameters_are_accepted_with_a_warning_that_names_them() {
+    for (url, words) in [
+        (
+            "redis://host?socket_timeout=5&family=6",
+            "`socket_timeout`, `family`",
+        ),
+        ("redis://host?db=five", "`db`"),
+        ("redis://host?password=secret", "`password`"),
+        ("rediss://host?ssl_cert_reqs=none", "`ssl_cert_reqs`"),
+        ("unix:///run/redis.sock?ssl=true", "`ssl`"),
+        ("redis://host?master_name=locks", "write redis+sentinel://"),
+    ] {
+        let warning = warning(url).unwrap_or_default();
+        assert!(warning.contains(words), "{url}: {warning}");
+    }
+}
+
+#[test]
+fn the_log_warns_once_of_an_ignored_parameter() {
+    logs::keep();
+    let builder = unguarded().nodes(["redis://ignored.invalid?socket_timeout=5"]);
+    builder.build().unwrap();
+    let lines = logs::about("ignored.invalid");
+    assert!(
+        matches!(&lines[..], [(tracing::Level::WARN, line)] if line.contains("socket_timeout")),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn the_forms_of_other_clients_are_rejected_with_ours() {
+    const SENTINEL: &str = "write redis+sentinel://[user:password@]host";
+    const CLUSTER: &str = "write redis+cluster://[user:password@]host";
+    for (url, ours) in [
+        ("redis-sentinel://a:1,b:2/0#name", SENTINEL),
+        ("rediss-sentinel://a/0#name", SENTINEL),
+        ("sentinel://a:1;sentinel://b:2", SENTINEL),
+        ("valkey+sentinel://a:1,b:2/name", SENTINEL),
+        ("redis://a:1,b:2/0?master_name=x", SENTINEL),
+        ("valkey+cluster://a:1,b:2", CLUSTER),
+        ("redis-cluster://a:1,b:2", CLUSTER),
+        ("rediscluster://a:1", CLUSTER),
+        ("valkey://a:1,b:2", "redis+cluster://"),
+        ("redis://a:1;redis://b:2", "redis://a,redis://b"),
+    ] {
+        assert!(rejection(url).contains(ours), "{}", rejection(url));
+    }
+}
+
+#[test]
+fn no_message_about_a_foreign_url_shows_a_password() {
+    for mark in ["", "&", "&a=", "=", ";", ",", "#", "@", "/", "?", "%"] {
+        let password = ENDS.join(mark) + "=1";
+        for template in [
+            "redis://:PW@host?db=5",
+            "redis://:PW@host?ssl=true",
+            "redis://:PW@host?other=1",
+            "redis://host?password=PW",
+            "redis://host?password=PW&db=5",
+            "redis://host?auth=PW&ssl=true",
+            "unix:///run/redis.sock?pass=PW",
+            "redis-sentinel://PW@a:1,b:2/0#name",
+            "sentinel://:PW@a:1;sentinel://:PW@b:2",
+            "valkey+cluster://me:PW@a:1,b:2",
+        ] {
+            let url = template.replace("PW", &password);
+            let shown = match RedisNode::open(&url) {
+                Ok(node) => format!("{node:?} {:?}", node.url_warning()),
+                Err(error) => format!("{error} {error:?}"),
+            };
+            assert!(
+                !ENDS.iter().any(|end| shown.contains(end)),
+                "{url}: {shown}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_command_rejects_a_misleading_parameter_as_a_usage_error() {
+    for (parameter, words) in [("db=5", "`/5`"), ("ssl=true", "rediss://127.0.0.1:1")] {
+        let url = format!("redis://:{}@127.0.0.1:1?{parameter}", ENDS.concat());
+        let said = printed(&["run", "job", "--", "true"], Some(&url), &[64]).await;
+        assert!(said.contains(words), "{said}");
+    }
+}

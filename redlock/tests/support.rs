@@ -2,6 +2,7 @@
 
 pub(crate) mod agreement;
 pub(crate) mod cli;
+pub(crate) mod counters;
 pub(crate) mod crontab;
 pub(crate) mod full_node;
 pub(crate) mod jobs;

@@ -5,6 +5,7 @@ mod blocking;
 mod exclusion;
 mod fairness;
 mod fencing;
+mod floor;
 mod futures;
 mod handover;
 mod reader_lists;

@@ -1,26 +1,30 @@
 //! Sends the same requests to a real server and to simulated nodes, and compares the answers.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use proptest::prelude::*;
 use proptest::test_runner::{RngSeed, TestRunner};
 use redlock::node::suite::ask;
-use redlock::node::{Claim, KeyState, NodeError, Reply, Request};
-use redlock::{Cause, FencingToken, RedisNode, SimNetwork, SimNode};
+use redlock::node::{Claim, KeyState, NodeError, Peers, Reply, Request, Responder};
+use redlock::{Cause, FencingToken, Node, RedisNode, SimNetwork, SimNode};
 use testkit::RedisServer;
 
-use crate::support::millis;
+use crate::support::counters::{FLOOR, counters, let_time_pass};
+use crate::support::{command, millis, unguarded};
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
 /// The longest time between the answers of the two nodes.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
-/// Long enough that no key expires during a case, and further apart than the tolerance.
+/// Long enough that keys expire only by [`Verb::Wait`], and further apart than the tolerance.
 const TTLS: [u64; 3] = [60, 120, 180];
+
+/// The floor at the start of a case. It is ahead of the time of day, so only the tokens of the case raise it.
+pub(crate) const BASE: u64 = 1 << 52;
 
 /// The kind of an operation, its keys (a bit each), and its owner.
 #[derive(Clone, Debug)]
@@ -54,11 +58,23 @@ pub(crate) enum Verb {
         keep: Duration,
     },
     Inspect,
+    /// No request: this time passes on the nodes.
+    Wait(Duration),
 }
 
 fn operations() -> impl Strategy<Value = Vec<Operation>> {
     let ttl = || prop::sample::select(&TTLS[..]).prop_map(Duration::from_secs);
-    let small = || prop_oneof![30 => 0_u64..40, 1 => (1_u64 << 53) - 3..1 << 53];
+    // Tokens below the floor, just above it, about a second above it, and the last ones.
+    let small = || {
+        prop_oneof![
+            5 => 0_u64..40,
+            20 => BASE..BASE + 40,
+            5 => BASE + 999_990..BASE + 1_000_030,
+            1 => (1_u64 << 53) - 3..1 << 53,
+        ]
+    };
+    // No sum of these times ends within the tolerance before a key does.
+    let wait = prop::sample::select(&[20, 40, 60, 120, 240, 86_400][..]);
     let verb = prop_oneof![
         4 => (ttl(), small(), 1..5_u32).prop_map(|(ttl, proposal, span)| Verb::Acquire { ttl, proposal, span }),
         2 => small().prop_map(|token| Verb::Raise { token }),
@@ -67,6 +83,7 @@ fn operations() -> impl Strategy<Value = Vec<Operation>> {
         3 => Just(Verb::Release { keep: Duration::ZERO }),
         1 => ttl().prop_map(|keep| Verb::Release { keep }),
         1 => Just(Verb::Inspect),
+        3 => wait.prop_map(|seconds| Verb::Wait(Duration::from_secs(seconds))),
     ];
     let operation = (verb, 1_u8..1 << KEYS.len(), 0_u8..3, prop::bool::ANY);
     let operation = operation.prop_map(|(verb, keys, owner, reads)| Operation {
@@ -119,7 +136,7 @@ impl Operation {
                 keep,
                 ttl: Duration::from_secs(180),
             },
-            Verb::Inspect => Request::Inspect { keys },
+            Verb::Inspect | Verb::Wait(_) => Request::Inspect { keys },
         }
     }
 }
@@ -184,23 +201,70 @@ fn close(one: Option<Duration>, other: Option<Duration>) -> bool {
         .map_or(one == other, |(one, other)| one.abs_diff(other) < TOLERANCE)
 }
 
+/// A node that only notes its manager, so that other nodes can join that one.
+#[derive(Debug)]
+struct Membership(Arc<OnceLock<Peers>>);
+
+impl Node for Membership {
+    fn name(&self) -> &'static str {
+        "member"
+    }
+
+    fn join(&self, peers: &Peers) {
+        self.0.get_or_init(|| peers.clone());
+    }
+
+    fn send(&self, _: Request, _: Responder) {}
+}
+
 /// A real node, and two simulated ones: one that answers at once, and one over a network.
-pub(crate) struct Nodes {
+pub(crate) struct Nodes<'a> {
+    server: &'a RedisServer,
     real: RedisNode,
     near: SimNode,
     far: SimNode,
 }
 
-impl Nodes {
-    pub(crate) async fn new(server: &RedisServer) -> Self {
-        let real = RedisNode::open(&server.url()).unwrap();
-        ask(&real, Request::Info { max_ttl: None }).await.unwrap();
+impl<'a> Nodes<'a> {
+    /// Returns nodes that belong to a manager with default settings, so they make short counters.
+    pub(crate) async fn new(server: &'a RedisServer) -> Self {
+        let peers = Arc::default();
+        let member = Membership(Arc::clone(&peers));
+        unguarded().node(member).observer().build().unwrap();
         let slow = SimNetwork::new().latency(millis(0)..=millis(1));
-        Self {
-            real,
+        let nodes = Self {
+            server,
+            real: RedisNode::open(&server.url()).unwrap(),
             near: SimNode::new("near"),
             far: SimNode::new("far").over(slow, 3),
+        };
+        for node in [&nodes.real as &dyn Node, &nodes.near, &nodes.far] {
+            node.join(peers.get().unwrap());
+            ask(node, Request::Info { max_ttl: None }).await.unwrap();
         }
+        nodes
+    }
+
+    /// Gives all nodes the same floor, and no counters.
+    async fn reset(&self) {
+        command(self.server, &["FLUSHALL"]).await;
+        command(self.server, &["SET", FLOOR, &format!("{BASE} {BASE}")]).await;
+        for node in [&self.near, &self.far] {
+            node.set_floor(FencingToken::new(BASE).unwrap());
+        }
+    }
+
+    /// Lets `time` pass. Returns an error if the nodes then have different numbers of counters.
+    async fn wait(&self, time: Duration) -> Result<(), String> {
+        let_time_pass(self.server, time).await;
+        let real = counters(self.server).await;
+        for node in [&self.near, &self.far] {
+            node.jump(time);
+            if node.counters() != real {
+                return Err(format!("{real} counters but {}", node.counters()));
+            }
+        }
+        Ok(())
     }
 
     /// Sends the same operations to all nodes, with new keys. Returns the first difference.
@@ -209,7 +273,11 @@ impl Nodes {
         operations: &[Operation],
         case: u64,
     ) -> Result<(), String> {
+        self.reset().await;
         for operation in operations {
+            if let Verb::Wait(time) = operation.verb {
+                self.wait(time).await?;
+            }
             let request = operation.request(case);
             let answer = ask(&self.real, request.clone()).await;
             for sim in [
@@ -227,6 +295,7 @@ impl Nodes {
     /// Sends all requests before the first is answered, so that they travel together. Extensions are left out, because
     /// they have their own queue.
     async fn carry_out_together(&self, operations: &[Operation], case: u64) -> Result<(), String> {
+        self.reset().await;
         let in_order = |operation: &&Operation| !matches!(operation.verb, Verb::Extend { .. });
         let operations: Vec<_> = operations.iter().filter(in_order).collect();
         let answers = join_all(
@@ -247,9 +316,9 @@ impl Nodes {
 
 /// Compares many random sequences. A failing one is shortened and printed.
 pub(crate) async fn compare(server: RedisServer) {
-    let nodes = Nodes::new(&server).await;
     let runtime = tokio::runtime::Handle::current();
     let cases = move || {
+        let nodes = runtime.block_on(Nodes::new(&server));
         let fresh = AtomicU64::new(0);
         let mut runner = TestRunner::new(ProptestConfig {
             cases: 100,

@@ -7,6 +7,11 @@ use testkit::RedisServer;
 
 use crate::support::{SECOND, command, connected, lock_keys};
 
+/// Lets `server` reject writes for lack of memory.
+pub(crate) async fn fill(server: &RedisServer) {
+    command(server, &["CONFIG", "SET", "maxmemory", "1"]).await;
+}
+
 /// Fills `server` while a writer and two readers hold leases on it. Checks that they are renewed
 /// and released, and that new locks are refused.
 pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
@@ -15,7 +20,7 @@ pub(crate) async fn serves_held_leases_when_full(server: &RedisServer) {
     let writer = one.lock("order").ttl(ttl).await.unwrap();
     let leaving = one.lock_shared("catalog").ttl(ttl).await.unwrap();
     let staying = other.lock_shared("catalog").ttl(ttl).await.unwrap();
-    command(server, &["CONFIG", "SET", "maxmemory", "1"]).await;
+    fill(server).await;
 
     staying.extend(ttl).await.unwrap();
     leaving.release().await.unwrap();

@@ -1,3 +1,4 @@
-//! Tests with servers whose clocks are wrong, through libfaketime.
+//! Tests with servers and clients whose clocks are wrong, through libfaketime.
 
+mod floor;
 mod restart_guard;

@@ -66,10 +66,9 @@ impl Server {
             return KeyState::Free;
         };
         let left = *expires - now;
-        let lines = |(reader, rest): (String, Duration)| {
-            format!("\n{reader}\n{}", (left - rest).as_millis())
-        };
-        let value = match readers(value, left) {
+        let lines =
+            |(reader, early): (String, Duration)| format!("\n{reader}\n{}", early.as_millis());
+        let value = match listed(value) {
             Some(readers) => SHARED.to_owned() + &String::from_iter(readers.into_iter().map(lines)),
             None => value.clone(),
         };
@@ -227,14 +226,25 @@ impl Server {
     }
 }
 
-/// Reads the value of a lock key that ends after `left`. `None` if a writer has set it.
+/// Returns the remaining time of each reader in the value of a lock key that ends after `left`. `None` if a writer has set it.
 fn readers(value: &str, left: Duration) -> Option<Vec<(String, Duration)>> {
+    let present = listed(value)?
+        .into_iter()
+        .filter(|(_, early)| *early < left);
+    Some(
+        present
+            .map(|(reader, early)| (reader, left - early))
+            .collect(),
+    )
+}
+
+/// Returns each reader that `value` lists, and how long before the key it ends.
+fn listed(value: &str) -> Option<Vec<(String, Duration)>> {
     let mut lines = value.strip_prefix(SHARED)?.strip_prefix('\n')?.split('\n');
     let mut readers = Vec::new();
     while let Some(reader) = lines.next() {
         let early = lines.next()?.parse().map(Duration::from_nanos).ok()?;
-        readers.push((reader.to_owned(), left.saturating_sub(early)));
+        readers.push((reader.to_owned(), early));
     }
-    readers.retain(|(_, rest)| !rest.is_zero());
     Some(readers)
 }

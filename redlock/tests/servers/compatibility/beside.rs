@@ -13,6 +13,7 @@ use tokio::time::timeout;
 
 use super::{manager, program};
 use crate::support::cli::{Notes, assert_status, output, stdout};
+use crate::support::counters::{MINUTE, counters, let_time_pass, token_of};
 use crate::support::{SECOND, command, crontab};
 
 async fn nodes() -> anyhow::Result<(Vec<RedisServer>, Vec<String>)> {
@@ -45,6 +46,32 @@ async fn jobs_of_both_versions_never_overlap_and_their_tokens_grow() -> anyhow::
     assert_eq!(tokens.len(), 80);
     assert!(tokens.chunks(2).all(|job| job[0] == job[1]), "{jobs}");
     assert!(tokens.chunks(2).is_sorted_by(|a, b| a[0] < b[0]), "{jobs}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the build of a release: cargo xtask beside"]
+async fn tokens_grow_while_both_versions_take_turns_and_short_counters_expire() -> anyhow::Result<()>
+{
+    let (servers, urls) = nodes().await?;
+    let (old, present) = (programs::of_release("redlock")?, manager(&urls));
+    let mut tokens = Vec::new();
+    for turn in 0..6 {
+        let holder = Holder::exclusive(&old, &urls, "job")?;
+        tokens.push(holder.token().await?);
+        holder.release().await;
+        tokens.push(token_of(&present, "job").await);
+        assert!(present.close(MINUTE).await);
+        if turn % 2 == 1 {
+            let mut left = 0;
+            for server in &servers {
+                let_time_pass(server, 2 * MINUTE).await;
+                left += counters(server).await;
+            }
+            assert!(left <= 1, "a quorum has made the release's counter short");
+        }
+    }
+    assert!(tokens.is_sorted_by(|a, b| a < b), "{tokens:?}");
     Ok(())
 }
 

@@ -1,10 +1,9 @@
 //! Tokens always grow, with any quorum of nodes and any counters.
 
-use std::time::Duration;
-
 use redlock::{Cause, FencingToken, LockError, Redlock};
 use testkit::{RedisServer, Restart};
 
+use crate::support::counters::counter_life;
 use crate::support::{
     SECOND, command, connected, impatient, lock_keys, millis, over, scripts_run, warm_up,
 };
@@ -316,28 +315,13 @@ async fn a_write_back_is_paid_once() {
     );
 }
 
-/// The remaining time of the counter of `job` on `server`.
-async fn counter_life(server: &RedisServer) -> Duration {
-    match command(server, &["PTTL", "redlock:fence:{job}"]).await {
-        testkit::Reply::Int(left) => {
-            Duration::from_millis(u64::try_from(left).expect("there is a counter"))
-        }
-        other => panic!("{other:?}"),
-    }
-}
-
 #[tokio::test]
-async fn nodes_forget_an_unused_name_after_a_day_or_as_set() {
+async fn remember_tokens_sets_the_life_of_a_counter_at_each_use() {
     let server = RedisServer::start().await.unwrap();
-    let servers = std::slice::from_ref(&server);
-    let (hour, day) = (3600 * SECOND, 24 * 3600 * SECOND);
-    let redlock = connected(servers).await;
-    redlock.lock("job").await.unwrap().release().await.unwrap();
-    assert!((day - 60 * SECOND..=day).contains(&counter_life(&server).await));
-
+    let (servers, hour) = (std::slice::from_ref(&server), 3600 * SECOND);
     let brief = over(servers).remember_tokens(hour).build().unwrap();
     let used = async |what: &str| {
-        let left = counter_life(&server).await;
+        let left = counter_life(&server, "job").await;
         assert!(
             (hour - 60 * SECOND..=hour).contains(&left),
             "{what}: {left:?}"

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use testkit::RedisServer;
 
-use crate::support::agreement::{Nodes, Operation, Verb, compare};
+use crate::support::agreement::{BASE, Nodes, Operation, Verb, compare};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_a_redis_server() {
@@ -46,7 +46,7 @@ async fn on_a_counter_that_is_used_up() {
             owner: 2,
             reads: false,
         },
-        acquire(c | 0b001, 22),
+        acquire(c | 0b001, BASE + 22),
         acquire(0b001, 0),
     ];
     Nodes::new(&server)
@@ -64,7 +64,10 @@ async fn on_a_counter_that_nothing_raised() {
     let operations = [
         Verb::Heal { ttl, token: 0 },
         Verb::Raise { token: 0 },
-        Verb::Extend { ttl, token: 14 },
+        Verb::Extend {
+            ttl,
+            token: BASE + 14,
+        },
     ]
     .into_iter()
     .chain([

@@ -62,9 +62,10 @@ async fn a_sharded_database_behind_one_address_rejects_only_the_first_shared_cal
     };
     let mut guards = burst("first").await;
 
-    command(&server, &["CONFIG", "RESETSTAT"]).await;
-    // The node also remembers it on its next connection.
+    // The node also remembers it on its next connection, which first tries the keys of the floor.
     command(&server, &["CLIENT", "KILL", "TYPE", "normal"]).await;
+    warm_up(&redlock).await;
+    command(&server, &["CONFIG", "RESETSTAT"]).await;
     guards.extend(burst("second").await);
     let renewals = guards.iter().map(|guard| guard.extend(9 * SECOND));
     try_join_all(renewals).await.unwrap();

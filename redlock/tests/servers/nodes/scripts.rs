@@ -155,35 +155,44 @@ async fn operations_that_travel_together_keep_their_own_terms() {
 /// What a key holds before a request: the command that makes it so, without the key.
 type Content = &'static [&'static str];
 
+/// The floor and its high-water mark, and the word that says what a call does with them.
+type Floor = (&'static str, &'static str);
+
 /// Runs one request of the script on fresh keys. Returns the script's answer, and what the keys hold then.
 async fn outcome_of(
     server: &RedisServer,
     contents: [Content; 2],
+    (floor, use_of_floor): Floor,
     plan: &[&str],
     words: &[&str],
 ) -> String {
-    const KEYS: [&str; 2] = ["lock", "counter"];
+    const KEYS: [&str; 4] = ["lock", "counter", "floor", "timer"];
     command(server, &["FLUSHALL"]).await;
     for (key, content) in KEYS.into_iter().zip(contents) {
         if let [verb, rest @ ..] = content {
             command(server, &[&[*verb, key], rest].concat()).await;
         }
     }
-    let keys = &KEYS[..words.len()];
+    command(server, &["SET", "floor", floor]).await;
+    command(server, &["SET", "timer", "", "EX", "50"]).await;
+    let keys = [&KEYS[..words.len()], &KEYS[2..]].concat();
     let count = keys.len().to_string();
     let start = ["EVAL", redlock::node::script(), &count];
-    let answer = command(server, &[&start, keys, plan, words].concat()).await;
+    let plan = [&plan[..1], &[use_of_floor], &plan[1..]].concat();
+    let answer = command(server, &[&start[..], &keys, &plan, words].concat()).await;
     let mut outcome = format!("{answer:?}");
     for key in KEYS {
         let value = server.command(&["GET", key]).await.unwrap();
-        let expires = command(server, &["TTL", key]).await != testkit::Reply::Int(-1);
-        outcome += &format!(", {key}: {value:?} {expires}");
+        let seconds = command(server, &["TTL", key]).await.int().unwrap();
+        let minutes = (seconds + 59).div_euclid(60);
+        outcome += &format!(", {key}: {value:?} for {minutes} min");
     }
     outcome
 }
 
 #[tokio::test]
 async fn the_loop_for_usual_requests_does_the_same_as_the_general_path() {
+    const PROPOSAL: &str = "1700000000000500";
     let server = RedisServer::start().await.unwrap();
     let locks: [Content; 4] = [
         &[],
@@ -193,31 +202,42 @@ async fn the_loop_for_usual_requests_does_the_same_as_the_general_path() {
     ];
     let counters: [Content; 8] = [
         &[],
-        &["SET", "499"],
-        &["SET", "500"],
+        &["SET", "1700000000000499"],
+        &["SET", PROPOSAL],
         &["SET", "7"],
-        &["SET", "1000"],
+        &["SET", "1800000000000000"],
         &["SET", "text"],
         &["SET", "9007199254740991"],
         &["HSET", "a", "b"],
+    ];
+    // The proposal is between the floor and the mark, at the floor, just above the mark, and far above it.
+    let floors: [Floor; 6] = [
+        ("1700000000000499 1700000000000500", ""),
+        ("1700000000000499 1700000000000500", "-"),
+        ("1700000000000499 1700000000000500", PROPOSAL),
+        ("1700000000000500 1700000000000600", PROPOSAL),
+        ("1700000000000000 1700000000000499", "1700000000000000"),
+        ("1600000000000000 1600000000000000", "1600000000000000"),
     ];
     // The plan for the loop, the terms for the general path, and the words of the request. The loop takes only
     // the letter `r` for a release, and does not know `01` as one key.
     let requests: [(&[&str], &str, &[&str]); 2] = [
         (
-            &["t", "acquire 1 60000 1 60000 0"],
-            "acquire 01 60000 1 60000 0",
-            &["own", "500"],
+            &["t", "acquire 1 60000 1 3600000 0"],
+            "acquire 01 60000 1 3600000 0",
+            &["own", PROPOSAL],
         ),
         (&["r"], "release 1 0 0 0 1", &["own"]),
     ];
     for (usual, terms, words) in requests {
         for contents in locks.iter().flat_map(|lock| counters.map(|it| [*lock, it])) {
-            assert_eq!(
-                outcome_of(&server, contents, usual, words).await,
-                outcome_of(&server, contents, &["t", terms], words).await,
-                "{terms} on {contents:?}"
-            );
+            for floor in floors {
+                assert_eq!(
+                    outcome_of(&server, contents, floor, usual, words).await,
+                    outcome_of(&server, contents, floor, &["t", terms], words).await,
+                    "{terms} on {contents:?} with {floor:?}"
+                );
+            }
         }
     }
 }

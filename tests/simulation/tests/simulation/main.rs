@@ -3,6 +3,7 @@
 //!
 //! `simulation/plan.rs` chooses the settings from a seed, `world.rs` runs them, `client.rs` uses locks, `faults.rs`
 //! injects faults, and `record.rs` has the events and the invariants. `mixed.rs` runs managers with different settings.
+//! `resting.rs` lets counters expire among clients with wrong clocks.
 //! `slots.rs` runs tasks that want any of several names, and `long_holds.rs` locks that outlast `max_ttl`.
 //! `tests/README.md` explains how to replay a seed.
 #![allow(missing_docs, reason = "a test's name says what it shows")]
@@ -17,13 +18,14 @@ mod long_holds;
 mod mixed;
 mod plan;
 mod record;
+mod resting;
 mod slots;
 mod world;
 
 use std::ops::Range;
 use std::process::Command;
 
-use plan::{MIXED, Plan};
+use plan::{MIXED, Plan, RESTING};
 use record::Report;
 use world::run;
 
@@ -64,7 +66,7 @@ fn share(number: u64) {
     let report = run_all(number * SHARE..(number + 1) * SHARE);
     insist(&report);
     println!("{SHARE} seeds: {:#?}", report.met);
-    let missing = report.met.missing();
+    let missing = report.met.missing(&record::WANTED);
     assert!(
         missing.is_empty(),
         "{SHARE} seeds met no {missing:?}: they prove less than they should"
@@ -115,8 +117,15 @@ fn managers_of_any_settings_never_hold_two_valid_leases() {
 }
 
 #[test]
+fn tokens_grow_over_expired_counters_whatever_the_clocks_of_the_clients_say() {
+    let report = run_all(RESTING..RESTING + SHARE);
+    insist(&report);
+    assert_eq!(report.met.missing(&resting::WANTED), [""; 0]);
+}
+
+#[test]
 fn a_seed_replays_to_the_letter() {
-    for seed in 0..20 {
+    for seed in (0..20).chain(RESTING..RESTING + 5) {
         let (first, second) = (run(&Plan::new(seed)), run(&Plan::new(seed)));
         for (line, (one, other)) in first.history.iter().zip(&second.history).enumerate() {
             assert_eq!(one, other, "seed {seed}, line {line}");
@@ -241,4 +250,42 @@ fn it_finds_writers_that_let_all_readers_go_first() {
 #[test]
 fn it_finds_tokens_that_are_handed_over_twice() {
     caught("hand-over-repeats-token", "which another client has");
+}
+
+/// Runs the worlds with resting names, and expects a token that does not grow.
+fn caught_going_back(bug: &str) {
+    caught_among(
+        RESTING..RESTING + SHARE,
+        bug,
+        "was complete before it asked",
+    );
+}
+
+#[test]
+fn it_finds_a_timer_that_does_not_raise_the_floor() {
+    caught_going_back("timer-leaves-floor");
+}
+
+#[test]
+fn it_finds_a_counter_that_hides_the_floor() {
+    caught_going_back("counter-hides-floor");
+}
+
+#[test]
+fn it_finds_a_counter_that_expires_before_the_timer() {
+    caught_going_back("counter-ends-before-timer");
+}
+
+#[test]
+fn it_finds_a_short_counter_above_the_mark() {
+    caught_going_back("short-counter-above-mark");
+}
+
+#[test]
+fn it_finds_a_wrong_clock_that_raises_the_mark() {
+    caught_among(
+        RESTING..RESTING + SHARE,
+        "clock-ahead-raises-mark",
+        "ahead of the time of day",
+    );
 }

@@ -13,6 +13,19 @@ pub(crate) const DRIFT: f64 = 0.01;
 /// From this seed on managers have different settings, and nodes have wrong wall clocks.
 pub(crate) const MIXED: u64 = 1_000_000;
 
+/// From this seed on names rest for minutes, and managers have wrong wall clocks.
+pub(crate) const RESTING: u64 = 2_000_000;
+
+/// The kinds of worlds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Usual,
+    /// Each manager has its own ttl and `max_ttl`. `mixed.rs` runs these worlds.
+    Mixed,
+    /// `resting.rs` runs these worlds.
+    Resting,
+}
+
 /// The settings of a world.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
@@ -29,8 +42,7 @@ pub(crate) struct Plan {
     /// Whether restarted nodes may have lost their data. Then wall clocks agree, because tokens depend on them after
     /// counters were lost.
     pub(crate) amnesia: bool,
-    /// Whether each manager has its own ttl and `max_ttl`. `mixed.rs` runs these worlds.
-    pub(crate) is_mixed: bool,
+    pub(crate) kind: Kind,
     /// The time between faults.
     pub(crate) quiet: RangeInclusive<Duration>,
     latency: Duration,
@@ -44,15 +56,23 @@ pub(crate) fn millis(millis: u64) -> Duration {
 impl Plan {
     pub(crate) fn new(seed: u64) -> Self {
         let plan = Self::usual(seed);
-        if seed < MIXED {
-            return plan;
-        }
-        Self {
-            is_mixed: true,
-            amnesia: true,
-            restart_guard: RestartGuard::MaxTtl,
-            loss: 0.0,
-            ..plan
+        match seed {
+            ..MIXED => plan,
+            MIXED..RESTING => Self {
+                kind: Kind::Mixed,
+                amnesia: true,
+                restart_guard: RestartGuard::MaxTtl,
+                loss: 0.0,
+                ..plan
+            },
+            RESTING.. => Self {
+                kind: Kind::Resting,
+                amnesia: false,
+                managers: 4,
+                rounds: 6,
+                round: millis(800),
+                ..plan
+            },
         }
     }
 
@@ -77,7 +97,7 @@ impl Plan {
                 RestartGuard::Off
             },
             amnesia,
-            is_mixed: false,
+            kind: Kind::Usual,
             quiet: millis(busy)..=millis(4 * busy),
             latency: millis(rng.random_range(1..30)),
             loss: if rng.random_bool(0.5) {
@@ -90,7 +110,7 @@ impl Plan {
 
     /// The ttl and the `max_ttl` of a manager.
     pub(crate) fn settings(&self, rng: &mut StdRng) -> (Duration, Duration) {
-        if !self.is_mixed {
+        if self.kind != Kind::Mixed {
             return (self.ttl, self.ttl);
         }
         let longest = if rng.random_bool(0.5) { 500 } else { 8_000 };
@@ -99,6 +119,16 @@ impl Plan {
             millis(rng.random_range(max_ttl / 2..=max_ttl)),
             millis(max_ttl),
         )
+    }
+
+    /// How many seconds the wall clock of a manager is ahead. That of the first one is right.
+    pub(crate) fn clock_error(&self, manager: u64) -> i64 {
+        const HOUR: i64 = 3_600;
+        if self.kind != Kind::Resting || manager == 0 {
+            return 0;
+        }
+        let errors = [-5 * HOUR, -HOUR, -70, -20, 4, 30, 2 * HOUR, 365 * 24 * HOUR];
+        errors[self.rng(2_000_000 + manager).random_range(0..errors.len())]
     }
 
     /// A random generator for one part of the world, independent of all others.

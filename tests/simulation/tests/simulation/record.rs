@@ -22,7 +22,7 @@ pub(crate) struct Met {
 }
 
 /// The cases that a run over all seeds must have.
-const WANTED: [&str; 18] = [
+pub(crate) const WANTED: [&str; 18] = [
     "acquisition",
     "contention",
     "crash",
@@ -58,9 +58,10 @@ impl Met {
         self.count("write-back", counts.write_backs);
     }
 
-    pub(crate) fn missing(&self) -> Vec<&'static str> {
-        WANTED
-            .into_iter()
+    pub(crate) fn missing(&self, wanted: &[&'static str]) -> Vec<&'static str> {
+        wanted
+            .iter()
+            .copied()
             .filter(|what| self.counts.get(what).is_none_or(|times| *times == 0))
             .collect()
     }

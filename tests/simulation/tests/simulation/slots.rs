@@ -100,7 +100,7 @@ fn no_name_has_two_holders_and_no_key_stays_behind() {
         assert!(broken.is_empty(), "{history}\nseed {seed}: {broken}");
         total.add(report, seed, None);
     }
-    let missing = total.met.missing();
+    let missing = total.met.missing(&crate::record::WANTED);
     for case in [
         "contention",
         "crash that lost all data",

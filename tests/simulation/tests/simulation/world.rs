@@ -10,25 +10,25 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::client::Client;
 use crate::faults::{Fleet, faults};
-use crate::mixed;
-use crate::plan::{DRIFT, Plan, millis};
+use crate::plan::{DRIFT, Kind, Plan, millis};
 use crate::record::{Record, Report};
+use crate::{mixed, resting};
 
 /// One world in this many ends with a rush of readers.
 const RUSHES: u64 = 4;
 /// The number of readers of each manager in a rush.
 const READERS: u64 = 4;
 /// The longest time of a world.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_secs(1_200);
 /// The longest time to come to rest. Dead connections must be noticed and replaced.
 const REST: Duration = Duration::from_secs(3);
 
 /// Runs the world of `plan`.
 pub(crate) fn run(plan: &Plan) -> Report {
-    if plan.is_mixed {
-        run_with(plan, mixed::world)
-    } else {
-        run_with(plan, world)
+    match plan.kind {
+        Kind::Usual => run_with(plan, world),
+        Kind::Mixed => run_with(plan, mixed::world),
+        Kind::Resting => run_with(plan, resting::world),
     }
 }
 
@@ -109,7 +109,8 @@ pub(crate) fn manager(
         .drift_factor(DRIFT)
         .restart_guard(plan.restart_guard)
         .owner(format!("manager-{number}"))
-        .simulation(seed);
+        .simulation(seed)
+        .wrong_clock(plan.clock_error(number));
     (builder.build().unwrap(), links, ttl)
 }
 

@@ -1,0 +1,272 @@
+//! Counters expire after a minute, and the node's floor stands in for them.
+
+mod long_counters;
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use redlock::node::suite::ask;
+use redlock::node::{Claim, Reply, Request};
+use redlock::{FencingToken, RedisNode};
+use testkit::{RedisServer, eventually};
+
+use crate::support::counters::{
+    FLOOR, HOUR, MINUTE, TIMER, assert_long, assert_short, counter_life, counters, let_time_pass,
+    time_of_day, token_of,
+};
+use crate::support::full_node::fill;
+use crate::support::sentinels::{three_sentinels_of, url_of};
+use crate::support::{SECOND, command, connected, over, renewed, unguarded};
+
+const TTL: Duration = Duration::from_secs(10);
+
+/// Returns the token that `server` grants a client whose clock stands in 1970.
+async fn granted_to_a_slow_client(server: &RedisServer, claim: Claim, span: u32) -> u64 {
+    let request = Request::Acquire {
+        claim: claim.into(),
+        ttl: TTL,
+        proposal: FencingToken::new(1).unwrap(),
+        span,
+    };
+    match ask(&RedisNode::open(&server.url()).unwrap(), request).await {
+        Ok(Reply::Granted { token }) => token.get(),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn claim(name: &str) -> Claim {
+    Claim::new([name.to_owned()].into(), "slow")
+}
+
+#[tokio::test]
+async fn every_kind_of_lease_leaves_a_counter_for_a_minute_beyond_its_key() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let leases = [
+        redlock.lock("alone").await.unwrap(),
+        redlock.lock(["one", "two"]).await.unwrap(),
+        redlock.lock_shared("read").await.unwrap(),
+    ];
+    let assert_all_short = async || {
+        for name in ["alone", "one", "two", "read"] {
+            assert_short(&servers[0], name, TTL).await;
+        }
+    };
+    assert_all_short().await;
+    for lease in &leases {
+        lease.extend(TTL).await.unwrap();
+    }
+    assert_all_short().await;
+    try_join_all(leases.map(redlock::Guard::release))
+        .await
+        .unwrap();
+    assert_all_short().await;
+
+    let_time_pass(&servers[0], TTL + MINUTE).await;
+    assert_eq!(servers[0].keys("*").await, [FLOOR]);
+}
+
+#[tokio::test]
+async fn a_lease_that_is_handed_on_leaves_a_short_counter() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let turns = (0..20).map(async |_| {
+        let guard = redlock.lock("job").await?;
+        tokio::task::yield_now().await;
+        anyhow::Ok(guard.fence().get())
+    });
+    let tokens = try_join_all(turns).await.unwrap();
+    let is_handed_on = |pair: &[u64]| pair[1] == pair[0] + 1;
+    assert!(tokens.windows(2).any(is_handed_on), "{tokens:?}");
+    assert_short(&servers[0], "job", TTL).await;
+}
+
+#[tokio::test]
+async fn a_heal_and_a_write_back_leave_short_counters() {
+    let servers = RedisServer::fleet(3).await.unwrap();
+    let redlock = connected(&servers).await;
+    let leases = [
+        redlock.lock("written").await.unwrap(),
+        redlock.lock_shared("read").await.unwrap(),
+    ];
+    eventually(30 * SECOND, async || counters(&servers[0]).await == 2).await;
+    command(&servers[0], &["FLUSHALL"]).await;
+    eventually(30 * SECOND, async || counters(&servers[0]).await == 2).await;
+    for name in ["written", "read"] {
+        assert_short(&servers[0], name, TTL).await;
+    }
+    drop(leases);
+
+    servers[2].kill().await.unwrap();
+    let ahead = time_of_day() + 900_000;
+    let counter = "redlock:fence:{differs}";
+    command(&servers[0], &["SET", counter, &ahead.to_string()]).await;
+    assert!(token_of(&redlock, "differs").await > ahead);
+    for server in &servers[..2] {
+        assert_short(server, "differs", TTL).await;
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_locks_once_a_minute_leaves_only_its_newest_counters() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    for order in 0..10 {
+        let before = time_of_day();
+        assert!(token_of(&redlock, &format!("order:{order}")).await >= before);
+        assert!(counters(&servers[0]).await <= 2, "at order {order}");
+        let_time_pass(&servers[0], MINUTE).await;
+    }
+}
+
+#[tokio::test]
+async fn counters_are_short_behind_sentinels() {
+    let primary = RedisServer::start().await.unwrap();
+    let sentinels = three_sentinels_of(&primary).await;
+    let builder = unguarded().nodes([url_of(&sentinels)]);
+    token_of(&builder.build().unwrap(), "job").await;
+    assert_short(&primary, "job", TTL).await;
+}
+
+#[tokio::test]
+async fn a_grant_lies_its_span_above_a_counter_that_has_expired() {
+    for (is_reader, span) in [(false, 1), (false, 256), (true, 1)] {
+        for has_restarted_timer in [false, true] {
+            let servers = RedisServer::fleet(1).await.unwrap();
+            let redlock = connected(&servers).await;
+            let last = token_of(&redlock, "job").await;
+            let_time_pass(&servers[0], TTL + MINUTE).await;
+            assert_eq!(counters(&servers[0]).await, 0);
+            if has_restarted_timer {
+                token_of(&redlock, "other").await;
+            }
+            let claim = if is_reader {
+                claim("job").shared()
+            } else {
+                claim("job")
+            };
+            let top = granted_to_a_slow_client(&servers[0], claim, span).await;
+            assert!(top >= last + u64::from(span), "{top} after {last}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_counter_that_a_late_heal_brings_back_does_not_hide_the_floor() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let last = token_of(&connected(&servers).await, "job").await;
+    let_time_pass(&servers[0], TTL + MINUTE).await;
+    let earlier = (last - 1_000).to_string();
+    command(&servers[0], &["SET", "redlock:fence:{job}", &earlier]).await;
+    assert!(granted_to_a_slow_client(&servers[0], claim("job"), 1).await > last);
+}
+
+/// A timer has such a time after the node's clock was set back, or after an operator's `PERSIST`.
+#[tokio::test]
+async fn a_timer_with_more_than_its_time_counts_as_run_out() {
+    for change in [&["EXPIRE", TIMER, "3600"][..], &["PERSIST", TIMER]] {
+        let servers = RedisServer::fleet(1).await.unwrap();
+        let redlock = connected(&servers).await;
+        let last = token_of(&redlock, "job").await;
+        command(&servers[0], change).await;
+        token_of(&redlock, "other").await;
+        let left = command(&servers[0], &["TTL", TIMER]).await.int().unwrap();
+        assert!((0..=50).contains(&left), "{change:?}: {left}");
+        assert!(granted_to_a_slow_client(&servers[0], claim("new"), 1).await > last);
+    }
+}
+
+#[tokio::test]
+async fn a_fence_floor_far_ahead_leaves_other_names_at_the_time_of_day() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let ahead = time_of_day() + 3_600_000_000;
+    let guard = redlock.lock("job").fence_floor(ahead).await.unwrap();
+    assert_long(&servers[0], "job").await;
+    guard.extend(TTL).await.unwrap();
+    assert_long(&servers[0], "job").await;
+    guard.release().await.unwrap();
+
+    let_time_pass(&servers[0], TTL + MINUTE).await;
+    assert!(token_of(&redlock, "other").await <= time_of_day());
+    assert!(token_of(&connected(&servers).await, "job").await > ahead + 1);
+}
+
+/// A client whose clock is ahead leaves such counters.
+#[tokio::test]
+async fn counters_that_are_ahead_in_small_steps_do_not_lift_the_floor() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let start = time_of_day();
+    for step in 1..=400 {
+        let counter = format!("redlock:fence:{{order:{step}}}");
+        let ahead = (start + step * 500_000).to_string();
+        command(&servers[0], &["SET", &counter, &ahead]).await;
+        token_of(&redlock, &format!("order:{step}")).await;
+    }
+    let_time_pass(&servers[0], MINUTE).await;
+    assert!(token_of(&redlock, "other").await <= time_of_day() + 1_000_000);
+}
+
+#[tokio::test]
+async fn list_shows_a_long_hold_after_its_lease_has_ended() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let guard = redlock.lock("report").hold_at_least(HOUR).await.unwrap();
+    guard.extend(TTL).await.unwrap();
+    guard.release().await.unwrap();
+    let_time_pass(&servers[0], HOUR - 10 * MINUTE).await;
+    let locks = redlock.list("").await.unwrap().locks;
+    assert_eq!(Vec::from_iter(locks.iter().map(|it| &*it.name)), ["report"]);
+    assert!(counter_life(&servers[0], "report").await <= 11 * MINUTE);
+}
+
+#[tokio::test]
+async fn a_counter_outlives_leases_of_hours() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = over(&servers).max_ttl(3 * HOUR).build().unwrap();
+    let _writer = redlock.lock("written").ttl(3 * HOUR).await.unwrap();
+    let _reader = redlock.lock_shared("read").ttl(3 * HOUR).await.unwrap();
+    // A reader with a shorter lease must not shorten the counter.
+    let brief = connected(&servers).await.lock_shared("read").await.unwrap();
+    brief.release().await.unwrap();
+    for name in ["written", "read"] {
+        assert_short(&servers[0], name, 3 * HOUR).await;
+    }
+}
+
+#[tokio::test]
+async fn a_full_node_renews_with_short_counters_and_leaves_its_timer_alone() {
+    let servers = RedisServer::fleet(1).await.unwrap();
+    let redlock = connected(&servers).await;
+    let guard = redlock.lock("job").await.unwrap();
+    fill(&servers[0]).await;
+    command(&servers[0], &["DEL", TIMER]).await;
+    let stored = command(&servers[0], &["GET", FLOOR]).await;
+    renewed(&guard).await;
+    assert_short(&servers[0], "job", TTL).await;
+    assert_eq!(command(&servers[0], &["GET", FLOOR]).await, stored);
+    assert_eq!(servers[0].keys(TIMER).await, [""; 0]);
+    guard.release().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_damaged_floor_fails_grants_with_its_key_and_spares_held_leases() {
+    for damage in [
+        &["SET", FLOOR, "soup"][..],
+        &["SET", FLOOR, "17000000000000000 170000000000000"],
+        &["HSET", FLOOR, "a", "b"],
+    ] {
+        let servers = RedisServer::fleet(1).await.unwrap();
+        let redlock = connected(&servers).await;
+        let guard = redlock.lock("held").await.unwrap();
+        command(&servers[0], &["DEL", FLOOR]).await;
+        command(&servers[0], damage).await;
+        for request in [redlock.try_lock("new"), redlock.try_lock_shared("new")] {
+            let error = request.await.unwrap_err().to_string();
+            assert!(error.contains(FLOOR), "{damage:?}: {error}");
+        }
+        guard.extend(TTL).await.unwrap();
+        guard.release().await.unwrap();
+    }
+}
